@@ -1,6 +1,7 @@
 /**
- * The writes that a replica has allowed. Many are never stored: they lose a race, another webhook rejects them, or the API server has shown
- * an old object. So an admitted write counts only when the change that it would make is seen, on the object and version that it was made for.
+ * Tracks the writes to a lock that this webhook replica has allowed. Many are never stored: they lose a race, another webhook rejects them,
+ * or the admission request had an outdated old object. So an allowed write counts only once the replica sees its change stored, on the
+ * object and resource version that the write was made for.
  */
 import type { WriteTargetVersion, WriteEffectOnLockMemory, LeaseEndedByOrSuspected } from './decision.ts';
 import type { LockState } from './lock.ts';
@@ -16,12 +17,21 @@ type Writes = readonly AdmittedWrite[];
 
 export const noAdmittedWrites: Writes = [];
 
-/** LIMIT: writes to one lock come one at a time; eight of one sort are already a race among eight candidates. */
+/**
+ * LIMIT: at most this many allowed writes of each kind are remembered per lock. Writes to a lock come one at a time, so eight pending
+ * writes already mean a race among eight candidates.
+ */
 const eachSortMax = 8;
-/** LIMIT: a watch that shows nothing for 150 s is replaced by a list. A write that has not shown after that was not stored. */
+/**
+ * LIMIT: an allowed write is forgotten after this time. A watch that is silent for 150 s is replaced by a list, so a write that has not
+ * appeared by then was never stored.
+ */
 const keptMs = 180_000;
 
-/** Adds an allowed write. Each kind of write has its own limit, so that a flood of failing creations cannot push out a deletion. */
+/**
+ * Adds a write to the list of writes that this replica has allowed. Each kind of write has its own size limit, so that a flood of failing
+ * creations cannot push out a deletion.
+ */
 export function withAdmittedWrite(admitted: Writes, write: AdmittedWrite): Writes {
   const isCreation = (each: AdmittedWrite): boolean => basisOf(each).replaces === 'nothing';
   const alike = admitted.filter((each) => each.kind === write.kind && isCreation(each) === isCreation(write));
@@ -30,8 +40,8 @@ export function withAdmittedWrite(admitted: Writes, write: AdmittedWrite): Write
 }
 
 /**
- * The allowed writes that the API server may still store after `state`. Some audit logs have no resource versions, but show each write
- * before the next one.
+ * Keeps only the allowed writes that the API server may still store after the given lock state. Writes without a resource version are
+ * dropped: they come from audit logs, which show the result of each write before the next write.
  */
 export function writesThatMayStillBeStored(admitted: Writes, state: LockState, at: MonotonicMs): Writes {
   const open = admitted.filter((write) => {
@@ -42,7 +52,10 @@ export function writesThatMayStillBeStored(admitted: Writes, state: LockState, a
   return open.length === 0 ? noAdmittedWrites : open;
 }
 
-/** The allowed takeovers and renewals that name the holder in `state`, and may have been stored since `previous`. */
+/**
+ * The takeovers and renewals that this replica has allowed for the lock's current holder, and that may have been stored between the
+ * previous and the current state of the lock.
+ */
 export function admittedTakeoversAndRenewals(
   admitted: Writes,
   previous: ObservedStoredLock | null,
@@ -55,8 +68,8 @@ export function admittedTakeoversAndRenewals(
 }
 
 /**
- * When this replica allowed the takeover or renewal that `state` shows. The earliest attempt counts, because a retried write may have been
- * stored the first time.
+ * When this replica allowed the takeover or renewal that the given lock state shows, or null if it allowed no such write. The earliest
+ * attempt counts, because a retried write may have been stored the first time.
  */
 export function renewalAdmittedAt(
   admitted: Writes,
@@ -71,7 +84,10 @@ export function renewalAdmittedAt(
   );
 }
 
-/** Whether the free lock in `state` results from a write that this replica allowed, and that found the lock free or created it free. */
+/**
+ * Whether a lock without a holder results from a write that this replica allowed, and that created the lock without a holder or updated an
+ * already free lock. Such a state is no sign of a missed holder.
+ */
 export function isFreeLockFromAdmittedWrite(
   admitted: Writes,
   previous: ObservedStoredLock | null,
@@ -83,7 +99,7 @@ export function isFreeLockFromAdmittedWrite(
   );
 }
 
-/** Whether the free lock in `state` is the result of a forced release. */
+/** Whether a lock without a holder results from a forced `lockwarden release` that this replica has allowed. */
 export function isFreedByForcedRelease(
   admitted: Writes,
   previous: ObservedStoredLock | null,
@@ -93,7 +109,10 @@ export function isFreedByForcedRelease(
   return isFreeLockFromAdmittedWrite(releases, previous, state);
 }
 
-/** The renew time, acquire time and transition count of a free lock, as one text. A holder that came and went usually changes them. */
+/**
+ * The renew time, acquire time and transition count of a free lock, joined into a string for comparison. If a holder took and released the
+ * lock unnoticed, the string has usually changed.
+ */
 export function timesAndTransitionsKeyOf(state: LockState): string {
   return JSON.stringify([
     holderAndRenewTimeOf(state).renewTime,
@@ -102,8 +121,8 @@ export function timesAndTransitionsKeyOf(state: LockState): string {
 }
 
 /**
- * Who deleted, released or shortened the lock in its state `last`. Null if this replica allowed no such write. If it allowed several, any
- * may be the stored one, so the least suspicious author counts.
+ * Who deleted, released or shortened the lock in the given state, according to the writes that this replica has allowed; null if there is
+ * no such write. Of several allowed writes any may be the stored one, so the least suspicious writer counts.
  */
 export function whoEndedLease(
   admitted: Writes,
@@ -117,7 +136,10 @@ export function whoEndedLease(
   return enders.length === 0 ? null : enders.reduce(leastSuspiciousDeleter);
 }
 
-/** The newest lock state that one of the allowed deletions or releases in `ends` was reviewed on. Null if all are older than `shown`. */
+/**
+ * The newest old object among the admission requests of the given deletions and releases. Null if all of them are older than the lock state
+ * `shown`.
+ */
 export function newestLockStateBeforeEnding(
   ends: readonly AdmittedLeaseEndingWrite[],
   shown: LockState | null,
@@ -141,7 +163,10 @@ function basisOf(write: AdmittedWrite): WriteTargetVersion {
   return write.kind === 'ended' ? { uid: write.state.uid, replaces: write.state.version } : write;
 }
 
-/** Whether a write was made for the object of `state`, and for a version from `previous` up to the one before `state`. */
+/**
+ * Whether an allowed write can have led from the previous to the current lock state: the write was made for the same object, and replaces a
+ * resource version that is at least the previous one and below the current one.
+ */
 function fits(
   { uid, replaces }: WriteTargetVersion,
   previous: ObservedStoredLock | null,

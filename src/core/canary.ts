@@ -1,31 +1,44 @@
 /**
- * The canary is the Lease `lockwarden-canary` in lockwarden's own namespace. lockwarden tries to steal it, to check that the API server
- * calls the webhook. Policies do not apply to it, because a permissive policy would make the check fail.
+ * The canary is the Lease `lockwarden-canary` in lockwarden's own namespace. lockwarden tries to steal that Lease in dry runs, to check
+ * that the API server calls the webhook. Policies do not apply to the canary, because a permissive policy would make the check fail.
  */
 import type { LockWrite } from './lock.ts';
 import { builtInDefaults, type Settings } from './settings.ts';
 import { lockRecordOf } from './stamps.ts';
 
-/** The name of the canary's Lease. */
+/** The name of the Lease that lockwarden tries to steal in dry runs, to check that the API server calls the webhook. */
 export const canaryLeaseName = 'lockwarden-canary';
 
 /**
- * The holder identities that a dry run writes into the canary. The identity selects the form of the answer, because API servers count and
- * log every rejection.
+ * The holder identities with which lockwarden tries to steal its own canary Lease in dry runs. The identity tells the webhook whether to
+ * answer with a rejection or only with a warning, because API servers count and log every rejection.
  */
 export const canaryTakeoverIdentities = {
-  /** The webhook rejects this identity. Earlier releases know only this one. */
+  /**
+   * The webhook rejects a dry-run takeover of the canary Lease under this holder identity. Earlier lockwarden releases know no other
+   * identity.
+   */
   refused: 'lockwarden-canary-rogue',
-  /** The webhook allows this identity, and answers with `probeWarning` in place of the rejection. */
+  /**
+   * The webhook allows a dry-run takeover of the canary Lease under this holder identity, and answers with a warning that it would have
+   * rejected the takeover.
+   */
   routine: 'lockwarden-canary-probe',
-  /** Like `routine`, but the API server does not call the webhook for this identity during a suspension. */
+  /**
+   * A dry-run takeover of the canary Lease under this holder identity also gets only a warning. But the API server skips the webhook for
+   * this identity while lockwarden is suspended, so the warning proves that lockwarden is not suspended.
+   */
   unlessSuspended: 'lockwarden-canary-probe-unless-suspended',
 } as const;
 
-/** The holder that `suspend` and `resume` write in their dry runs, and the name of the Lease that they pretend to create. */
+/**
+ * The holder identity that `lockwarden suspend` and `lockwarden resume` write in their dry runs, and the name of the Lease that they
+ * pretend to create.
+ */
 export const dryRunHolderIdentity = 'lockwarden-probe';
 
-// INVARIANT: replicas and commands of other releases compare this text, so it keeps its words.
+// The warning by which the webhook proves that it was called for a dry-run takeover of the canary Lease.
+// INVARIANT: the text never changes, because replicas and commands of other lockwarden releases compare it.
 export const canaryWouldRejectWarning = 'lockwarden was called, and would refuse this takeover of its canary';
 
 export function isWarnOnlyCanaryTakeover({ after }: LockWrite): boolean {
@@ -33,7 +46,10 @@ export function isWarnOnlyCanaryTakeover({ after }: LockWrite): boolean {
   return holder === canaryTakeoverIdentities.routine || holder === canaryTakeoverIdentities.unlessSuspended;
 }
 
-/** The canary's takeover must be rejected even if the requester's own pod stored its holder (U20), or that pod has ended (U21). */
+/**
+ * The settings for checking takeovers of the canary Lease, which must always be rejected. So the two exceptions for early takeovers are
+ * off: for the pod that stored the current holder (U20), and for a holder whose pod has ended (U21).
+ */
 export const canaryLeasePolicySettings: Settings = {
   ...builtInDefaults,
   policy: 'built-in canary',
@@ -41,8 +57,8 @@ export const canaryLeasePolicySettings: Settings = {
 };
 
 /**
- * Whether a write is a trial takeover of the canary, which must be a dry run. Other writes in `ownNamespace` are not reviewed, so that
- * lockwarden's objects can be changed while it is down.
+ * Whether a write is a dry-run update of the canary Lease, by which lockwarden tests that its webhook is called. The webhook checks no
+ * other write in lockwarden's namespace, so that lockwarden's objects can be changed while it is down.
  */
 export function isDryRunTakeoverOfCanary(
   { operation, dryRun, lock }: LockWrite,

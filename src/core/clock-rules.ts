@@ -1,9 +1,10 @@
 /**
- * Rules S1, S2 and W1 of docs/semantics.md, which check the clock of the client that takes or renews a lock.
+ * The rules that check the clock of a client that takes or renews a lock (S1, S2 and W1 in docs/semantics.md).
  *
- * Candidates that compare the recorded renew time with their own clock take a lock away at once if that time is far behind. So a takeover
- * with such a time is rejected, and a candidate with a right clock can go first. But a lock must not stay without a leader because the clock
- * of the only candidate is wrong: a lock that is free, or that nobody took for one more lease after it expired, is given to any clock.
+ * Some candidates compare the lock's renew time with their own clock, and take the lock at once if that time is far behind. So a takeover
+ * that writes such a time is rejected, and a candidate with a correct clock can go first. But a lock must not stay without a leader because
+ * the only candidate has a wrong clock. So any candidate may take a lock that is free, or that has been expired for one more lease
+ * duration.
  */
 import type { RuleContext } from './context.ts';
 import { isLeaseWithDurationAndTime } from './expiry.ts';
@@ -13,15 +14,21 @@ import type { Enforcement } from './reasons.ts';
 import { formatTimeSpan } from './span.ts';
 import { serverTimestampResolutionMs } from './time.ts';
 
-/** LIMIT: clients tolerate clock skew. A minute is more than any NTP error, and less than a time zone mistake of an hour. */
+/**
+ * LIMIT: a renew time causes a warning only if it is this far from the API server's time, because clients tolerate clock skew. A minute is
+ * more than any NTP error, and less than a time zone mistake of an hour.
+ */
 const skewWorthAWarningMs = 60_000;
 
-/** Finds a new holder whose renew time is so old that its lease has already expired (S1), or repeats an earlier one (S2). */
+/**
+ * Reports a new holder whose renew time is so old that its lease has already expired (S1), or that repeats a renew time which the same
+ * identity has stored before (S2).
+ */
 export const staleRenewTimeRule: Rule = (context) => {
   const { before, after, now, facts, settings } = context;
   const renewedAt = after?.renewTime?.at ?? null;
   if (after?.renewTime == null || renewedAt === null || now === null) return null;
-  // A time that the write leaves as it was says nothing about the writer's clock.
+  // If the write does not change the renew time, that time says nothing about the writer's clock.
   if (after.renewTime.raw === before?.renewTime?.raw) return null;
   const behindMs = now.min - settings.toleranceMs - renewedAt;
   const behind = `the new renew time is ${offBy(now.min - renewedAt)} behind the API server's clock`;
@@ -30,7 +37,8 @@ export const staleRenewTimeRule: Rule = (context) => {
     const detail = `${behind}, its duration only ${formatDurationInSeconds(after.leaseDurationMs)}: ${adviceFor(context)}`;
     return { clause: 'S1', ...stale, detail };
   }
-  // Annotation times have whole seconds and can repeat within one second, so only an old time counts as replayed.
+  // Renew times in leader annotations have whole seconds, so two honest writes can carry the same time. A repeated renew time counts as a
+  // replay only if it is also old.
   if (behindMs > serverTimestampResolutionMs && facts.storedRenewTimes.includes(renewedAt)) {
     const detail = `${behind}, and repeats one that this identity has stored before: ${adviceFor(context)}`;
     return { clause: 'S2', ...stale, detail };
@@ -38,7 +46,7 @@ export const staleRenewTimeRule: Rule = (context) => {
   return null;
 };
 
-/** Finds a new renew time that is far from the API server's time (W1). */
+/** Reports a write whose new renew time is more than a minute ahead of or behind the API server's time (W1). */
 export const clockSkewRule: Rule = (context) => {
   const { before, after, now } = context;
   const renewedAt = after?.renewTime?.at ?? null;
@@ -53,20 +61,27 @@ export const clockSkewRule: Rule = (context) => {
   return null;
 };
 
-/** Formats a clock error. It is often hours, for example if the client writes local time. */
+/** Formats how far a client's clock is off. The error is often hours, for example if the client writes local time. */
 function offBy(ms: number): string {
   return ms < 3_600_000 ? formatDurationInSeconds(ms) : formatTimeSpan(ms);
 }
 
-/** How much longer candidates with a correct clock have precedence, in milliseconds. */
+/**
+ * For how many more milliseconds an expired lock is reserved for candidates with a correct clock. The reservation ends two lease durations
+ * after the last renewal.
+ */
 function precedenceMs({ transition, expiry }: RuleContext): number {
-  // Without any evidence of when the lock was last renewed, the precedence would never end.
+  // If the time of the last renewal is unknown, the lock is not reserved for candidates with a correct clock, because the reservation would
+  // never end.
   if (transition !== 'takeover' || !isLeaseWithDurationAndTime(expiry) || expiry.source === 'recorded')
     return 0;
   return Math.max(0, 2 * expiry.leaseDurationMs - expiry.ageMs.min);
 }
 
-/** A candidate whose clock is behind is rejected only while others have precedence. */
+/**
+ * A candidate whose clock is behind is rejected only while the lock is reserved for candidates with a correct clock. At other times the
+ * candidate gets at most a warning.
+ */
 function atMostOf(context: RuleContext): { readonly atMost?: Enforcement } {
   return precedenceMs(context) > 0 ? {} : { atMost: 'Warn' };
 }

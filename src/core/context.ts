@@ -1,5 +1,6 @@
 /**
- * The input of every rule, derived once from the write, the facts and the settings.
+ * Builds the input that all admission rules share. It is derived once per write, from the write, the policy settings, and what the replica
+ * knows about the lock.
  */
 import { expiryOf, leaseMayBeLive, serverTimeBoundsOfWrite, type Expiry } from './expiry.ts';
 import type { KnownHolderPods, DecisionFacts } from './facts.ts';
@@ -24,19 +25,22 @@ export interface RuleContext {
   readonly transition: LockWriteKind;
   readonly before: LockRecord | null;
   readonly after: LockRecord | null;
-  /** Bounds on the API server's time of this write. */
+  /** Bounds on the API server's time of the write that is being checked, in Unix milliseconds. Null if that time is unknown. */
   readonly now: Interval | null;
-  /** Whether the lease in `before` is live or has expired. */
+  /** Whether the lease that the lock showed before the write is live or has expired. */
   readonly expiry: Expiry;
-  /** Whether the last lease before the lock was deleted, released or shortened is still live. */
+  /** Whether an earlier lease is still live, which the object does not show because the lock was deleted, released or shortened. */
   readonly predecessor: Expiry;
-  /** How the requester relates to the holder in `before`. */
+  /** Whether the requester is the lock's current holder, is another pod, or cannot be identified. */
   readonly relation: RequesterRelationToHolder;
-  /** How the requester relates to the holder of a deleted predecessor. */
+  /**
+   * Whether the requester is the holder that the lock had before it was deleted, released or shortened, is another pod, or cannot be
+   * identified.
+   */
   readonly predecessorRelation: RequesterRelationToHolder;
 }
 
-/** Derives the input of the rules for one write. Never throws. */
+/** Derives the input of the admission rules for one write to a lock. Never throws. */
 export function ruleContextOf(write: LockWrite, facts: DecisionFacts, settings: Settings): RuleContext {
   const before = lockRecordOf(write.before);
   const after = lockRecordOf(write.after);
@@ -64,7 +68,10 @@ export function ruleContextOf(write: LockWrite, facts: DecisionFacts, settings: 
   };
 }
 
-/** Whether the requester may break the rules by this write: it is exempt, or it releases the lock as a member of `releasersGroup`. */
+/**
+ * Whether rule violations by this write must not be rejected: the requester is exempt, or releases the lock as a member of the group
+ * `lockwarden:releasers`.
+ */
 export function requesterMayBreakRules(context: RuleContext): boolean {
   const { write, transition, settings } = context;
   const releases = transition === 'release' || isReleaseCommand(context);
@@ -75,33 +82,41 @@ export function requesterMayBreakRules(context: RuleContext): boolean {
 }
 
 /**
- * Whether the write claims to come from `lockwarden release`, and leaves the lock without a holder. Anybody can claim that, so it permits
- * nothing.
+ * Whether the write presents itself as coming from `lockwarden release`, and leaves the lock without a holder. Any client can pretend that,
+ * so the result grants no permission.
  */
 export function isReleaseCommand({ write, after }: RuleContext): boolean {
   return (write.releaseReason ?? '') !== '' && after?.holder === null;
 }
 
-/** Whether the write takes a deleted lock, whose lease may still be live, under the identity of its last holder. */
+/**
+ * Whether the write takes a deleted or released lock under the identity of its last holder, while that holder's lease may still be live.
+ */
 export function reusesHolderOfDeletedLock({ predecessor, after }: RuleContext): boolean {
   return leaseMayBeLive(predecessor) && after?.holder === predecessor.holder;
 }
 
-/** Whether the write makes the holder's lease longer than it was. */
+/** Whether the write increases the lock's lease duration. */
 export function lengthensLease({ before, after }: RuleContext): boolean {
   const then = before?.leaseDurationMs ?? null;
   const now = after?.leaseDurationMs ?? null;
   return then !== null && now !== null && now > then;
 }
 
-/** Whether a renewal must be checked: it lengthens the lease, or the requester's pod used another identity or was superseded. */
+/**
+ * Whether a renewal is unusual enough to check who sent it: it lengthens the lease, the requester's pod last used another holder identity,
+ * or another pod has since taken over the requester's identity.
+ */
 export function renewalNeedsHolderCheck(context: RuleContext): boolean {
   const { before, write, facts } = context;
   const isAnother = requesterUsedAnotherIdentity(before?.holder ?? null, write.requester, facts.bindings);
   return isAnother || facts.bindings.requesterSuperseded || lengthensLease(context);
 }
 
-/** Whether the rules must wait for a lookup of the deleted lock's holder, because its process may have ended. */
+/**
+ * Whether the decision on a write to a deleted or released lock must wait for a lookup of the last holder's pod. If that holder's process
+ * has ended, its lease needs no more protection.
+ */
 export function needsHolderProcessLookup(context: RuleContext): boolean {
   const { predecessor, predecessorRelation, facts } = context;
   const { tombstone, bindings } = facts;

@@ -1,9 +1,9 @@
 /**
- * Decides on one write, given the known facts and the settings.
+ * Decides whether to allow or reject one write to a lock, given the policy settings and what the replica knows about the lock.
  *
- * The code is pure and never throws: no clock, no I/O, no state. State changes are returned as an `effect`, and lookups as a `question`.
- * The same input always gives the same decision, so any decision can be replayed.
- * The specification is docs/semantics.md; test/unit/core/semantics has a test for each of its clauses.
+ * The code is pure and never throws: no clock, no I/O, no state. A decision returns what the replica should remember as its `effect`, and a
+ * pod lookup that it needs as its `question`. The same input always gives the same decision, so any decision can be replayed. The
+ * specification is docs/semantics.md; test/unit/core/semantics has a test for each of its clauses.
  */
 import { timesAndTransitionsKeyOf } from './admitted.ts';
 import {
@@ -51,7 +51,7 @@ import { responsiblePolicyFor, type PolicyFloorSettings, type Settings } from '.
 import { isLastWriteARenewal, isRenewTimeSetBack, lockRecordOf } from './stamps.ts';
 import { mayBeSuccessorOfManagingPod, isTakeoverAllowedIfHolderDead } from './succession.ts';
 
-/** Judges a write to a lock. */
+/** Decides whether to allow or reject a write to a lock, and lists the rules that the write violates. */
 export function decide(write: LockWrite, facts: DecisionFacts, settings: Settings): Decision {
   const decision = decideBy(write, facts, settings);
   if (decision.outcome === 'Allow') return decision;
@@ -61,7 +61,11 @@ export function decide(write: LockWrite, facts: DecisionFacts, settings: Setting
   return cause === undefined ? decision : decideBy(write, facts, settings, cause.policy);
 }
 
-/** @param responsible the policy to name, instead of those that set the rules */
+/**
+ * Checks a write against the lock's settings and against every floor.
+ *
+ * @param responsible the policy to name in all violations, instead of the policies that set the violated rules
+ */
 function decideBy(
   write: LockWrite,
   facts: DecisionFacts,
@@ -117,8 +121,8 @@ function violationsIn(
 }
 
 /**
- * Whether a policy limits this finding to a warning, because the write is the holder's own renewal. While the holder's pod is unknown, any
- * requester that may be that pod counts as the holder.
+ * Whether a policy reduces a rule violation to a warning, because the write is the holder's own renewal. While the holder's pod is unknown,
+ * any requester that may be that pod counts as the holder.
  */
 function isSpared({ reason }: RuleFinding, { settings, transition, relation, facts }: RuleContext): boolean {
   const mayBeHolder = relation === 'own' || (relation === 'unknown' && facts.bindings.holderPod === null);
@@ -126,8 +130,8 @@ function isSpared({ reason }: RuleFinding, { settings, transition, relation, fac
 }
 
 /**
- * Merges the violations of the team's settings with those of a floor, one for each reason. If both would reject, the floor's policy is
- * named, because changing the team's policy would not help.
+ * Merges the violations found under a team's LockPolicy with those found under a floor, keeping one violation for each rule. If both checks
+ * would reject the write, the floor's policy is named, because changing the team's policy would not help.
  */
 function withViolationsOfFloor(own: readonly Found[], ofFloor: readonly Found[]): readonly Found[] {
   const all = [...own];
@@ -146,8 +150,8 @@ function violationOf(finding: RuleFinding, context: RuleContext): Violation {
   const asked = milderEnforcement(settings.enforcement[finding.reason], finding.atMost ?? 'Deny');
   const exempt = requesterMayBreakRules(context);
   const clause = exempt && finding.clause === 'U15' ? 'U14' : finding.clause;
-  // A handover by a keeper (U20) and the takeover of a dead holder (U21) do not count as capped: set to `Deny`, they are rejected as early
-  // takeovers (U15).
+  // Two early takeovers are allowed by default: by the pod that stored the current holder (U20), and after the holder's process has ended
+  // (U21). Setting their rules to `Deny` does reject them, as ordinary thefts (U15), so they are not marked as impossible to reject.
   const isWeak = (finding.atMost ?? 'Deny') !== 'Deny' && clause !== 'U20' && clause !== 'U21';
   const isCapped = exempt || isWeak;
   return {
@@ -186,26 +190,34 @@ function effectOf(context: RuleContext): WriteEffectOnLockMemory | null {
   };
 }
 
-/** What the replica must remember of a write that deletes, releases or shortens a held lock. Null for other writes. */
+/**
+ * The note that the replica must keep about a write that deletes, releases or shortens a held lock: the lock's last state, and who ended
+ * the lease. Null for other writes.
+ */
 function endingOf(context: RuleContext): WriteEffectOnLockMemory | null {
   const { write, before, transition, relation } = context;
   const state = write.before;
   if (state === null || before?.holder == null) return null;
   if (transition === 'delete')
     return state.terminating ? null : { kind: 'ended', state, attribution: attributionOf(context) };
-  // The holder may be removing the last finalizer.
+  // An update by the holder of a terminating lock may be removing the last finalizer, so it counts as the holder's own deletion.
   if (transition === 'unchanged' && state.terminating && relation === 'own')
     return { kind: 'ended', state, attribution: 'holder' };
   if (transition !== 'release' && transition !== 'shorten') return null;
   const attribution = isSuspected(context) ? 'suspected' : attributionOf(context);
   const isSettled = attribution === 'holder' || attribution === 'system';
-  // A release by somebody other than the holder has passed because the settings or the evidence allow it, so it leaves no tombstone.
+  // If somebody other than the holder was allowed to release the lock, the policy or the evidence permitted that. So the old lease is not
+  // remembered, and keeps no candidate out.
   return isSettled || isSuspected(context) ? { kind: 'ended', state, attribution, isEmptying: true } : null;
 }
 
-/** Whether a renewal makes `pod` the holder's pod. Otherwise a thief could become the holder with one harmless renewal. */
+/**
+ * Whether a renewal makes the renewing pod count as the holder's pod from then on. Not every renewal may do so, or a thief could pass for
+ * the holder after one harmless renewal.
+ */
 function carriesOn(holder: string, pod: PodRef, context: RuleContext): boolean {
-  // A second pod whose renewal passes for lack of proof must not replace the first as the holder's pod.
+  // When two pods share a holder identity, a renewal by the second pod may be allowed for lack of proof. The first pod must still count as
+  // the holder's pod afterwards.
   if (isSecondPodWithSameIdentity(context)) return false;
   const { facts, expiry } = context;
   const { bindings } = facts;
@@ -217,12 +229,16 @@ function carriesOn(holder: string, pod: PodRef, context: RuleContext): boolean {
     );
   if (holderPod.uid === pod.uid) return true;
   if (identityRefersToPod(holder, pod, holderPod) || isSharedIdentity(holder, bindings)) return true;
-  // The rule of one pod per identity (P5) lets the next pod in when the lease may have expired, so it must protect that pod from then on.
+  // If a policy allows only one pod per holder identity (P5), another pod may renew as soon as the lease may have expired. That pod must
+  // then become the holder's pod, so that the rule protects it.
   const isOver = isOnePodPerIdentityEnforced(context) ? expiry.verdict !== 'live' : !leaseMayBeLive(expiry);
   return identityMayBeResourceUid(holder, holderPod) && (holderProcess === 'ended' || isOver);
 }
 
-/** Whether an allowed write ends the lease of somebody else, whose process may still run. */
+/**
+ * Whether an allowed write releases, shortens or deletes the lock of a holder other than the requester, while that holder's process may
+ * still run.
+ */
 export function endsLeaseOfAnotherHolder(
   { before, requester }: LockWrite,
   { transition, effect }: Decision,
@@ -239,8 +255,8 @@ function namesAnotherReplica(holder: string, pod: PodRef): boolean {
 }
 
 /**
- * Whether the write takes or renews the lock, and so links its holder identity to the requester's pod. Shortening does not count: some
- * clients release the lock that way.
+ * Whether the write takes or renews the lock, and so shows that the requester's pod uses the written holder identity. Shortening the lease
+ * does not count, because some clients release the lock that way.
  */
 function asserts({ transition, write, before, after }: RuleContext): boolean {
   if (transition === 'create-held' || transition === 'acquire' || transition === 'takeover') return true;
@@ -250,8 +266,8 @@ function asserts({ transition, write, before, after }: RuleContext): boolean {
 }
 
 /**
- * Attributes a release, shortening or deletion that was allowed before the state of the holder's process was known. Returns null for other
- * writes, and if the state is still unknown.
+ * Determines who released, shortened or deleted a lock (the holder, the system or somebody else), once a late lookup of the holder's pod
+ * has finished. Null for other writes, and if the state of the holder's process is still unknown.
  */
 export function whoEndedLeaseAfterPodLookup(
   write: LockWrite,
@@ -269,25 +285,28 @@ function attributionOf(context: RuleContext): LeaseEndedByOrSuspected {
   if (requesterMayBreakRules(context)) return 'system';
   if (isControlPlaneDeleter(write.requester))
     return mayBeGarbageCollector(write.requester) ? collectedFor(context) : 'system';
-  // Clearing up after a holder that has ended is housekeeping, whoever does it.
+  // If the holder's process has ended, releasing or deleting its lock counts as harmless cleanup, whoever does it.
   if (facts.bindings.holderProcess === 'ended') return 'system';
   if (relation === 'own') return 'holder';
   if (relation === 'foreign') return 'other';
-  // The pod that took the lock has ended, and another one has renewed since. So the identity names a resource that any pod may look after.
+  // The pod that took the lock has ended, and another pod has renewed since. So the holder identity names a resource and not a pod, and any
+  // pod may release the lock as its holder.
   if (facts.bindings.holderProcess === 'outlived') return 'holder';
   return facts.bindings.holderProcess === 'unknown' ? 'suspected' : 'unknown';
 }
 
 /**
- * Who is responsible for a deletion by the garbage collector, which is never the holder. Such deletions are routine, so the lease stays
- * protected only if the holder's process may still run.
+ * Classifies the garbage collector's deletion of a lock, which never counts as the holder's own. Such deletions are routine, so the lease
+ * stays protected only if the holder's process may still run.
  */
 function collectedFor({ relation, facts }: RuleContext): LeaseEndedByOrSuspected {
   if (relation === 'foreign') return 'other';
   return facts.bindings.holderProcess === 'unknown' ? 'suspected' : 'system';
 }
 
-/** Whether the write releases or shortens a live lease, and passes only because the process lookup gave no answer in time. */
+/**
+ * Whether the write releases or shortens a live lease, and is allowed only because the lookup of the holder's pod gave no answer in time.
+ */
 function isSuspected(context: RuleContext): boolean {
   const { transition, expiry, relation, facts } = context;
   if (requesterMayBreakRules(context)) return false;
@@ -297,7 +316,10 @@ function isSuspected(context: RuleContext): boolean {
   );
 }
 
-/** The lookup that the decision needs, if any. The only kind of lookup is whether the holder's process still runs. */
+/**
+ * The pod lookup that the decision needs in order to learn whether the holder's process still runs. Null if the decision does not depend on
+ * that.
+ */
 function questionOf(context: RuleContext): HolderProcessLookup | null {
   const { facts, write, transition, expiry, relation } = context;
   if (isReleaseCommand(context) && needsHolderProcessLookup(context)) return aboutPredecessor(context);
@@ -334,8 +356,8 @@ function aboutPredecessor(context: RuleContext): HolderProcessLookup | null {
 }
 
 /**
- * The lookup that could turn an early takeover (U15) into a handover by a keeper (U20) or the takeover of a dead holder (U21). Unlike
- * `Decision.question` it is optional: the decision stands without it.
+ * The pod lookup that could justify an early takeover, by showing that the holder's process has ended (U21), or that the pod which managed
+ * the lock for others was replaced (U20). The lookup is optional: without it, the takeover counts as a theft (U15).
  */
 export function processLookupForEarlyTakeover(
   write: LockWrite,
@@ -352,7 +374,9 @@ export function processLookupForEarlyTakeover(
   return question && { ...question, asksForDeath: true };
 }
 
-/** Builds the lookup for the holder's process in `pod`. Null if the lock is free or the pod is unknown. */
+/**
+ * Builds the request to look up whether the holder's process still runs in the given pod. Null if the lock is free or the pod is unknown.
+ */
 export function holderProcessLookupFor(
   pod: PodRef | null,
   state: LockState | null,
@@ -364,7 +388,10 @@ export function holderProcessLookupFor(
   return mayBeCarriedOn ? { ...question, mayBeCarriedOn } : question;
 }
 
-/** Whether the decision needs to know who deletes the lock, either to reject the deletion or to leave a tombstone. */
+/**
+ * Whether it matters if the requester of a deletion is the holder: either the policy rejects deletions by others, or the deleted lock's
+ * lease must stay protected.
+ */
 function isAttributed({ write, settings }: RuleContext): boolean {
   if (write.before?.terminating === true) return false;
   if (isControlPlaneDeleter(write.requester)) return mayBeGarbageCollector(write.requester) && !write.dryRun;

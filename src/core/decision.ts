@@ -1,6 +1,4 @@
-/**
- * The answer to one write: pure data, so that it can be logged, replayed and compared.
- */
+/** The types of lockwarden's decision on one write to a lock. A decision is pure data, so that it can be logged, replayed and compared. */
 import type { Expiry } from './expiry.ts';
 import type { PodRef, HolderProcessLookup } from './facts.ts';
 import type { LockState } from './lock.ts';
@@ -8,64 +6,81 @@ import type { Enforcement, ViolationReason } from './reasons.ts';
 import type { ResourceVersion } from './resource-version.ts';
 import type { LockWriteKind } from './transition.ts';
 
-/** Clauses of docs/semantics.md, one or more to a rule. */
+/** The ids of the clauses in the specification, docs/semantics.md. Each admission rule implements one or more clauses. */
 export type SpecClauseId =
   | 'C3' | 'C4' | 'U3' | 'U6' | 'U7' | 'U8' | 'U11' | 'U12' | 'U13' | 'U14' | 'U15' | 'U16' | 'U17' | 'U18' | 'U19'
   | 'U20' | 'U21' | 'D4' | 'S1' | 'S2' | 'W1' | 'W2' | 'W3' | 'W4' | 'P1' | 'P2' | 'P3' | 'P4' | 'P5'; // prettier-ignore
 
-/** A rule's finding, with its enforcement under the effective settings. `message` is one human-readable sentence. */
+/**
+ * A rule that a write breaks, with the action (`Deny`, `Warn` or `Audit`) that the effective policy sets for that rule. `message` is one
+ * human-readable sentence.
+ */
 export interface Violation {
   readonly clause: SpecClauseId;
   readonly reason: ViolationReason;
   readonly enforcement: Enforcement;
   readonly message: string;
-  /** The violation would not reject the write even if its rule were set to `Deny`: the evidence is weak, or the requester is exempt. */
+  /**
+   * Set if the violation would not reject the write even if a policy set its rule to `Deny`, because the evidence is weak or the requester
+   * is exempt.
+   */
   readonly isCapped?: true;
 }
 
-/** Who deleted, released or shortened a held lock. It decides whether the old lease stays protected by a tombstone. */
+/**
+ * Who deleted, released or shortened a held lock. After the `holder` or the `system`, any candidate may take the lock at once. After some
+ * `other` writer, takeovers are rejected until the old lease expires; after an `unknown` writer, they cause a warning.
+ */
 export type LeaseEndedBy = 'holder' | 'system' | 'other' | 'unknown';
 
 /**
- * Who deleted, released or shortened a lock, before the lookup of the holder's pod has finished. `suspected` becomes `other` if the
- * holder's process was running.
+ * Who deleted, released or shortened a lock, with the extra value `suspected` for as long as the lookup of the holder's pod has no result.
+ * `suspected` becomes `other` (not the holder) if the holder's process turns out to be running.
  */
 export type LeaseEndedByOrSuspected = LeaseEndedBy | 'suspected';
 
-/** The object and resource version that a write was made for. The API server can store the write only in their place. */
+/**
+ * The object and resource version that a write is meant to replace. The API server stores the write only if that version is still the
+ * current one.
+ */
 export interface WriteTargetVersion {
-  /** The object's uid. Empty if it is not known. */
+  /** The uid of the lock object that the write was made for. Empty if the uid is not known. */
   readonly uid: string;
   /** The resource version that the write replaces: `nothing` for a creation, and null if it is not known. */
   readonly replaces: ResourceVersion | 'nothing' | null;
 }
 
 /**
- * A fact for this replica to remember once it sees the write stored: which identity the requester's pod wrote, or who deleted the lock.
- * Dry runs, rejected writes and writes that show neither have no effect.
+ * The information that a replica remembers from an allowed write, once it sees the write stored: which holder identity the requester's pod
+ * wrote, or who deleted or released the lock. Dry runs and rejected writes leave no such information.
  */
 export type WriteEffectOnLockMemory =
   | (WriteTargetVersion & {
       readonly kind: 'asserted';
       readonly holder: string;
       readonly renewTime: string | null;
-      /** The requester's pod. Null if its token is bound to no pod, or if it renews an identity that belongs to another pod. */
+      /**
+       * The pod that took or renewed the lock. Null if the requester's token is bound to no pod, or if the requester renews an identity
+       * that belongs to another pod.
+       */
       readonly pod: PodRef | null;
-      /** The write is a renewal: the lock had this holder before. */
+      /** Set if the write is a renewal and not a takeover: the lock had the same holder before. */
       readonly renews?: true;
       /**
-       * The rule of one pod per identity (P5) applies, and needs a shared fact from the present term. So an outdated fact is replaced, even
-       * if it names the same pod.
+       * Set if a policy allows only one pod per holder identity (P5). That rule needs a record of the holder's pod from the current
+       * leadership term, so this renewal replaces an outdated record even if it names the same pod.
        */
       readonly refreshes?: true;
     })
   /**
-   * The write leaves the lock without a holder, while a tombstone protects an earlier lease. `traces`: see `holderTracesOf`. `frees`:
-   * a forced release ends that protection.
+   * The write leaves the lock without a holder, while an earlier lease of the deleted or released lock is still protected. `traces` is the
+   * written times and transition count, by which the stored result is recognised. `frees` marks a forced release, which ends that
+   * protection.
    */
   | (WriteTargetVersion & { readonly kind: 'vacant'; readonly traces: string; readonly frees?: true })
   /**
-   * The write removes the lease in `state` from the object: it deletes the lock, or it releases it or shortens its lease (`isEmptying`).
+   * The write ends the lease that `state` shows. `isEmptying` is set if the write releases the lock or shortens the lease, and is absent if
+   * the write deletes the object.
    */
   | {
       readonly kind: 'ended';
@@ -76,14 +91,23 @@ export type WriteEffectOnLockMemory =
 
 export interface Decision {
   readonly outcome: 'Allow' | 'Deny';
-  /** The policy that is responsible for the first violation. Without a violation, the most specific policy, or `built-in defaults`. */
+  /**
+   * The name of the policy that set the strictest violated rule. Without a violation, the most specific policy for the lock, or `built-in
+   * defaults`.
+   */
   readonly policy: string;
   readonly transition: LockWriteKind;
-  /** Sorted by enforcement: Deny, Warn, Audit. Empty for nearly every write. */
+  /** The rules that the write breaks, strictest first: Deny, Warn, Audit. Empty for nearly every write. */
   readonly violations: readonly Violation[];
-  /** The state of the lease before the write, from the lock itself or from its tombstone. */
+  /**
+   * Whether the lease was live before the write. For a deleted or released lock, this describes the earlier lease that the replica
+   * remembers.
+   */
   readonly expiry: Expiry;
   readonly effect: WriteEffectOnLockMemory | null;
-  /** If not null, the caller should look up this process and decide again, because its state can change the decision. */
+  /**
+   * A request to look up whether the holder's process still runs. If it is not null, the caller should make the lookup and decide again,
+   * because the answer can change the decision.
+   */
   readonly question: HolderProcessLookup | null;
 }

@@ -1,7 +1,7 @@
 /**
- * A lease that the lock object no longer shows, because the lock was deleted, released or shortened. Unless the holder did that itself, no
- * other candidate may take the lock until the lease has expired. A replica learns of it from its own watch, from another replica, or from
- * both.
+ * Remembers a lease that the lock object does not show any more, because the lock was deleted, released or shortened. Unless the holder did
+ * that itself, no other candidate may take the lock until the lease has expired. A webhook replica learns of such a lease from its own
+ * watch, from another replica, or from both.
  */
 import type { LeaseEndedByOrSuspected } from './decision.ts';
 import type { PodRef } from './facts.ts';
@@ -12,31 +12,40 @@ import type { ObservedStoredLock } from './stored.ts';
 import type { MonotonicMs, ServerMs } from './time.ts';
 
 export interface DeletedOrReleasedLease {
-  /** The last stored state of the lock that showed the lease. */
+  /** The last stored state of the lock before it was deleted, released or shortened. */
   readonly promise: ObservedStoredLock;
-  /** Who deleted, released or shortened the lock. Null if this replica did not review that write. */
+  /** Who deleted, released or shortened the lock. Null if this replica did not get the admission request for that write. */
   readonly by: LeaseEndedByOrSuspected | null;
-  /** The object stayed: the lock was released, or its lease was shortened. */
+  /** True if the lock was released or its lease was shortened, and false if the object was deleted. */
   readonly isEmptying: boolean;
 }
 
-/** A lease whose lock was deleted, released or shortened, with what other replicas have shared about it. */
+/**
+ * The last lease of a lock that was deleted, released or shortened, combining what this webhook replica saw with what other replicas have
+ * shared.
+ */
 export interface EndedLeaseWithSharedFacts {
   readonly promise: ObservedStoredLock;
   readonly by: LeaseEndedByOrSuspected;
   readonly holderPod: PodRef | null;
-  /** When the lease has expired at the latest. Null if no replica has said so. */
+  /**
+   * The time by which the deleted or released lock's lease has certainly expired, on the API server's clock. Null if no replica has shared
+   * that time.
+   */
   readonly spentBy: ServerMs | null;
 }
 
-/** Whether a lease needs no more protection: its holder has released it or has ended, or a policy permits what was done. */
+/**
+ * Whether a lock was deleted or released legitimately, so that its lease needs no more protection: the holder did it, the holder's process
+ * had ended, or the writer was exempt.
+ */
 export function isEndedByHolderOrSystem(by: LeaseEndedByOrSuspected | null): by is 'holder' | 'system' {
   return by === 'holder' || by === 'system';
 }
 
 /**
- * Chooses between two successive endings of a lease. A later write by an unknown author, such as the deletion of a shortened Lease, does
- * not replace an earlier write by somebody other than the holder.
+ * Chooses which write to remember when a lease is cut off twice, for example shortened and then deleted. The later write wins, unless its
+ * writer is unknown and the earlier write came from somebody other than the holder.
  */
 export function endedLeaseToRemember(
   earlier: DeletedOrReleasedLease | null,
@@ -47,7 +56,8 @@ export function endedLeaseToRemember(
 }
 
 /**
- * Merges what this replica saw of a lease's end with the fact that another replica shared. The result does not depend on which came first.
+ * Merges what this webhook replica saw of a lock's deletion or release with what another replica has shared about it. The result does not
+ * depend on which information arrived first.
  */
 export function mergeEndedLeaseWithSharedFact(
   own: DeletedOrReleasedLease | null,
@@ -60,14 +70,14 @@ export function mergeEndedLeaseWithSharedFact(
       own.by === null || own.by === 'suspected' ? attribution : leastSuspiciousDeleter(own.by, attribution);
     return { promise: own.promise, by, holderPod, spentBy };
   }
-  // Holders release their locks all the time, and replicas share no fact about that. So a release counts as the holder's until a replica
-  // reports otherwise.
+  // Holders release their locks all the time, and webhook replicas do not tell each other about that. So a release by an unknown writer
+  // counts as the holder's own, until a replica reports otherwise.
   const isSilent = own === null || (own.isEmptying && own.by === null);
   if (fact !== null && (isSilent || fact.version > own.promise.version)) return toldEnding(fact, at);
   return isSilent ? null : { promise: own.promise, by: own.by ?? 'unknown', holderPod: null, spentBy: null };
 }
 
-/** Whether a shared deletion is about the lease in `state`. */
+/** Whether a deletion or release that a replica has shared concerns the same object, holder and renewal as the given lock state. */
 export function isDeletionOfLease(fact: LockDeletionFact, state: LockState): boolean {
   const { holder, leaseDurationMs } = lockRecordOf(state) ?? {};
   return (
@@ -78,21 +88,24 @@ export function isDeletionOfLease(fact: LockDeletionFact, state: LockState): boo
   );
 }
 
-/** Whether `after` shortens the lease of the same holder. That does not count as a renewal. */
+/** Whether an update keeps the lock's holder and reduces its lease duration. Such an update does not count as a renewal. */
 export function isLeaseShortened(before: LockState, after: LockState): boolean {
   const [then, now] = [lockRecordOf(before), lockRecordOf(after)];
   if (then === null || now === null || before.uid !== after.uid || then.holder !== now.holder) return false;
   return (now.leaseDurationMs ?? Infinity) < (then.leaseDurationMs ?? 0);
 }
 
-/** Whether a lock shows no trace of a holder. */
+/** Whether a lock looks as if nobody has ever held it: it has no holder, no renew or acquire time, and no transitions. */
 export function wasLockNeverHeld(record: LockRecord | null): boolean {
   if (record === null) return true;
   const { holder, renewTime, acquireTime, transitions } = record;
   return holder === null && renewTime === null && acquireTime === null && (transitions ?? 0) === 0;
 }
 
-/** Rebuilds an ending from a shared fact alone. The replica then knows only that the last renewal was stored before `at`. */
+/**
+ * Rebuilds the last lease of a deleted or released lock only from what another replica has shared. Of the last renewal, this replica has
+ * then observed only that it was stored before the given time.
+ */
 function toldEnding(fact: LockDeletionFact, at: MonotonicMs): EndedLeaseWithSharedFacts {
   const { version, holder, renewTime, attribution, holderPod, spentBy } = fact;
   const promise: ObservedStoredLock = {

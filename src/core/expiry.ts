@@ -1,21 +1,21 @@
 /**
  * Decides whether the holder's lease has expired, although any clock involved may be wrong.
  *
- * By storing a (holder, renew time) pair, a holder makes a "promise" to renew within its lease duration. Comparing the recorded renew time
- * with a clock fails in three ways: the holder's clock may be fast (a dead leader looks alive) or slow (a live leader looks dead), and
- * lockwarden's clock may be off by an hour or jump. So the recorded time is not trusted. Instead, the API server's stamps and this
- * replica's monotonic clock each give an interval for the promise's age. The intervals are intersected. If they contradict each other by
- * more than a write's latency explains (a suspended machine), their hull is used.
+ * Comparing the lock's renew time with a clock fails in three ways: the holder's clock may be fast (a dead leader looks alive) or slow (a
+ * live leader looks dead), and lockwarden's clock may be off by an hour or jump. So the renew time is not trusted. Instead, the API
+ * server's managedFields timestamps and this replica's monotonic clock each give an interval for the age of the last renewal. The intervals
+ * are intersected. If they contradict each other by more than a write's latency explains (a suspended machine), the interval that encloses
+ * them all is used. The sources of the age are:
  *
- * - observed: this replica saw the write in admission (maximum age) and stored (minimum age), or saw the stamp of that write.
- * - stamped: the managedFields entry that owns the renew time gives a minimum age. It gives a maximum age only if the recorded
- *   renew time agrees with the stamp, because the same manager may have written another field later. The promise is also
- *   younger than the last one that the watch has shown.
- * - recorded: there is only the holder's own claim, which gives no bound.
+ * - observed: this replica saw the renewal in admission (maximum age) and stored (minimum age), or saw the timestamp of that write.
+ * - stamped: the managedFields entry that owns the renew time gives a minimum age. It gives a maximum age only if the renew time agrees
+ *   with the entry's timestamp, because the same manager may have written another field later. The renewal is also younger than the last
+ *   renewal that the watch has shown.
+ * - recorded: there is only the renew time that the holder wrote, which gives no bound.
  *
- * The verdicts `live` and `expired` are proven. Anything else is `doubt`, which never causes a rejection. Every candidate gets the same
- * tolerance: clients that use the recorded time take over with a margin of about zero, and their clocks are only accurate to some
- * milliseconds (docs/decisions/0002-tolerance.md).
+ * The verdicts `live` and `expired` are proven. Anything else is `doubt`, which never causes a rejection. Every candidate may take over
+ * early by the same tolerance: clients that go by the renew time take over with a margin of about zero, and their clocks are only accurate
+ * to some milliseconds (docs/decisions/0002-tolerance.md).
  */
 import type { RenewalObservation } from './facts.ts';
 import { protectedLeaseDurationMaxMs, type LockState } from './lock.ts';
@@ -30,20 +30,26 @@ import {
   type ServerMs,
 } from './time.ts';
 
-/** The kind of evidence for the time since a lease was last renewed. */
+/**
+ * How the time of a lease's last renewal is known. `observed`: this replica saw the write. `stamped`: from the API server's managedFields
+ * timestamp. `recorded`: only from the renew time that the holder wrote, which is not trusted.
+ */
 export type RenewalTimeSource = 'observed' | 'stamped' | 'recorded';
 
 /**
- * The state of a lock's lease. `untimed`: held, but without a duration or a time to count it from, so nothing can be checked.
- * `free`: nobody holds it. Ages and durations in milliseconds.
+ * Whether a lock's lease is live, has expired, or is in doubt. Two verdicts have no lease to check: `free` (nobody holds the lock), and
+ * `untimed` (the lock is held, but has no duration or no time to count from).
  */
 export type Expiry = { readonly verdict: 'free' | 'untimed' } | HeldLeaseExpiry;
 
-/** The verdict on a held lock that has a duration, and a renew time or a stamped acquire time. */
+/**
+ * Whether the lease of a held lock is live, for a lock that has a lease duration and a time to count from: a renew time, or an acquire time
+ * with a managedFields timestamp.
+ */
 export interface HeldLeaseExpiry {
   readonly verdict: 'live' | 'expired' | 'doubt';
   readonly holder: string;
-  /** The lease duration, capped at `protectedLeaseMsMax`. */
+  /** The lock's lease duration, capped at one day, which is the longest that lockwarden protects a lease. */
   readonly leaseDurationMs: number;
   /** Bounds on the time since the last renewal was stored. `max` is Infinity if there is no upper bound. */
   readonly ageMs: Interval;
@@ -58,16 +64,19 @@ export function leaseMayBeLive(expiry: Expiry): expiry is HeldLeaseExpiry & { ve
   return expiry.verdict === 'live' || expiry.verdict === 'doubt';
 }
 
-/** LIMIT: API server clocks in one cluster agree within seconds. A stamp further ahead was forged, to hold the lock until then. */
+/**
+ * LIMIT: a managedFields timestamp is trusted only up to this far in the future. The API servers' clocks in one cluster agree within
+ * seconds, so a later timestamp was forged to keep the lock until then.
+ */
 const stampAheadMaxMs = 10_000;
 
 const unboundedAge: Interval = { min: 0, max: Infinity };
 
 /**
- * Decides whether the lease in `state` is live, has expired, or is in doubt.
+ * Decides whether a lock's lease is live, has expired, or is in doubt.
  *
- * @param now bounds on the API server's time of the write that is judged, in Unix milliseconds, or null when unknown
- * @param toleranceMs how early a write may be without being rejected, in milliseconds, at least 0
+ * @param now bounds on the API server's time of the write that is being checked, in Unix milliseconds, or null when unknown
+ * @param toleranceMs how long before the expiry a takeover is already allowed, in milliseconds, at least 0
  */
 export function expiryOf(
   state: LockState | null,
@@ -82,7 +91,8 @@ export function expiryOf(
   if (record.leaseDurationMs === null || time === null) return { verdict: 'untimed' };
   const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseDurationMaxMs);
 
-  // An observation cannot tell a new holder without a renew time from an old one whose renew time was removed.
+  // The replica's own observation is ignored for a lock without a renew time. It could not tell a new holder that writes no renew time from
+  // an old holder whose renew time was removed.
   const seen = renewTime === null ? null : observation;
   const isStamped = stamp !== null && now !== null;
   const isObserved = seen !== null && seen.isOfEarlierPair !== true;
@@ -98,8 +108,8 @@ export function expiryOf(
 }
 
 /**
- * Bounds on the API server's time of a write: the write's stamp, narrowed or widened by the replica's own estimate.
- * Null when neither exists.
+ * Bounds on the API server's time of a write: the write's managedFields timestamp, narrowed or widened by the replica's estimate of the API
+ * server's clock. Null if neither is known.
  */
 export function serverTimeBoundsOfWrite(
   stamp: ServerMs | null,
@@ -108,7 +118,8 @@ export function serverTimeBoundsOfWrite(
   if (stamp === null) return serverNow;
   const stamped = oneSecondIntervalFrom(stamp);
   if (serverNow === null) return stamped;
-  // The API servers' clocks disagree, or the write was delayed. Neither interval is reliable by itself.
+  // The write's timestamp cannot be reconciled with the replica's estimate of the time: the API servers' clocks differ, or the write was
+  // delayed. Neither is reliable by itself, so the result covers both.
   if (serverNow.isSpread === true || intersect(stamped, serverNow) === null)
     return enclosingInterval(stamped, serverNow);
   return { min: stamp, max: Math.min(stamped.max, serverNow.max) };
@@ -132,7 +143,8 @@ function stampedBounds(
     stamp <= now.max + stampAheadMaxMs &&
     recorded >= stamp - toleranceMs &&
     recorded <= stamp + serverTimestampResolutionMs + toleranceMs;
-  // INVARIANT: the client's renew time may only increase the age here. It never makes a lease younger than the API server's stamp says.
+  // INVARIANT: the renew time that the client wrote may only increase the lease's maximum age. It never makes a lease younger than the API
+  // server's managedFields timestamp says.
   if (agrees) return { min: age.min, max: Math.max(age.max, now.max - recorded) };
   return { min: age.min, max: Infinity };
 }
@@ -145,8 +157,8 @@ function ageSince(stamp: ServerMs, now: Interval): Interval {
 }
 
 /**
- * Intersects all bounds. If two miss each other by no more than the tolerance, the gap between them is used: a write is stamped before it
- * reaches the replica, and the clocks of API servers may differ.
+ * Intersects several estimates of a renewal's age. If two intervals miss each other by no more than the tolerance, the space between them
+ * is used: the API server timestamps a write before the replica sees it, and the clocks of API servers may differ.
  */
 function narrow(bounds: readonly Interval[], toleranceMs: number): Interval {
   let narrowed = unboundedAge;
@@ -158,7 +170,7 @@ function narrow(bounds: readonly Interval[], toleranceMs: number): Interval {
   return narrowed;
 }
 
-/** The gap between two disjoint intervals, or null if it is wider than `widthMax`. */
+/** The interval between two disjoint intervals, or null if it is wider than `widthMax`. */
 function gap(a: Interval, b: Interval, widthMax: number): Interval | null {
   const between = { min: Math.min(a.max, b.max), max: Math.max(a.min, b.min) };
   return between.max - between.min <= widthMax ? between : null;

@@ -1,20 +1,21 @@
-/**
- * A rule looks at one context and reports at most one finding.
- */
+/** The types of an admission rule and its result. A rule looks at one write to a lock, and reports at most one violation. */
 import type { RuleContext } from './context.ts';
 import type { SpecClauseId } from './decision.ts';
 import type { Enforcement, ViolationReason } from './reasons.ts';
 
-/** A rule's objection to a write. `atMost` caps the enforcement, for example if the evidence is too weak for a rejection. */
+/**
+ * A rule's objection to a write, before the policy is applied. `atMost` is the strictest action allowed for it, for example `Warn` if the
+ * evidence is too weak for a rejection.
+ */
 export interface RuleFinding {
   readonly clause: SpecClauseId;
   readonly reason: ViolationReason;
-  /** Replaces the reason's own text, if that would be wrong for this write. */
+  /** Replaces the rule's standard description in the violation message, if that description would be wrong for this write. */
   readonly summary?: string;
-  /** Details to add to the reason, as a lower-case phrase. May be empty. */
+  /** Details about this write that the violation message adds in parentheses, as a lower-case phrase. May be empty. */
   readonly detail: string;
   readonly atMost?: Enforcement;
-  /** The responsible policy, if the reason alone does not determine it. */
+  /** The policy to name in the violation message, if the violated rule alone does not determine the policy. */
   readonly policy?: string | undefined;
 }
 

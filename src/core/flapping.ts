@@ -1,22 +1,30 @@
 /**
- * Detects a lock that changes hands too often. Each change interrupts the work, and with
- * constant changes no candidate gets any done. Only observed changes count, because clients may write anything into
- * `leaseTransitions`.
+ * Detects a lock whose holder changes too often. Each change interrupts the leader's work, and with constant changes no candidate gets any
+ * done. Only changes that lockwarden has observed count, because clients may write anything into `leaseTransitions`.
  */
 import type { MonotonicMs } from './time.ts';
 
-/** The window in which changes are counted. LIMIT: the duration of a slow rollout of a few replicas. */
+/**
+ * The time window in which a lock's changes of holder are counted to detect flapping. LIMIT: about the duration of a slow rollout of a few
+ * replicas.
+ */
 export const flappingWindowMs = 600_000;
-/** This many changes in the window count as flapping. LIMIT: replacing three replicas one by one moves a lock at most three times. */
+/**
+ * A lock counts as flapping after this many changes of holder within the time window. LIMIT: a rollout that replaces three replicas one by
+ * one changes the holder at most three times.
+ */
 export const flappingHolderChangesMin = 4;
 
-/** A lock's last holder (even if it is free now), and the times of the latest changes of holder, oldest first. */
+/** A lock's most recent holder, even if that holder has released the lock, and the times of the latest changes of holder, oldest first. */
 export interface HolderChanges {
   readonly last: string;
   readonly changedAt: readonly MonotonicMs[];
 }
 
-/** Adds the observation that `holder` holds the lock at `at`. The same holder again, after a release, is no change. */
+/**
+ * Records that a holder was seen holding the lock at the given time. If the same holder takes the lock again after a release, that does not
+ * count as a change of holder.
+ */
 export function withObservedHolder(changes: HolderChanges, holder: string, at: MonotonicMs): HolderChanges {
   if (holder === changes.last) return changes;
   return { last: holder, changedAt: [...changes.changedAt, at].slice(-flappingHolderChangesMin) };

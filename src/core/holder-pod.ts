@@ -1,32 +1,43 @@
-/** Answers "which pod is this holder?", and says how certain the answer is. */
+/** Works out which pod is behind a holder identity, and how certain that answer is. */
 import type { PodRef } from './facts.ts';
 import type { LockRef } from './lock.ts';
 import { identityContainsPodName, withoutUuids, workloadOf } from './pod-names.ts';
 
 /**
- * `seen`: lockwarden saw the pod's token store the holder. `found`: the identity names a pod that exists and is old enough. `likely`: the
- * identity contains a name as workloads give them to their pods. `possible`: it begins with a host name, which may also be a node's or a
- * laptop's. The last two are guesses: the pod need not exist.
+ * How certain it is that a pod is a lock's holder. `seen`: lockwarden saw the pod's token write the holder identity. `found`: the identity
+ * names a pod that exists and is old enough. `likely`: the identity contains a name of the form that workloads give to their pods.
+ * `possible`: the identity begins with a host name, which may also be a node's or a laptop's. The last two are guesses: the pod need not
+ * exist.
  */
 export type PodCertainty = 'seen' | 'found' | 'likely' | 'possible';
 
-/** The pod behind a holder's identity. Its `uid` is empty if it is only a guess. */
+/** The pod behind a holder identity, with how certain that is. `uid` is empty if the pod's name was only guessed from the identity. */
 export interface ResolvedHolderPod extends PodRef {
   readonly certainty: PodCertainty;
 }
 
-/** LIMIT: client-go's identities are a host name (64) and a UUID; four times that is not a name any more. */
+/**
+ * LIMIT: a longer holder identity is neither searched for a pod name nor shared between webhook replicas. client-go's identities are a host
+ * name (64 characters) and a UUID, and four times a host name's length is not a name any more.
+ */
 export const holderIdentityLengthMax = 256;
-/** LIMIT: each name costs a request. The usual identities give one, and those with a prefix or a suffix up to three. */
+/**
+ * LIMIT: at most this many pod names are guessed from a holder identity, because looking up each name costs a request. The usual identities
+ * give one name, and those with a prefix or a suffix up to three.
+ */
 const namesMax = 4;
 
-/** The static pods behind these locks are called `COMPONENT-NODE`, and their identities begin with the node's name. */
+/**
+ * The control plane locks that static pods hold. Those pods are called `COMPONENT-NODE`, and their holder identities begin with the node's
+ * name.
+ */
 const controlPlaneLocks: readonly string[] = ['kube-scheduler', 'kube-controller-manager'];
 
 /**
- * The pod behind the holder of a lock. Null if the identity cannot name one.
+ * The pod behind a lock's holder: the known pod, or else a guess from the holder identity. Null if the identity contains no possible pod
+ * name.
  *
- * @param known the pod that replicas have seen or found for this holder, if any
+ * @param known the pod that webhook replicas have seen writing or have looked up for this holder, if any
  */
 export function resolveHolderPod(
   lock: Pick<LockRef, 'namespace' | 'name'>,
@@ -40,7 +51,7 @@ export function resolveHolderPod(
   return { namespace: lock.namespace, name, uid: '', certainty: isLikely ? 'likely' : 'possible' };
 }
 
-/** The names that the pod behind an identity may have, the most likely first. */
+/** The pod names that can be guessed from a holder identity, the most likely first. */
 export function possiblePodNamesInIdentity(holder: string): readonly string[] {
   if (holder.length > holderIdentityLengthMax) return [];
   const [first = [], ...later] = withoutUuids(holder)
@@ -51,22 +62,22 @@ export function possiblePodNamesInIdentity(holder: string): readonly string[] {
   const names = [whole, ...others.filter((each) => workloadOf(each) !== null)].filter(
     (each) => /^[-a-z0-9]+$/.test(each) && /[a-z]/.test(each) && identityContainsPodName(holder, each),
   );
-  // Names of a Deployment's pods come first, because no other text has their form by chance.
+  // Guessed names that look like a Deployment's pod name are ranked first, because no other text has that form by chance.
   const ofDeployments = names.filter((each) => workloadOf(each)?.kind === 'Deployment');
   return [...new Set([...ofDeployments, ...names])].slice(0, namesMax);
 }
 
-/** `a-b-c`, `a-b` and `a`. */
+/** The prefixes of a dash-separated name, longest first: `a-b-c` gives `a-b-c`, `a-b` and `a`. */
 function beginningsOf(parts: readonly string[]): readonly string[] {
   return parts.map((_, cut) => parts.slice(0, parts.length - cut).join('-'));
 }
 
-/** `b-c` and `c`. */
+/** The proper suffixes of a dash-separated name, longest first: `a-b-c` gives `b-c` and `c`. */
 function endingsOf(parts: readonly string[]): readonly string[] {
   return parts.slice(1).map((_, cut) => parts.slice(cut + 1).join('-'));
 }
 
-/** The name that kubeadm gives to the pod of a holder in the control plane; null for other locks. */
+/** The name of the kubeadm static pod that holds the lock of kube-scheduler or kube-controller-manager. Null for other locks. */
 export function staticPodName(
   { namespace, name }: Pick<LockRef, 'namespace' | 'name'>,
   holder: string,

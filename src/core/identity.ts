@@ -1,9 +1,9 @@
 /**
- * Decides whether a write comes from the holder. Replicas share a ServiceAccount and the object records no author. So the only evidence is
- * the pod in a bound token (`authentication.kubernetes.io/pod-uid`), compared with the pod that wrote the holder's identity. A mismatch
- * alone proves nothing, for two reasons. Some holders are not pods but a component, node or job, for which any pod of an operator may
- * write. And a holder may restart under the same identity (a StatefulSet's pod: same name, new uid) and renew unnoticed, because renewals
- * usually do not reach lockwarden.
+ * Decides whether a write comes from the lock's holder. Candidates share a ServiceAccount, and the lock records no author. So the only
+ * evidence is the pod in a bound token (`authentication.kubernetes.io/pod-uid`), compared with the pod that wrote the holder identity. A
+ * mismatch alone proves nothing, for two reasons. Some holders are not pods but a component, node or job, for which any pod of an operator
+ * may write. And a holder may restart under the same identity (a StatefulSet's pod: same name, new uid) and renew unnoticed, because
+ * renewals usually do not reach lockwarden.
  */
 import type { KnownHolderPods, PodRef } from './facts.ts';
 import { possiblePodNamesInIdentity } from './holder-pod.ts';
@@ -11,15 +11,15 @@ import type { LockWrite, Requester } from './lock.ts';
 import { identityContainsPodName, hostNameOf, hostInIdentity, uuidsIn } from './pod-names.ts';
 
 /**
- * How a requester relates to a holder. `own`: its pod took or renewed the lock for the holder, or is the pod that the identity names.
- * `foreign`: the holder is another pod, whose process may still run. `ask`: the result depends on whether that process runs. `unknown`: no
- * evidence either way.
+ * Whether a requester is the lock's holder. `own`: the requester's pod took or renewed the lock for the holder, or is the pod that the
+ * identity names. `foreign`: the holder is another pod, whose process may still run. `ask`: a lookup must first show whether the holder's
+ * process runs. `unknown`: there is no evidence either way.
  */
 export type RequesterRelationToHolder = 'own' | 'foreign' | 'ask' | 'unknown';
 
 /**
- * How `requester` relates to the identity `holder` (null: nobody), from the identities that its pod and the holder's pod have written
- * before.
+ * Decides whether a requester is the lock's holder or another pod, from the holder identities that the requester's pod and the holder's pod
+ * have written before. The result is `unknown` if the lock has no holder.
  */
 export function relationToHolder(
   holder: string | null,
@@ -31,7 +31,8 @@ export function relationToHolder(
   const pod = requesterPodOf(requester);
   if (holderPod === null) return pod !== null && namesFirst(holder, pod) ? 'own' : 'unknown';
   if (pod !== null && (pod.uid === holderPod.uid || hasAppointed(holder, pod, bindings))) return 'own';
-  // A StatefulSet's old and new pod have the same name. The identity means the new one, which has superseded the old.
+  // A recreated StatefulSet pod has the same name as the old pod. Once the new pod has written the holder identity, the old pod does not
+  // count as the holder.
   const isOlder = requesterSuperseded && identityContainsPodName(holder, holderPod.name);
   if (pod !== null && identityRefersToPod(holder, pod, holderPod) && !isOlder) return 'own';
   if (isSharedIdentity(holder, bindings)) return 'unknown';
@@ -40,7 +41,8 @@ export function relationToHolder(
     case 'outlived':
       return 'foreign';
     case 'abandoned':
-      // Requesters without a pod are allowed: whoever force-deletes a pod is expected to make sure that its process has stopped.
+      // The holder's pod was force-deleted. A requester that is not a pod is not treated as a thief, because whoever force-deletes a pod is
+      // expected to make sure that its process has stopped.
       return pod === null ? 'unknown' : 'foreign';
     case 'unasked':
       return 'ask';
@@ -51,12 +53,15 @@ export function relationToHolder(
   }
 }
 
-/** Whether the pod's name is the likeliest one in the identity. `hasPodName` comes first because it is cheap, and nearly always false. */
+/**
+ * Whether a pod's name is the most likely of the pod names that can be guessed from a holder identity. The substring test runs first,
+ * because it is cheap and nearly always false.
+ */
 function namesFirst(holder: string, { name }: PodRef): boolean {
   return identityContainsPodName(holder, name) && possiblePodNamesInIdentity(holder)[0] === name;
 }
 
-/** Whether the requester's pod last used an identity other than `holder` on this lock. */
+/** Whether the requester's pod last wrote another holder identity into this lock than the given one. */
 export function requesterUsedAnotherIdentity(
   holder: string | null,
   requester: Requester,
@@ -65,19 +70,24 @@ export function requesterUsedAnotherIdentity(
   return requester.pod !== null && requesterAsserted !== null && requesterAsserted !== holder;
 }
 
-/** Whether an identity belongs to `pod` alone: it contains the pod's name, or a UUID, which each process generates for itself. */
+/**
+ * Whether a holder identity belongs to the given pod alone: it contains the pod's name, or a UUID, which each process generates for itself.
+ */
 export function isIdentityOfOnePod(holder: string, pod: PodRef): boolean {
   return identityContainsPodName(holder, pod.name) || uuidsIn(holder).length > 0;
 }
 
-/** Whether the UUID in an identity may be the UID of a resource, such as a job. That is ruled out if the identity also names a pod or a host. */
+/**
+ * Whether a holder identity may be the UID of a resource, such as a job, and not a UUID that a process generated. That is ruled out if the
+ * identity contains the name of the holder's pod, or has the form `HOST_UUID`.
+ */
 export function identityMayBeResourceUid(holder: string, holderPod: PodRef): boolean {
   return !identityContainsPodName(holder, holderPod.name) && hostInIdentity(holder) === null;
 }
 
 /**
- * Whether an identity belongs to every pod that uses it: it names a component, a node or a job, or it is a UUID that another pod has
- * rightly renewed. A UUID that outlives its process names a resource, not a process.
+ * Whether any pod may use a holder identity: the identity names a component, a node or a job, or is a UUID that a second pod has
+ * legitimately renewed. A UUID that outlives its process names a resource, not a process.
  */
 export function isSharedIdentity(
   holder: string,
@@ -90,8 +100,8 @@ export function isSharedIdentity(
 }
 
 /**
- * Whether an identity means `pod`, although `holderPod` stored it. `pod` then has the same name, or was appointed. If both names occur in
- * the identity, it means the longer one: `db-1.db.svc` is not the pod `db`.
+ * Whether a holder identity refers to `pod`, although `holderPod` wrote it: `pod` was recreated under the same name, or `holderPod` wrote
+ * the identity on its behalf. If the identity contains both names, the longer name counts: `db-1.db.svc` does not mean the pod `db`.
  */
 export function identityRefersToPod(holder: string, pod: PodRef, holderPod: PodRef): boolean {
   if (!identityContainsPodName(holder, pod.name)) return false;
@@ -99,7 +109,7 @@ export function identityRefersToPod(holder: string, pod: PodRef, holderPod: PodR
   return pod.namespace === holderPod.namespace && pod.name.includes(hostNameOf(holderPod.name));
 }
 
-/** Whether `pod` appointed the holder: it stored another pod's identity, and that pod has renewed since. */
+/** Whether a pod made another pod the holder: it wrote the other pod's identity into the lock, and the other pod has renewed since. */
 function hasAppointed(holder: string, pod: PodRef, { holderPod, takenBy }: KnownHolderPods): boolean {
   if (takenBy?.uid !== pod.uid || holderPod === null) return false;
   return identityContainsPodName(holder, holderPod.name) && !identityContainsPodName(holder, pod.name);
@@ -120,12 +130,15 @@ export function requesterPodOf(requester: Requester): PodRef | null {
   return { namespace: account.namespace, name: requester.pod.name, uid: requester.pod.uid };
 }
 
-/** The API server itself, which elects in coordinated elections. */
+/** The user name of the API server itself, which writes the holder in coordinated leader elections. */
 export const apiServerUser = 'system:apiserver';
 export const garbageCollectorUser = 'system:serviceaccount:kube-system:generic-garbage-collector';
 /** The user of all controllers if kube-controller-manager runs without `--use-service-account-credentials`. */
 const controllerManager = 'system:kube-controller-manager';
-/** The API server, and the controllers that remove objects whose owner or namespace is gone. */
+/**
+ * The users whose deletions of locks are never rejected: the API server, and the controllers that remove objects whose owner or namespace
+ * is gone.
+ */
 export const controlPlaneDeleterUsers: readonly string[] = [
   apiServerUser,
   garbageCollectorUser,
@@ -133,19 +146,24 @@ export const controlPlaneDeleterUsers: readonly string[] = [
   controllerManager,
 ];
 
-/** Whether `requester` may be the garbage collector. Anybody who may write a lock can have it collected, with an owner that does not exist. */
+/**
+ * Whether a requester may be the garbage collector. Its deletions are not trusted blindly: anybody who may write a lock can have it
+ * collected, by adding an owner that does not exist.
+ */
 export function mayBeGarbageCollector({ username }: Requester): boolean {
   return username === garbageCollectorUser || username === controllerManager;
 }
 
-/** Whether a deletion by `requester` is the system's housekeeping, which is never rejected. */
+/**
+ * Whether a requester is the API server, the garbage collector or the namespace controller, whose deletions of locks are never rejected.
+ */
 export function isControlPlaneDeleter(requester: Requester): boolean {
   return controlPlaneDeleterUsers.includes(requester.username);
 }
 
 /**
- * The group for releasing a lock by hand, as `lockwarden release --force` does. Only users who may impersonate the group can
- * act as its members, so RBAC has decided this before a write arrives here.
+ * The user group whose members may release any lock, as `lockwarden release --force` does. Only users who may impersonate the group can act
+ * as its members, so RBAC has authorised them before a write reaches the webhook.
  * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/user-impersonation/
  */
 export const forcedReleaseUserGroup = 'lockwarden:releasers';
@@ -155,7 +173,10 @@ export function withReleasersGroup(write: LockWrite): LockWrite {
   return { ...write, requester: { ...requester, groups: [...requester.groups, forcedReleaseUserGroup] } };
 }
 
-/** Whether violations by `requester` only warn: the API server itself, and whomever the policy exempts. */
+/**
+ * Whether a requester is exempt, so that its rule violations only cause warnings. Exempt are the API server itself, and the users and
+ * groups that the policy lists.
+ */
 export function isExempt(
   requester: Requester,
   exempt: { readonly usernames: readonly string[]; readonly groups: readonly string[] },

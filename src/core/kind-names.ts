@@ -1,15 +1,18 @@
-/** The names of all kinds of lock, for users, for patterns and for the rules of Kubernetes. */
+/**
+ * The names of the lock kinds (Lease, ConfigMap, Endpoints) in the forms that help texts, regular expressions, and RBAC and admission rules
+ * need.
+ */
 import { lockKindApiInfo, lockKinds, type LockKind } from './lock.ts';
 
 const all = lockKinds.map((kind) => lockKindApiInfo[kind]);
 
-/** Alternatives for a regular expression, without parentheses. */
+/** Regular expression fragments that match any lock kind, such as `lease|configmap|endpoints`, without enclosing parentheses. */
 export const lockKindPatterns = {
-  /** The singular names, as in `lease/NAME`. */
+  /** Matches the lower-case singular name of any lock kind, as in `lease/NAME`. */
   singular: lockKinds.join('|').toLowerCase(),
-  /** The resource names, as in an API path. */
+  /** Matches the resource name of any lock kind, as in an API path: `leases`. */
   resource: all.map(({ resource }) => resource).join('|'),
-  /** As in the errors of the API server: `leases.coordination.k8s.io`. */
+  /** Matches the resource of any lock kind with its API group, as in the API server's error messages: `leases.coordination.k8s.io`. */
   qualified: all
     .map(({ group, resource }) => (group === '' ? resource : `${resource}.${group}`))
     .join('|')
@@ -18,10 +21,10 @@ export const lockKindPatterns = {
 
 const shortForms = lockKinds.map((kind) => `${kind.toLowerCase()}/NAME`);
 
-/** How users name a lock, for the help and for errors. */
+/** The text `lease/NAME, configmap/NAME or endpoints/NAME`, which help and error messages use to say how to name a lock. */
 export const lockArgumentFormsText = `${shortForms.slice(0, -1).join(', ')} or ${shortForms.at(-1)}`;
 
-/** The resources of some kinds, by API group. */
+/** The resource names of the given lock kinds, grouped by API group. */
 export function resourcesByGroup(
   kinds: readonly LockKind[],
 ): readonly { readonly group: string; readonly resources: readonly string[] }[] {

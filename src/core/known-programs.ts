@@ -1,14 +1,15 @@
 /**
- * The programs that break the rules of leases by design. Each is recognised by names alone, never by anything that a writer can put into a
- * lock. A `*` at the end of a name stands for any text. test/unit/core/thefts/known-programs.test.ts checks each entry.
+ * The table of third-party programs that break lease semantics by design, and get built-in exceptions. Each program is recognised only by
+ * names, never by content that a writer can put into a lock. A `*` at the end of a name stands for any text.
+ * test/unit/core/thefts/known-programs.test.ts checks each program.
  */
 
 interface Program {
-  /** The namespace in which the program is usually installed. */
+  /** The namespace in which this third-party program is usually installed. */
   readonly namespace: string;
-  /** The names of the program's locks that are ordinary elections, and stay protected. */
+  /** The names of this program's locks that are ordinary leader elections. They get no exception, and stay protected. */
   readonly elections: readonly string[];
-  /** Links to the program's code that shows the behaviour. */
+  /** Links to the source code that shows how the program breaks lease semantics. */
   readonly sources: readonly string[];
 }
 
@@ -16,18 +17,19 @@ interface Program {
 interface TakingByPriority extends Program {
   readonly habit: 'TakesByPriority';
   readonly locks: readonly string[];
-  /** A looser pattern for the names of the program's locks, which applies only in its usual namespace. */
+  /** A looser name pattern for the locks that this program may take early. The pattern applies only in the program's usual namespace. */
   readonly locksAtHome?: string;
 }
 
-/** A program with Leases that elect nobody. lockwarden does not check those Leases. */
+/** A program that uses some Leases for other purposes than leader election. lockwarden does not check those Leases. */
 interface ElectingNobody extends Program {
   readonly habit: 'ElectsNobody';
   readonly locks: readonly string[];
 }
 
 /**
- * A program whose ServiceAccount keeps Leases for nodes, overwrites their holders and removes their times. Such writes only cause warnings.
+ * A program whose ServiceAccount manages Leases on behalf of nodes, overwrites their holders and removes their times. Such writes only
+ * cause warnings.
  */
 interface KeepingForNodes extends Program {
   readonly habit: 'KeepsForNodes';
@@ -40,7 +42,8 @@ export const knownRuleBreakingPrograms = {
   Istio: {
     habit: 'TakesByPriority',
     namespace: 'istio-system',
-    // Other programs begin with `istio-` too. Some of these names end with the revision.
+    // Istio's locks are listed one by one, because the lock names of other programs begin with `istio-` too. Some of the names end with the
+    // Istio revision.
     locks: [
       'istio-analyze-leader',
       'istio-clustertrustbundle-controller-election',
@@ -73,7 +76,8 @@ export const knownRuleBreakingPrograms = {
     habit: 'KeepsForNodes',
     namespace: 'longhorn-system',
     account: 'longhorn-service-account',
-    // These are the elections of Longhorn's managers and CSI sidecars. The Lease of a shared volume has the volume's name.
+    // The ordinary leader elections of Longhorn's managers and CSI sidecars, which stay protected. The Leases that Longhorn overwrites
+    // belong to shared volumes, and have the volume's name.
     elections: ['longhorn-manager-*', 'driver-longhorn-io', 'external-*'],
     sources: [
       'https://github.com/longhorn/longhorn-share-manager/blob/master/pkg/server/share_manager.go',
@@ -91,7 +95,7 @@ export function knownProgramsWithBehavior<Habit extends KnownRuleBreakingProgram
   );
 }
 
-/** Whether `name` is one of `names`, in which a final `*` stands for any text. */
+/** Whether a name matches any of the given patterns, in which a final `*` stands for any text. */
 export function matchesAnyName(names: readonly string[], name: string): boolean {
   return names.some((each) => (each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : each === name));
 }

@@ -1,9 +1,10 @@
 /**
- * One replica's memory of one lock: an immutable record, and the pure function `next`, which applies an event to it.
+ * Everything that one webhook replica remembers about one lock: an immutable record, and a pure function that applies an event to that
+ * record.
  *
- * A holder's lease belongs to the lock's name, not to its object, and only time, the holder, or proof of the holder's end can end it. So
- * the lease outlives the object, whoever deleted that. docs/ARCHITECTURE.md gives an overview, `recall.ts` reads the record, and
- * test/search tries every order of its events.
+ * A holder's lease belongs to the lock's name, not to its object. Only time, the holder, or proof that the holder's process has ended can
+ * end the lease, so the lease outlives the object, whoever deleted that. docs/ARCHITECTURE.md gives an overview, `recall.ts` reads the
+ * record, and test/search tries every order of the events.
  */
 import * as writes from './admitted.ts';
 import type { LeaseEndedBy, WriteEffectOnLockMemory, LeaseEndedByOrSuspected } from './decision.ts';
@@ -34,28 +35,34 @@ import {
 import type { Interval, MonotonicMs } from './time.ts';
 
 export interface LockMemory {
-  /** The object that is stored under the lock's name. If it is held, it shows the current lease. */
+  /** The object that is currently stored under the lock's name, as this replica last saw it. Null if there is no such object. */
   readonly stored: ObservedStoredLock | null;
-  /** The last lease, if the lock was deleted, released or shortened since. The next takeover or renewal clears it. */
+  /** The lock's last lease, if the lock was deleted, released or shortened since. The next takeover or renewal clears this field. */
   readonly ending: DeletedOrReleasedLease | null;
-  /** The author of the deletion, while a finalizer keeps the object. */
+  /** Who deleted the lock (the holder, the system or somebody else), for as long as a finalizer keeps the object terminating. */
   readonly deleter: LeaseEndedByOrSuspected | null;
-  /** The resource version of the last takeover or renewal; 0: none was seen. */
+  /** The resource version of the lock's last takeover or renewal. 0 if this replica has seen neither. */
   readonly heldAt: ResourceVersion;
-  /** Before this resource version, a holder may have taken and released the lock unseen. */
+  /** Before this resource version, a holder may have taken and released the lock without this replica's watch showing it. */
   readonly unseenUntil: ResourceVersion;
-  /** Writes that were allowed here. They prove nothing until they are seen stored. */
+  /** The writes to the lock that this replica has allowed. They prove nothing until the replica sees them stored. */
   readonly admitted: readonly writes.AdmittedWrite[];
-  /** The facts that this replica publishes: writes that it has judged, and then seen stored. */
+  /**
+   * The information that this replica shares with the other replicas: which pod took the lock and who deleted it, from writes that this
+   * replica allowed and then saw stored.
+   */
   readonly own: SharedLockFacts;
-  /** All facts that this replica knows: `own`, merged with those of the other replicas. */
+  /**
+   * All that this replica knows about which pods held the lock and who deleted it: its own observations, merged with those that other
+   * replicas have shared.
+   */
   readonly known: SharedLockFacts;
   readonly renewTimes: RecentRenewTimesByHolder;
-  /** When the replica last learnt something that must outlive the object. */
+  /** When the replica last learnt something about the lock that it must remember even after the object is deleted. */
   readonly learntAt: MonotonicMs | null;
 }
 
-/** The memory of a lock that has never been seen. */
+/** The initial state of a replica's memory of a lock, before the replica has seen the lock. */
 export const emptyLockMemory: LockMemory = {
   stored: null,
   ending: null,
@@ -69,7 +76,10 @@ export const emptyLockMemory: LockMemory = {
   learntAt: null,
 };
 
-/** `serverNow` bounds the API server's time. Without it, the end of a lease cannot be shared with other replicas. */
+/**
+ * Bounds on the API server's time of an event. While they are null, a lock's deletion or release cannot be shared with other replicas,
+ * because the latest expiry of its lease cannot be computed.
+ */
 interface ServerTime {
   readonly serverNow: Interval | null;
 }
@@ -77,26 +87,35 @@ interface ServerTime {
 type Moment = ServerTime & { readonly at: MonotonicMs };
 
 export type LockMemoryEvent =
-  /** This replica has allowed a write. */
+  /** The event that this webhook replica has allowed a write to the lock. The write may still fail to be stored. */
   | { readonly kind: 'admitted'; readonly effect: WriteEffectOnLockMemory; readonly at: MonotonicMs }
-  /** A watch, a list or a request shows a stored state of the lock. */
+  /** The event that a watch, a list or the old object of an admission request shows a stored state of the lock. */
   | ({ readonly kind: 'shown'; readonly state: LockState; readonly source: LockStateSource } & Moment)
-  /** The object is gone. `state` is its last one, or null if only its absence was noticed. */
+  /** The event that the lock object was deleted. `state` is the object's last state, or null if only its absence was noticed. */
   | ({ readonly kind: 'gone'; readonly state: LockState | null } & Moment)
-  /** A pod lookup has finished after its review was answered, and tells who deleted, released or shortened the lock in `state`. */
+  /**
+   * The event that a lookup of the holder's pod has finished after the admission request was answered. The result tells who deleted,
+   * released or shortened the lock.
+   */
   | ({ readonly kind: 'attributed'; readonly state: LockState; readonly by: LeaseEndedBy } & ServerTime)
-  /** A pod was found for the holder in `stored`, by its name. */
+  /** The event that the holder's pod was found by looking up the pod name in the holder identity. */
   | { readonly kind: 'found'; readonly stored: ObservedStoredLock; readonly pod: PodRef }
-  /** Facts have arrived from another replica, or from this one before its restart. */
+  /**
+   * The event that shared information about the lock's holder pods or deletion has arrived, from another replica or from this replica
+   * before its restart.
+   */
   | { readonly kind: 'shared'; readonly facts: SharedLockFacts; readonly at: MonotonicMs }
-  /** The namespace was deleted, which has ended its processes. */
+  /** The event that the lock's namespace was deleted. The processes in the namespace have ended with it, so no lease needs protection. */
   | { readonly kind: 'namespace deleted' }
-  /** etcd was restored from a backup, and its versions go on from `version`. */
+  /** The event that etcd was restored from a backup, so that resource versions continue from the older `version`. */
   | { readonly kind: 'restored'; readonly version: ResourceVersion };
 
 type EventOf<Kind> = Extract<LockMemoryEvent, { kind: Kind }>;
 
-/** LIMIT: other replicas only need the current holder's pod and the pods that it superseded. */
+/**
+ * LIMIT: a replica shares at most this many records of which pod wrote which holder identity. Other replicas only need the current holder's
+ * pod and the pods that it replaced.
+ */
 const ownAssertionsMax = 4;
 
 export function nextLockMemory(memory: LockMemory, event: LockMemoryEvent): LockMemory {
@@ -123,7 +142,8 @@ export function nextLockMemory(memory: LockMemory, event: LockMemoryEvent): Lock
       return revoked({ ...memory, ending: null, deleter: null, admitted });
     }
     case 'restored': {
-      // Admitted writes are kept, because they may have been stored just now.
+      // The writes that this replica has allowed are remembered across an etcd restore, because they may have been stored after the
+      // restore.
       const { admitted, known, learntAt } = memory;
       return { ...emptyLockMemory, admitted, known: facts.factsUpToVersion(known, event.version), learntAt };
     }
@@ -147,20 +167,23 @@ function shown(before: LockMemory, event: EventOf<'shown'>): LockMemory {
 }
 
 /**
- * Drops the remembered object if the lock was recreated, or etcd was restored. A list or a request may show a lock without the events that
- * led to it.
+ * Forgets the remembered lock object if the lock was recreated, or etcd was restored. Unlike a watch, a list or an admission request can
+ * show the new object without the events that led to it.
  */
 function withoutOtherObject(memory: LockMemory, event: EventOf<'shown'>): LockMemory {
   const { state, source } = event;
   const last = memory.stored?.state;
   if (last === undefined || source === 'watch') return memory;
   if (last.uid !== state.uid) return gone(memory, { ...event, kind: 'gone', state: null });
-  // A list never shows an older version than was seen before, unless etcd was restored.
+  // A list response never has an older resource version of the lock than was seen before, unless etcd was restored from a backup.
   const hasGoneBack = source === 'list' && state.version !== null && state.version < (last.version ?? 0);
   return hasGoneBack ? nextLockMemory(memory, { kind: 'restored', version: state.version }) : memory;
 }
 
-/** Applies a stored state, which ends the previous lease, starts or renews a lease, or does neither. */
+/**
+ * Updates the memory of a lock with a newly stored state. A release or a shortened lease is remembered together with its writer, and a
+ * takeover or renewal clears that record.
+ */
 function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: LockStateSource): LockMemory {
   const { stored: previous, admitted } = memory;
   const { state, holder, version } = stored;
@@ -187,8 +210,9 @@ function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: Loc
 }
 
 /**
- * Who deleted an object that a finalizer keeps. If the lease is renewed after the deletion began, its holder has not ended it, whoever
- * began the deletion. The removal of the finalizer cannot decide this, because it may be part of a plain renewal.
+ * Who counts as the deleter of a terminating lock that a finalizer keeps. If the lease is renewed after the deletion began, the holder has
+ * not given up the lock, whoever began the deletion. The write that removes the finalizer cannot decide this, because it may be part of an
+ * ordinary renewal.
  */
 function deleterOf(
   { stored: previous, deleter, admitted }: LockMemory,
@@ -207,7 +231,8 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   const previous = memory.stored;
   const promise =
     state === null ? previous : nextStoredLock(previous, state, 'list', { min: -Infinity, max: at });
-  // The memory must outlive the object, so that a shared fact that arrives late is recognised as older than the last holder.
+  // The memory of a lock that had a holder must outlive the object. A late report from another replica can then be recognised as older than
+  // the last holder.
   const learntAt = memory.heldAt > 0 ? at : memory.learntAt;
   const ends = writes
     .admittedLeaseEndingWrites(memory.admitted)
@@ -216,7 +241,8 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   const without = { ...memory, stored: null, deleter: null, admitted, learntAt };
   if (promise?.holder == null) return without;
   const isShown = previous?.state.uid === promise.state.uid && isSameRenewal(previous, promise);
-  // If the watch has missed the deletion, it may also have missed a renewal or a release.
+  // If the watch has missed the lock's deletion, it may also have missed a renewal or a release. The old objects of the allowed writes may
+  // then be newer than the last watched state.
   const last = state === null ? writes.newestLockStateBeforeEnding(ends, promise.state) : previous?.state;
   const ender = last && writes.whoEndedLease(ends, last, state === null ? undefined : 'deleted');
   const by = isShown ? (ender ?? memory.deleter) : null;
@@ -241,14 +267,15 @@ function attributed(memory: LockMemory, { state, by, serverNow }: EventOf<'attri
   return published({ ...memory, admitted, ending: { ...ending, by } }, serverNow);
 }
 
-/** Ties the holder to the pods of the admitted writes that turned `previous` into the stored state. */
+/** Records which pod took or renewed the lock, by matching the newly stored state with the writes that this replica has allowed. */
 function withAuthors(
   memory: LockMemory,
   previous: ObservedStoredLock | null,
   source: LockStateSource,
 ): LockMemory {
   const { stored, admitted, known } = memory;
-  // A renewal that is known to be stored gets no second author: another write of it is a retry or a fake.
+  // If this renewal was already seen stored, no second pod is recorded as its writer: another request with the same content is a retry or a
+  // forgery.
   if (stored?.holder == null || (previous !== null && isSameRenewal(previous, stored))) return memory;
   const isNewHolder = previous?.holder !== stored.holder;
   const knownPod = isNewHolder ? null : podIfSeenWritingLock(holderPodOf(previous, known.asserted, Infinity));
@@ -261,8 +288,8 @@ function withAuthors(
   const authors = exact.filter((write) => isTaking(write) || isNews(write));
   const renewed = authors.reduce((each, { pod }) => withAuthor(each, stored, pod), memory);
   if (!isNewHolder || exact.some(isTaking)) return renewed;
-  // The holder has renewed since it took the lock, so the stored state matches no allowed takeover. Guess which one it was only for a
-  // request, whose copy of the memory is discarded.
+  // The holder has renewed since it took the lock, so the stored state matches none of the allowed takeovers exactly. The last allowed
+  // takeover is assumed only while answering an admission request, because that works on a temporary copy of the lock's memory.
   const taking = source === 'request' ? claims.findLast(isTaking) : undefined;
   if (taking === undefined && authors.length === 0) return memory;
   const heldFrom = versionPlus(stored.version, -1);
@@ -284,18 +311,20 @@ function withAuthor(
     ...facts.acquireTimeAndTransitionsOf(lockRecordOf(state)),
   };
   const told = withOwn(memory, { asserted: [assertion], deleted: null });
-  // A state without a resource version is ordered by a local counter, which means nothing to other replicas. So it is not published.
+  // A lock state without a resource version is ordered by a local counter, which means nothing to other replicas. So the pod that wrote
+  // such a state is not shared with them.
   return state.version === null ? { ...told, own: memory.own } : told;
 }
 
 /**
- * Publishes who deleted, released or shortened the lock, once that is settled. A release by the holder needs no fact, because other
- * replicas assume it.
+ * Shares with the other replicas who deleted, released or shortened the lock, once that is known. A release by the holder is not shared,
+ * because the other replicas assume that by default.
  */
 function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
   const { promise, by = null, isEmptying } = memory.ending ?? {};
   if (promise === undefined || by === null || by === 'suspected') return memory;
-  // A replica that misses the release of a terminating lock would suspect its disappearance.
+  // Even the holder's own release is shared if the lock is terminating. Otherwise a replica that missed the release would treat the
+  // object's disappearance as a possible theft.
   if (isEmptying === true && by !== 'other' && !promise.state.terminating) return memory;
   const deleted = facts.deletionFactOf(
     promise.state,
@@ -307,8 +336,8 @@ function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
 }
 
 /**
- * Applies a forced release, which ends the protection of an earlier lease. The other replicas are told, whatever they have seen of that
- * lease's end.
+ * Applies a forced release, which ends the protection of a deleted or released lock's earlier lease. The other replicas are always told,
+ * whatever they have seen of that lease.
  */
 function freed(memory: LockMemory, serverNow: Interval | null): LockMemory {
   const ending = memory.ending && ({ ...memory.ending, by: 'system' } as const);
@@ -317,7 +346,8 @@ function freed(memory: LockMemory, serverNow: Interval | null): LockMemory {
 }
 
 /**
- * Revokes a shared fact about a deletion if this replica knows better: the lock was held after it, or the holder gave the lock up itself.
+ * Marks a deletion that replicas have shared as harmless, if this replica knows that the lock had a holder again afterwards, or that the
+ * holder gave up the lock itself.
  */
 function corrected(memory: LockMemory): LockMemory {
   const { ending, heldAt, known } = memory;
@@ -331,8 +361,8 @@ function corrected(memory: LockMemory): LockMemory {
 }
 
 /**
- * Publishes that a shared deletion is harmless. Otherwise other replicas, and those that start later, would keep rejecting candidates
- * because of it.
+ * Tells the other replicas that a lock's deletion, which was shared earlier, is harmless. Otherwise those replicas, and replicas that start
+ * later, would keep rejecting candidates because of the deletion.
  */
 function revoked(memory: LockMemory): LockMemory {
   const deleted = memory.known.deleted && facts.asHarmlessDeletion(memory.known.deleted);

@@ -1,6 +1,6 @@
 /**
- * The model of a lock, independent of its Kubernetes object: the record that clients write, the API server's stamps, and a write that would
- * change them. `src/core/locks` translates objects into these types.
+ * The model of a lock, independent of its Kubernetes kind: the election record that clients write, the API server's managedFields
+ * timestamps, and a write that would change them. `src/core/locks` translates Kubernetes objects into these types.
  */
 import type { ResourceVersion } from './resource-version.ts';
 import type { ServerMs } from './time.ts';
@@ -9,18 +9,21 @@ interface KindTraits {
   readonly group: string;
   readonly version: string;
   readonly resource: string;
-  /** The other names that kubectl accepts, beside the singular and the resource. */
+  /** The other names that kubectl accepts for this kind of lock, beside the singular and the resource name. */
   readonly aliases: readonly string[];
-  /** The kind's plural, for use in sentences. */
+  /** The plural of the lock kind's name, such as `Leases`, for use in messages. */
   readonly plural: string;
   /**
-   * Where the election record is. A `spec` has the fields of a Lease, and every object of such a kind is a lock. An `annotation` is how
-   * older clients elect on objects that mostly serve other purposes, so lockwarden reads only the metadata of these.
+   * Where a kind of lock keeps its election record. `spec`: in the fields of a Lease, and every object of the kind is a lock. `annotation`:
+   * in the leader annotation of older clients; most objects of such a kind are not locks, so lockwarden reads only their metadata.
    */
   readonly recordIn: 'spec' | 'annotation';
 }
 
-/** The kinds of object that clients elect on. Code compares a kind with `'Lease'` only for what no other kind has, such as a fence. */
+/**
+ * The API group, resource and names of each kind of object that clients use for leader election. Other code should consult this table, and
+ * test for `'Lease'` only for features that no other kind has, such as fences.
+ */
 export const lockKindApiInfo = {
   Lease: {
     group: 'coordination.k8s.io',
@@ -52,21 +55,21 @@ export type LockKind = keyof typeof lockKindApiInfo;
 
 export const lockKinds = Object.keys(lockKindApiInfo) as readonly LockKind[];
 
-/** Whether a kind keeps its record in an annotation, and not in its `spec`. */
+/** Whether a kind of lock keeps its election record in the leader annotation (ConfigMap, Endpoints), and not in its `spec`. */
 export function hasRecordInAnnotation(kind: LockKind): boolean {
   return lockKindApiInfo[kind].recordIn === 'annotation';
 }
 
-/** The kinds with the record in an annotation, and those with it in the `spec`. */
+/** The lock kinds that keep the election record in an annotation (ConfigMap, Endpoints), and those that keep it in the `spec` (Lease). */
 export const annotationLockKinds: readonly LockKind[] = lockKinds.filter(hasRecordInAnnotation);
 export const specLockKinds: readonly LockKind[] = lockKinds.filter((kind) => !hasRecordInAnnotation(kind));
 
-/** The kind of lock that a resource such as `leases` has, or null. */
+/** The lock kind for an API resource name, such as `Lease` for `leases`. Null if the resource is no kind of lock. */
 export function kindOfResource(resource: string): LockKind | null {
   return lockKinds.find((kind) => lockKindApiInfo[kind].resource === resource) ?? null;
 }
 
-/** Identifies a lock for as long as its object exists. */
+/** Identifies a lock by kind, namespace and name. The reference stays the same if the object is deleted and recreated. */
 export interface LockRef {
   readonly kind: LockKind;
   readonly namespace: string;
@@ -74,9 +77,9 @@ export interface LockRef {
 }
 
 /**
- * A time that a client wrote. It comes from the client's clock and is not trusted.
- * `raw` is the exact text (for equality). `at` is null if the text is not an unambiguous instant (such as a time without
- * an offset, as the Python client writes into annotations).
+ * A renew or acquire time that a client wrote into a lock. The time comes from the client's clock and is not trusted. `raw` is the exact
+ * text, for equality tests. The parsed time is null if the text is ambiguous, such as a time without a UTC offset, as the Python client
+ * writes into annotations.
  */
 export interface ClientWrittenTime {
   readonly raw: string;
@@ -88,24 +91,31 @@ export interface ClientWrittenTime {
  * SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/leaderelection/resourcelock/interface.go (LeaderElectionRecord)
  */
 export interface LockRecord {
-  /** The holder's identity. Null means that the lock is free. Never the empty string. */
+  /** The holder's identity, which is never the empty string. Null means that the lock is free. */
   readonly holder: string | null;
-  /** The time within which the holder promises to renew, in milliseconds, greater than 0. */
+  /** The lease duration: the time within which the holder must renew, in milliseconds, greater than 0. */
   readonly leaseDurationMs: number | null;
   readonly renewTime: ClientWrittenTime | null;
   readonly acquireTime: ClientWrittenTime | null;
-  /** Changes of holder, as counted by the clients (many do not). */
+  /** The number of changes of holder, as the clients count them in the lock. Many clients do not count. */
   readonly transitions: number | null;
-  /** The candidate to which a coordinated election wants the holder to yield. Only reports read it. */
+  /**
+   * The candidate to which a coordinated leader election wants the holder to yield. The field is only shown in reports, and affects no
+   * admission decision.
+   */
   readonly preferredHolder?: string;
 }
 
-/** The lease that client-go, the Java clients and `lockwarden release` leave in a released lock. A mutex usually keeps its own. */
+/**
+ * The lease duration that client-go, the Java clients and `lockwarden release` write when they release a lock. Programs that use a Lease as
+ * a mutex usually leave the duration unchanged.
+ */
 export const releasedLeaseDurationMs = 1_000;
 
 /**
- * Whether a record has all five fields of an election. Several pods may renew one heartbeat on purpose, but heartbeats count no transitions.
- * The official Python client counts none either, so its elections cannot be told from heartbeats.
+ * Whether a lock has all five fields of a leader election: holder, duration, renew time, acquire time and transition count. Leases that
+ * only signal liveness, like the kubelet's, have no transition count, and several pods may renew them on purpose. The official Python
+ * client writes no count either, so its elections look like such Leases.
  * SOURCE: https://github.com/kubernetes/component-helpers/blob/master/apimachinery/lease/controller.go (newLease)
  */
 export function hasAllElectionFields(record: LockRecord | null): boolean {
@@ -121,8 +131,8 @@ export function hasAllElectionFields(record: LockRecord | null): boolean {
 }
 
 /**
- * Whether a later write keeps an acquire time, given as text. client-go's dual locks take the Lease with microseconds, and renew it with the
- * time that they read from the older lock, which has whole seconds.
+ * Whether two acquire times, given as text, count as the same. The later one may have lost its fraction: client-go's multilock acquires the
+ * Lease with microseconds, and renews it with the time from the ConfigMap or Endpoints lock, which has whole seconds.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.26.15/tools/leaderelection/resourcelock/multilock.go
  */
 export function keepsAcquireTime(earlier: string | null, later: string | null): boolean {
@@ -135,7 +145,7 @@ export function keepsAcquireTime(earlier: string | null, later: string | null): 
  */
 export const protectedLeaseDurationMaxMs = 86_400_000;
 
-/** A record with nothing in it: nobody holds the lock. */
+/** An election record with no fields set: nobody holds the lock. */
 export const emptyLockRecord: LockRecord = {
   holder: null,
   leaseDurationMs: null,
@@ -145,32 +155,41 @@ export const emptyLockRecord: LockRecord = {
 };
 
 /**
- * An object's record: `record`, `none` (a ConfigMap or Endpoints without the annotation) or `unreadable`, when
- * clients in different languages would read it differently or cannot read it at all. `why` is a short human-readable phrase.
+ * The result of parsing an object's election record: `record`, `none` (a ConfigMap or Endpoints without the leader annotation), or
+ * `unreadable` (clients in different languages would read the record differently, or not at all). `why` is a short human-readable phrase.
  */
 export type LockRecordParseResult =
   | { readonly kind: 'record'; readonly record: LockRecord }
   | { readonly kind: 'none' }
   | { readonly kind: 'unreadable'; readonly why: string };
 
-/** The parts of a `metadata.managedFields` entry that serve as evidence. */
+/** The parts of a `metadata.managedFields` entry that show which field manager wrote the lock's holder and renew time, and when. */
 export interface ManagedFieldsStamp {
-  /** Identity of the entry within the list: manager, operation, apiVersion and subresource, joined. */
+  /** Identifies a managedFields entry within its list: the manager, operation, apiVersion and subresource, joined into one string. */
   readonly key: string;
   readonly manager: string;
-  /** When the API server wrote the entry, in whole seconds. Null if the entry has no readable time. */
+  /** When the API server last wrote this managedFields entry, rounded down to whole seconds. Null if the entry has no readable time. */
   readonly at: ServerMs | null;
-  /** Whether the entry owns the renew time: `f:spec.f:renewTime` of a Lease, the lock annotation of the others. */
+  /**
+   * Whether this managedFields entry owns the renew time: `f:spec.f:renewTime` of a Lease, or the leader annotation of a ConfigMap or
+   * Endpoints.
+   */
   readonly ownsRenewTime: boolean;
-  /** Whether the entry owns the holder: `f:spec.f:holderIdentity` of a Lease, the lock annotation of the others. */
+  /**
+   * Whether this managedFields entry owns the holder: `f:spec.f:holderIdentity` of a Lease, or the leader annotation of a ConfigMap or
+   * Endpoints.
+   */
   readonly ownsHolder: boolean;
-  /** The entry of a Lease also owns labels, annotations or references. A write of those moves its stamp too. */
+  /**
+   * Set if this managedFields entry of a Lease also owns labels, annotations or owner references. A write to those updates the entry's
+   * timestamp too, without being a renewal.
+   */
   readonly ownsMetadata?: true;
 }
 
 /**
- * A lock's `metadata.managedFields`. `entries` holds at most `stampEntriesMax` of them; if there are more, the owners of renew time and
- * holder come first. `count` is the true length.
+ * A lock's `metadata.managedFields`. `entries` holds at most 64 of them; of a longer list, the entries that own the renew time or the
+ * holder are kept first. `count` is the length of the whole list.
  */
 export interface ManagedFieldsStamps {
   readonly entries: readonly ManagedFieldsStamp[];
@@ -178,21 +197,24 @@ export interface ManagedFieldsStamps {
 }
 
 /**
- * LIMIT: the API server merges the entries of old updaters once more than ten managers have updated an object, so an
- * honest list stays short, unless each leader applies under a manager of its own; the cost of a renewal grows with the list (measured: 1.0 s at 400 entries, 5.8 s at 1,000).
+ * LIMIT: a lock may have at most this many managedFields entries, because each entry slows down renewals (measured: 1.0 s at 400 entries,
+ * 5.8 s at 1,000). An honest list stays short, unless each leader uses server-side apply under its own manager: the API server merges old
+ * entries once more than ten managers have updated an object.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/fieldmanager.go (DefaultMaxUpdateManagers)
  */
 export const managedFieldsEntriesMax = 64;
 
-/** Synthetic stamps with a single renewal at `at`. Empty if `at` is null. */
+/**
+ * Builds synthetic managedFields whose only entry says that the lock was renewed at the given time. The list is empty if the time is null.
+ */
 export function syntheticManagedFieldsAt(at: ServerMs | null): ManagedFieldsStamps {
   if (at === null) return { entries: [], count: 0 };
   return { entries: [{ key: '', manager: '', at, ownsRenewTime: true, ownsHolder: true }], count: 1 };
 }
 
-/** A lock object at one moment. */
+/** The parsed state of a lock object at one resource version: its election record, its managedFields timestamps and some metadata. */
 export interface LockState {
-  /** `metadata.uid`; empty on an object that is only about to be created. */
+  /** The lock's `metadata.uid`. Empty on an object that is only about to be created. */
   readonly uid: string;
   /** `metadata.resourceVersion`, which grows with every write to any object. Null if it is absent or not a number. */
   readonly version: ResourceVersion | null;
@@ -200,15 +222,21 @@ export interface LockState {
   readonly stamps: ManagedFieldsStamps;
   /** `metadata.creationTimestamp`, in whole seconds. Only the API server can write it. Null if it is absent. */
   readonly createdAt: ServerMs | null;
-  /** `metadata.deletionTimestamp` is set. */
+  /** Whether the lock's `metadata.deletionTimestamp` is set: the object was deleted, but a finalizer still keeps it. */
   readonly terminating: boolean;
 }
 
-/** The authenticated user of a write. Not the holder: replicas usually share one ServiceAccount. */
+/**
+ * The authenticated user that sends a write to a lock. The user name does not identify the holder, because all candidates usually share one
+ * ServiceAccount.
+ */
 export interface Requester {
   readonly username: string;
   readonly groups: readonly string[];
-  /** The pod its token is bound to (`authentication.kubernetes.io/pod-name`, `/pod-uid`), or null. Tokens name the node since Kubernetes 1.30. */
+  /**
+   * The pod that the requester's ServiceAccount token is bound to (`authentication.kubernetes.io/pod-name`, `/pod-uid`), or null. Tokens
+   * also name the pod's node since Kubernetes 1.30.
+   */
   readonly pod: { readonly name: string; readonly uid: string; readonly node?: string } | null;
 }
 
@@ -220,11 +248,14 @@ export interface LockWrite {
   readonly after: LockState | null;
   readonly requester: Requester;
   readonly dryRun: boolean;
-  /** Why `lockwarden release` frees the lock. It is logged, and decides nothing. */
+  /**
+   * The reason that the user gave to `lockwarden release`, if the write comes from that command. The text is logged, and grants no
+   * permission.
+   */
   readonly releaseReason?: string;
 }
 
-/** The singular names, as kubectl takes them. Each renewal needs one, so they are computed once. */
+/** The lower-case singular name of each lock kind, as kubectl takes it. The names are computed once, because every renewal needs one. */
 const kindWords = new Map(lockKinds.map((kind) => [kind, kind.toLowerCase()]));
 
 /** The text form of a lock reference in messages and logs: `lease/ns/name`. */
@@ -232,7 +263,10 @@ export function describeLock(lock: LockRef): string {
   return `${kindWords.get(lock.kind)}/${lock.namespace}/${lock.name}`;
 }
 
-/** The inverse of `describeLock`: neither namespaces nor names contain a slash. */
+/**
+ * Parses a lock reference of the form `lease/namespace/name`. Splitting at slashes is safe, because neither namespaces nor names contain a
+ * slash.
+ */
 export function parseLockRef(text: string): LockRef {
   const [first, second] = [text.indexOf('/'), text.lastIndexOf('/')];
   const kind = lockKinds.find((each) => text.slice(0, first) === kindWords.get(each)) ?? 'Lease';

@@ -1,6 +1,6 @@
 /**
- * Builds the message for a violation: the lock, its holder, the age of the last renewal and the evidence for it, the time left to wait, the
- * rule and the policy. A rejection leaves out details until it is short.
+ * Builds the message that a client gets for a rule violation: the lock, its holder, the age of the last renewal and how that is known, the
+ * time left to wait, the rule and the policy. The message of a rejection drops details until it is short enough.
  */
 import { requesterMayBreakRules, type RuleContext } from './context.ts';
 import { isLeaseWithDurationAndTime, type RenewalTimeSource, type HeldLeaseExpiry } from './expiry.ts';
@@ -8,19 +8,22 @@ import { describeLock, type LockRef } from './lock.ts';
 import { violationReasonDescriptions } from './reasons.ts';
 import type { RuleFinding } from './finding.ts';
 
-/** LIMIT: the API server does not truncate Status messages, but logs and Events do. Messages are cut to 1,024 characters. */
+/** LIMIT: a violation message is cut to 1,024 characters. The API server does not truncate Status messages, but logs and Events do. */
 const messageMaxLength = 1024;
-/** LIMIT: two lines of a terminal. A candidate logs its rejection every few seconds. */
+/** LIMIT: a rejection message should fit in two lines of a terminal, because a rejected candidate logs it every few seconds. */
 const rejectionMaxLength = 240;
-/** LIMIT: identities are host names with a suffix (253 + 37). Longer text is not meant for people to read. */
+/**
+ * LIMIT: text that a message quotes from a lock is cut to this length. Holder identities are host names with a suffix (253 + 37
+ * characters), and longer text is not meant for people to read.
+ */
 const quotedMaxLength = 300;
 
-/** The clauses of a message between the lock and the rule. Empty ones are left out. */
+/** The phrases of a violation message that stand between the lock's name and the rule's name. Empty phrases are left out. */
 type Wording = readonly string[];
 
 /**
- * One sentence for one finding, ending with the rule and the policy. It is ASCII except for text from users: terminals have any locale, and
- * one character beyond Latin-1 doubles the size at which V8 stores and copies the response.
+ * Builds the one-sentence message for a rule violation, which ends with the rule and the policy. The message is ASCII except for text from
+ * users: terminals have any locale, and one character beyond Latin-1 doubles the size at which V8 stores and copies the response.
  */
 export function violationMessageFor(finding: RuleFinding, context: RuleContext): string {
   const { write, settings } = context;
@@ -31,20 +34,26 @@ export function violationMessageFor(finding: RuleFinding, context: RuleContext):
   const room = (isRejected ? rejectionMaxLength : messageMaxLength) - rule.length;
   let chosen: Wording = [];
   for (chosen of wordingsOf(finding, context, isRejected)) if (sentence(chosen).length <= room) break;
-  // Programs read the rule from the end of the message, so only the text before it is shortened.
+  // Programs parse the rule's name from the end of a violation message, so a message that is too long is cut before that part.
   const text = sentence([...chosen, settings.note]);
   const textMax = messageMaxLength - rule.length;
   return `${text.length <= textMax ? text : truncateText(text, textMax - 3)}${rule}`;
 }
 
-/** Whether the finding rejects the write. */
+/**
+ * Whether a rule violation leads to a rejection: the evidence is strong enough, the policy sets the rule to `Deny`, and the requester is
+ * not exempt.
+ */
 function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext): boolean {
   return (
     atMost === 'Deny' && context.settings.enforcement[reason] === 'Deny' && !requesterMayBreakRules(context)
   );
 }
 
-/** The wordings of a finding, the fullest first. The last one is used if none fits. All have the detail, and the command that ends a lockout. */
+/**
+ * Yields ever shorter versions of a violation message. The caller takes the first that fits its length limit, or else the last. If the
+ * rejection leaves the lock without a leader, every version names the command that fixes that.
+ */
 function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boolean): Iterable<Wording> {
   const { clause, summary = violationReasonDescriptions[finding.reason], detail } = finding;
   const what = detail === '' ? summary : `${summary} (${detail})`;
@@ -56,30 +65,35 @@ function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boo
     yield [what, held(), renewed, expires, advice];
     yield [what, held(), expires, advice];
     yield [what, held(quotedMaxLength), expires, advice];
-    // A person who tries to release the lock needs the command more than the explanation.
+    // If a person's manual release of a lock is rejected, the `lockwarden release` command matters more than the explanation, so the
+    // explanation is dropped first.
     if (advice !== '' && clause === 'U11') yield [held(quotedMaxLength), expires, advice];
   }
   yield [what, held(quotedMaxLength), wayOut];
-  // The reason's standard text can be omitted, because the rule's name in brackets says the same.
+  // The shortest messages omit the rule's standard description, because the rule's name in brackets says the same.
   const essence = finding.summary === undefined || detail === '' ? detail : what;
   if (essence === '') yield [summary, held(48), wayOut];
   for (const lengthMax of [64, 40, 20])
     yield [essence, held(lengthMax), essence === '' ? expires : '', wayOut];
-  // No wording fits the limit, so shortening the holder's name would gain nothing.
+  // No version of the message fits the length limit, so the last version does not cut the holder's name short: that would gain nothing.
   if (essence + wayOut !== '') yield [essence || summary, held(quotedMaxLength), expires, wayOut];
 }
 
-/** The command that releases a lock manually. */
+/** The `lockwarden release` command line that a user can run to release the given lock. */
 export function releaseCommandLine({ kind, namespace, name }: LockRef, { force = false } = {}): string {
   return `lockwarden release ${kind.toLowerCase()}/${name} -n ${namespace}${force ? ' --force' : ''} --reason TEXT`;
 }
 
-/** LIMIT: a lease that ends sooner is over by the time that somebody has read the rejection and typed the command. */
+/**
+ * LIMIT: a rejection suggests `lockwarden release` only if the lease lasts at least this much longer. A shorter lease expires before
+ * anybody has read the message and typed the command.
+ */
 const worthReleasingMs = 60_000;
 
 function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
   const { write, expiry } = context;
-  // The writer is running that command already, or its write has passed.
+  // The message does not suggest `lockwarden release` to a writer that is already running that command, or that is exempt and so is not
+  // rejected.
   if ((write.releaseReason ?? '') !== '' || requesterMayBreakRules(context)) return '';
   if (clause === 'U11' && write.requester.pod === null)
     return `to free it by hand: ${releaseCommandLine(write.lock)}`;
@@ -88,7 +102,10 @@ function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
   return isLong ? `if its holder is dead: ${releaseCommandLine(write.lock)}` : '';
 }
 
-/** The command that ends a lockout: the rejected writer wants a lock that nobody holds. A release does not help against a policy's rules (P1 to P5). */
+/**
+ * The command to suggest when a rejection keeps a candidate from a lock that nobody holds. For a deleted lock that is a forced release. For
+ * a rule that a policy configures (P1 to P5) it is `lockwarden suspend`, because a release would not help.
+ */
 function lockoutAdvice({ clause, reason }: RuleFinding, { write, expiry, after }: RuleContext): string {
   if (after?.holder == null) return '';
   if (reason === 'PrematureRecreation')
@@ -99,20 +116,23 @@ function lockoutAdvice({ clause, reason }: RuleFinding, { write, expiry, after }
     : '';
 }
 
-/** Text from a tenant, cut to a length that people read. */
+/** Cuts untrusted text, such as a holder identity, to a readable length, and marks the cut with `...`. */
 export function truncateText(text: string, lengthMax = quotedMaxLength): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}...`;
 }
 
-/** Text from a lock, safe to put into a sentence: bounded, control characters escaped, in backticks. */
+/** Quotes untrusted text from a lock for use in a message: cut to a maximum length, with control characters escaped, in backticks. */
 export function quoteUntrustedText(text: string): string {
   const cut = truncateText(text);
   return `\`${cut.replace(/[\p{C}`]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16) ?? ''}}`)}\``;
 }
 
-/** What a message can say about the lease. All parts are empty if the lock has no timed lease. */
+/**
+ * The phrases with which a violation message describes the lease: holder, duration, last renewal and expiry. All are empty if the lock is
+ * free or has no duration or time.
+ */
 interface PromiseWords extends Record<'term' | 'renewed' | 'evidence' | 'expires', string> {
-  /** Says who holds the lock. With `lengthMax`, the holder's identity is abbreviated. */
+  /** Builds the phrase `held by HOLDER` for a violation message. With `lengthMax`, the holder identity is abbreviated to that length. */
   readonly held: (lengthMax?: number) => string;
 }
 
@@ -132,7 +152,10 @@ function promiseOf({ clause }: RuleFinding, { expiry, predecessor }: RuleContext
   };
 }
 
-/** An identity without the UUID that follows its pod's name. A longer name loses its middle, because the names of replicas differ at the end. */
+/**
+ * Abbreviates a holder identity by dropping the UUID after the pod's name. If the name is still too long, its middle is cut, because the
+ * pod names of one workload differ at the end.
+ */
 function abbreviated(holder: string, lengthMax: number): string {
   const name = holder.replace(/(?<=.[_-])[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/, '...');
   if (name.length <= lengthMax) return name;
@@ -156,7 +179,7 @@ function waitOf(expiry: HeldLeaseExpiry): string {
   return `${Math.max(1, Math.ceil((expiry.leaseDurationMs - expiry.ageMs.min) / 1000))} s`;
 }
 
-/** A duration in sentences, to a tenth of a second. */
+/** Formats a duration for a message, rounded to a tenth of a second: `12.5 s`. */
 export function formatDurationInSeconds(ms: number): string {
   return `${Math.round(ms / 100) / 10} s`;
 }

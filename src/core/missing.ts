@@ -1,6 +1,7 @@
 /**
- * Finds out whether a replica is about to learn something that could change a decision. The steps of a theft can follow each other faster
- * than a watch event or a shared fact travels. `judge/fact-waits.ts` does the waiting.
+ * Finds out whether a webhook replica should wait briefly before it decides on a write, because information that could change the decision
+ * is on its way. A thief can delete and recreate a lock faster than a watch event or another replica's report arrives.
+ * `judge/fact-waits.ts` does the waiting.
  */
 import { admittedLeaseEndingWrites } from './admitted.ts';
 import {
@@ -24,9 +25,9 @@ import { holderPodsOf } from './stored.ts';
 import type { MonotonicMs } from './time.ts';
 
 /**
- * What a replica still lacks for a decision. `event`: the watch has yet to show a write. `deletion`: the request creates a lock that the
- * watch still shows, so either the watch is behind, or the creation will fail. `fact`: another replica must have reviewed the write that
- * stored the holder, or that deleted the lock.
+ * The information that a replica should wait for before it decides on a write. `event`: the watch has yet to show an earlier write.
+ * `deletion`: the request creates a lock that the watch still shows, so either the watch is behind, or the creation will fail. `fact`:
+ * another replica has yet to share which pod took the lock, or who deleted it.
  */
 export type MissingDecisionInput = 'event' | 'deletion' | 'fact';
 
@@ -37,14 +38,20 @@ export interface DecisionInputs {
 }
 
 /**
- * LIMIT: a shared fact reaches other replicas in about 50 ms. If it has not come after three seconds, probably no replica has reviewed the
- * write.
+ * LIMIT: another replica's report about a write is expected for at most this long. Such reports arrive in about 50 ms, so after three
+ * seconds probably no replica got the admission request.
  */
 const expectedMs = 3_000;
-/** LIMIT: five times as long as a shared fact takes to reach other replicas. The watch is faster still, and either of them is enough. */
+/**
+ * LIMIT: the time after which all replicas are assumed to know of a new holder. It is five times as long as a report between replicas
+ * takes. The watch is faster still, and either source is enough.
+ */
 const spreadMs = 250;
 
-/** What the replica should wait for before it decides on a write. Null if it can decide now. `at` is the time of the write's arrival. */
+/**
+ * The information that the replica should wait for before it decides on a write that has arrived at the given time. Null if the replica can
+ * decide at once.
+ */
 export function decisionInputToWaitFor(
   memory: LockMemory,
   given: DecisionInputs,
@@ -60,8 +67,9 @@ export function decisionInputToWaitFor(
 }
 
 /**
- * How long to delay the answer to a deletion by somebody other than the holder, so that the other replicas first hear of a new holder. A
- * replica that has heard of neither the holder nor the deletion would take the next creation for that of a new lock, and would not wait.
+ * How long to delay the answer when somebody other than the holder deletes a lock that was only just taken, so that the other webhook
+ * replicas first learn of the holder. A replica that knew of neither the holder nor the deletion would treat the recreated lock as new, and
+ * allow the theft.
  */
 export function deletionResponseDelayMs(memory: LockMemory, { effect }: Decision, at: MonotonicMs): number {
   if (effect?.kind !== 'ended' || effect.isEmptying === true) return 0;
@@ -70,7 +78,7 @@ export function deletionResponseDelayMs(memory: LockMemory, { effect }: Decision
   return Math.max(0, Math.min(shownAt, at) + spreadMs - at);
 }
 
-/** Whether the write is a renewal, or passes whatever the replica may learn. */
+/** Whether a write needs no waiting for more information: it is an ordinary renewal, or would be allowed whatever the replica learns. */
 function isHarmless(context: RuleContext): boolean {
   const { write, transition, before, after, relation, settings } = context;
   if (transition === 'unchanged' || transition === 'unheld') return true;
@@ -87,14 +95,17 @@ function isHarmless(context: RuleContext): boolean {
   return requesterMayBreakRules(context) || !Object.values(settings.enforcement).includes('Deny');
 }
 
-/** Whether the request's old object is already outdated. The API server will then send the review again with the current one. */
+/**
+ * Whether the admission request's old object is older than a version that this replica has seen. The API server cannot store such a write,
+ * and repeats the admission request with the current object.
+ */
 function isOvertaken({ stored, ending }: LockMemory, { before }: LockWrite): boolean {
   return (before?.version ?? Infinity) < ((stored ?? ending?.promise)?.version ?? 0);
 }
 
 /**
- * Whether the watch should have shown the object seconds ago, so that waiting is useless. The age of a ConfigMap or Endpoints says nothing,
- * because it may have got its election record only now.
+ * Whether the watch should have shown the request's old object seconds ago, so that waiting for the watch is useless. The age of a
+ * ConfigMap or Endpoints says nothing, because the object may have got its leader annotation only just now.
  */
 function isOutOfSight({ stored }: LockMemory, { write: { lock, before }, facts }: DecisionInputs): boolean {
   if (before === null || before.uid === stored?.state.uid) return false;
@@ -104,16 +115,21 @@ function isOutOfSight({ stored }: LockMemory, { write: { lock, before }, facts }
 
 function lacksEvent(memory: LockMemory, { write, expiry, facts }: RuleContext, at: MonotonicMs): boolean {
   const [{ stored }, { before }] = [memory, write];
-  // The watch does not show an object without a record.
+  // The lock watch skips a ConfigMap or Endpoints without the leader annotation, so such an old object is treated like a lock that does not
+  // exist.
   if (before === null || before.reading.kind === 'none')
     return stored !== null || hasUnshownHolder(memory, at);
   if (before.version === null || before.version === stored?.version) return false;
   if (expiry.verdict === 'doubt' || facts.tombstone !== null) return true;
-  // Most handovers need no event, because the request shows a lease that was released or has expired.
+  // Most changes of holder need not wait for a watch event, because the request's old object already shows a lease that was released or has
+  // expired.
   return before.uid !== stored?.state.uid && expiry.verdict !== 'expired';
 }
 
-/** Whether a shared fact or a review has just shown that the lock has a holder, while the watch shows no object. */
+/**
+ * Whether another replica's report or an admission request has just revealed that the lock has a holder, although this replica's watch
+ * shows no object yet.
+ */
 function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at: MonotonicMs): boolean {
   const knownUpTo = laterVersion(known.deleted?.version ?? 0, heldAt);
   const isTold = known.asserted.some(({ version, pod }) => version > knownUpTo && pod?.isFound !== true);
@@ -123,7 +139,10 @@ function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at:
   );
 }
 
-/** Whether the replica still lacks the pod of a new holder. It also needs that pod to confirm that somebody else deleted the lock. */
+/**
+ * Whether the replica still waits to learn which pod a new holder runs in. For a deleted lock, that pod is also needed to confirm that
+ * somebody other than the holder deleted it.
+ */
 function lacksAuthor({ stored, ending, known }: LockMemory, context: RuleContext, at: MonotonicMs): boolean {
   const isSuspected =
     context.facts.tombstone?.attribution === 'suspected' && leaseMayBeLive(context.predecessor);
@@ -137,7 +156,8 @@ function lacksDeleter(
   at: MonotonicMs,
 ): boolean {
   if (ending?.by !== null || ending.isEmptying || !leaseMayBeLive(context.predecessor)) return false;
-  // A holder that recreates its own lock only renews it, so it does not matter who deleted the lock.
+  // If the holder recreates its own deleted lock, that only continues its lease, so there is no need to wait and learn who deleted the
+  // lock.
   if (reusesHolderOfDeletedLock(context) && context.predecessorRelation === 'own') return false;
   const { deleted } = known;
   const { state, version } = ending.promise;

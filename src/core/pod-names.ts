@@ -1,4 +1,4 @@
-/** Relates the text of a holder's identity to the pod or process behind it. */
+/** Helpers that find pod names, node names and UUIDs in a holder identity, and that infer a pod's workload from its name. */
 
 const uuidPattern = /[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/gi;
 
@@ -7,7 +7,7 @@ export function uuidsIn(text: string): readonly string[] {
   return (text.match(uuidPattern) ?? []).map((each) => each.toLowerCase());
 }
 
-/** The text with `_` in the place of each UUID. */
+/** Replaces each UUID in a text with `_`. */
 export function withoutUuids(text: string): string {
   return text.replace(uuidPattern, '_');
 }
@@ -22,14 +22,14 @@ export function hostInIdentity(holder: string): string | null {
   return hostAndUuid.exec(holder)?.[1] ?? null;
 }
 
-/** LIMIT: a host name has at most 63 characters, so a process sees a longer pod name truncated. */
+/** The host name that a process in the given pod sees. LIMIT: a host name has at most 63 characters, so a longer pod name is truncated. */
 export function hostNameOf(podName: string): string {
   return podName.slice(0, 63);
 }
 
 /** Whether an identity contains a pod's name with no letter or digit next to it: `web-1` is in `web-1.shop.svc`, but not in `web-10`. */
 export function identityContainsPodName(holder: string, podName: string): boolean {
-  // `indexOf` always finds an empty string, so the loop below would never end.
+  // An empty pod name must be ruled out first: `indexOf` always finds an empty string, so the search loop would never end.
   if (podName === '') return false;
   const name = hostNameOf(podName);
   const isInWord = (character: string | undefined): boolean => /^[a-z0-9]$/i.test(character ?? '');
@@ -38,7 +38,10 @@ export function identityContainsPodName(holder: string, podName: string): boolea
   return false;
 }
 
-/** Whether an identity contains the name of a node. A host name is often only the first label of that name. */
+/**
+ * Whether a holder identity contains a node's name. Only the first DNS label of the name is compared, because the host name is often just
+ * that label.
+ */
 export function identityContainsNodeName(holder: string, node: string): boolean {
   const [label = ''] = node.split('.');
   return identityContainsPodName(holder, /^\d+$/.test(label) ? node : label);
@@ -53,7 +56,10 @@ export const randomPodSuffixPattern = '[bcdfghjklmnpqrstvwxz2456789]{5}';
 export const deploymentPodSuffixPattern = `[4-9bcdf]{6,10}-${randomPodSuffixPattern}`;
 export const statefulSetOrdinalPattern = '[0-9]{1,4}';
 
-/** The owner of a pod, as the pod's name shows it. `Generated` stands for DaemonSets, Jobs and all others that use `generateName`. */
+/**
+ * The workload that owns a pod, as inferred from the pod's name. `Generated` stands for DaemonSets, Jobs and all other owners that use
+ * `generateName`.
+ */
 export interface Workload {
   readonly kind: 'Deployment' | 'Generated' | 'StatefulSet';
   readonly name: string;
@@ -61,7 +67,8 @@ export interface Workload {
 
 const suffixes = [
   ['Deployment', new RegExp(`-${deploymentPodSuffixPattern}$`)],
-  // Kubernetes cuts the hash after a long name, and adds the random characters without a dash.
+  // For a Deployment with a long name, Kubernetes truncates the pod-template hash in the pod's name, and appends the five random characters
+  // without a dash.
   ['Deployment', new RegExp(`(?<=^.{47,57})-[4-9bcdf]{0,10}${randomPodSuffixPattern}(?<=^.{63})$`)],
   ['Generated', new RegExp(`-${randomPodSuffixPattern}$`)],
   ['StatefulSet', new RegExp(`-${statefulSetOrdinalPattern}$`)],
@@ -81,7 +88,7 @@ interface NamedPod {
   readonly name: string;
 }
 
-/** Whether two pods belong to one workload. */
+/** Whether two pods belong to the same workload, as far as their namespaces and names show. */
 export function arePodsOfSameWorkload(a: NamedPod, b: NamedPod): boolean {
   const [ofA, ofB] = [workloadOf(a.name), workloadOf(b.name)];
   return a.namespace === b.namespace && ofA !== null && ofA.kind === ofB?.kind && ofA.name === ofB.name;

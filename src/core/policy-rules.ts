@@ -1,13 +1,13 @@
 /**
- * Rules P1 to P4 of docs/semantics.md: allowed lease durations, allowed candidates and custom conditions. They find nothing unless a policy
- * configures them.
+ * The admission rules that a policy can configure: allowed lease durations, allowed candidates, the form of the holder identity, and custom
+ * conditions (P1 to P4 in docs/semantics.md). Without such a policy, the rules report nothing.
  */
 import type { Rule } from './finding.ts';
 import { quoteUntrustedText, formatDurationInSeconds } from './message.ts';
 import type { CompiledPolicyCondition } from './settings.ts';
 import { lockWriteForCelOf, type LockWriteForCel } from './view.ts';
 
-/** Finds a lease that is taken or lengthened with a duration outside the policy's bounds (P1). */
+/** Reports a write that takes or lengthens a lease with a duration outside the bounds that the policy sets (P1). */
 export const durationBoundsRule: Rule = ({ after, settings }) => {
   const { min, max } = settings.leaseDurationMs;
   const durationMs = after?.leaseDurationMs ?? null;
@@ -24,7 +24,7 @@ export const durationBoundsRule: Rule = ({ after, settings }) => {
   return null;
 };
 
-/** Finds a requester that takes the lock although the policy does not list its ServiceAccount (P2). */
+/** Reports a requester that takes the lock although the policy does not list its ServiceAccount as a candidate (P2). */
 export const forbiddenCandidateRule: Rule = ({ write, settings }) => {
   const { usernames } = settings.candidates;
   if (usernames === null || usernames.includes(write.requester.username)) return null;
@@ -35,7 +35,10 @@ export const forbiddenCandidateRule: Rule = ({ write, settings }) => {
   };
 };
 
-/** Finds a new holder identity that does not match the requester's pod (P3). */
+/**
+ * Reports a new holder identity that does not match the name of the requester's pod as the policy demands, or that fails the policy's
+ * expression for holders (P3).
+ */
 export const holderMustMatchPodRule: Rule = (context) => {
   const { write, after, settings } = context;
   const { holder: rule, holderCondition } = settings.candidates;
@@ -53,7 +56,7 @@ export const holderMustMatchPodRule: Rule = (context) => {
     : unmet(holderCondition, lockWriteForCelOf(context), { clause: 'P3', reason: 'HolderMismatch' });
 };
 
-/** Finds the first of the policy's conditions that a write does not meet (P4). */
+/** Reports the first of the policy's custom CEL conditions that a write does not meet (P4). */
 export const policyConditionsRule: Rule = (context) => {
   let view: LockWriteForCel | undefined;
   for (const condition of context.settings.conditions) {

@@ -8,80 +8,104 @@ import type { LockState, ClientWrittenTime } from './lock.ts';
 import { identityContainsPodName, hostInIdentity, uuidsIn } from './pod-names.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from './stamps.ts';
 
-/** The status of one container. Times are Unix milliseconds on the node's clock. */
+/**
+ * Whether and when one container of the holder's pod has started and ended, read from the pod's status. Times are Unix milliseconds on the
+ * node's clock.
+ */
 export interface ContainerRunStatus {
   readonly name: string;
   /** When the container's last finished run ended, according to the container runtime. Null if the runtime reported no end. */
   readonly endedAt: number | null;
-  /** The container is still terminated: it has not been restarted and is not waiting to be. */
+  /** Whether the container is terminated, and has neither been restarted nor is waiting for a restart. */
   readonly isOver: boolean;
-  /** When the current run started. Null if the container is not known to be running. */
+  /** When the container's current run started. Null if the container is not known to be running. */
   readonly runningSince: number | null;
 }
 
-/** The state of a pod's processes, read from the Pod object. */
+/** The parts of a Pod object that show whether the processes in the pod still run. */
 export interface PodProcessStatus {
   readonly name: string;
   readonly uid: string;
   /** When the pod was created, by the API server's clock. */
   readonly createdAt: number | null;
-  /** When the API server last stored a change of the containers' statuses, by its clock. Null if the pod has no such stamp. */
+  /**
+   * When the API server last stored a change of the pod's container statuses, by its managedFields timestamp. Null if the pod has no such
+   * timestamp.
+   */
   readonly reportedAt?: number | null;
-  /** The object is gone, and this is its last state. */
+  /** Whether the Pod object has been deleted, so that the other fields describe its last known state. */
   readonly isDeleted: boolean;
-  /** No container will be restarted: the pod is being deleted, or is in a final phase. */
+  /** Whether no container of the pod will be restarted, because the pod is being deleted or is in a final phase. */
   readonly isLast: boolean;
   readonly isScheduled: boolean;
-  /** The pod has succeeded by itself, and not because it was told to stop. */
+  /** Whether the pod has succeeded by finishing its work, and not because it was told to stop. */
   readonly hasCompleted?: boolean;
-  /** The containers that may run an elector. Excludes those that end by design, such as finished init and debug containers. */
+  /**
+   * The pod's containers that may run the leader election. Containers that end by design, such as finished init and debug containers, are
+   * left out.
+   */
   readonly containers: readonly ContainerRunStatus[];
-  /** UUIDs in the pod's metadata and spec. An identity built from them stays the same after a container restart. */
+  /** The UUIDs in the pod's metadata and spec. A holder identity that is built from them stays the same after a container restart. */
   readonly uuids: readonly string[];
-  /** The pod has a `RestartAllContainers` rule. The kubelet then removes the containers, and with them the runtime's report. */
+  /**
+   * Whether the pod has a `RestartAllContainers` rule. The kubelet then removes ended containers, so the pod's status does not show when
+   * they ended.
+   */
   readonly restartsAll: boolean;
-  /** Names by which the pod's processes may know their host, besides the pod's name. Null: the node's host name, whatever that is. */
+  /**
+   * The host names that the pod's processes may see, besides the pod's name. Null if they see the node's host name, which the Pod object
+   * does not reveal.
+   */
   readonly hostNames: readonly string[] | null;
 }
 
-/** The holder, and when it acquired and renewed the lock at the latest, in Unix milliseconds. Null means unknown. */
+/**
+ * A lock's holder, with the latest times at which it can have acquired and last renewed the lock, in Unix milliseconds. A time is null if
+ * it is unknown.
+ */
 export interface HolderAcquireAndRenewTimes {
   readonly holder: string;
   readonly acquiredAt: number | null;
   readonly renewedAt: number | null;
   /** How far the holder's clock was ahead of the API server's at the last renewal. */
   readonly aheadMs?: number;
-  /** One program stored the holder, and another one renews. */
+  /**
+   * Whether one field manager wrote the holder identity and another field manager renews the lock, as when an operator picks the leader.
+   */
   readonly isAppointed?: boolean;
-  /** The container that runs the elector. Null if it could be any of them. */
+  /** The name of the container that runs the leader election in the holder's pod. Null if it could be any container. */
   readonly container?: string | null;
-  /** Other pods are rejected under this identity (P5), so the end of the holder's pod is the end of the holder. */
+  /**
+   * Set if a policy rejects other pods that use this holder identity (P5). The holder has then ended as soon as its pod has, even if the
+   * identity is not unique.
+   */
   readonly isExclusive?: true;
 }
 
 /**
- * `PodEnded`: every process of the pod has ended, and none will be started. `ContainerEnded`: the process that generated the identity has
- * ended, though its container may run again. `NeverStarted`: the pod was deleted before it was scheduled.
+ * The kinds of proof that a holder's process has ended. `PodEnded`: every process of the pod has ended, and none will be started.
+ * `ContainerEnded`: the process that generated the holder identity has ended, though its container may run again. `NeverStarted`: the pod
+ * was deleted before it was scheduled.
  */
 export type ProcessEndProof = 'PodEnded' | 'ContainerEnded' | 'NeverStarted';
 
-/** Proof that the process has ended, or a human-readable reason why there is none. */
+/** Either the proof that the holder's process has ended, or a human-readable reason why there is no proof. */
 export type ProcessEndVerdict =
   { readonly proof: ProcessEndProof } | { readonly proof: null; readonly why: string };
 
 /**
- * LIMIT: container times have whole seconds, and clocks can jump. A run that ended within seconds of the acquire time may not be the run
- * that took the lock.
+ * LIMIT: a container's start or end counts as later than the lock's acquire time only with this margin, because container times have whole
+ * seconds, and clocks can jump. A run that ended within seconds of the acquire time may not be the run that took the lock.
  */
 const marginMs = 5_000;
 const resolutionMs = 1_000;
 
 /**
- * The holder of a lock and its times. Null if the lock is free.
+ * A lock's holder with its acquire and renew times, corrected for a slow client clock. Null if the lock is free.
  *
  * A time that is too early makes an earlier run of a container look like the holder, and some clients write local time with a `Z`. So both
- * times are moved forward by as much as the renew time is behind the API server's stamp. Without a stamp they are unknown.
- * Python's client writes times without a zone, so only the stamp tells when it renewed.
+ * times are moved forward by as much as the renew time is behind the API server's managedFields timestamp. Without that timestamp they are
+ * unknown. Python's client writes times without a zone, so only the managedFields timestamp tells when it renewed.
  */
 export function holderAcquireAndRenewTimesOf(state: LockState): HolderAcquireAndRenewTimes | null {
   const record = lockRecordOf(state);
@@ -101,15 +125,18 @@ export function holderAcquireAndRenewTimesOf(state: LockState): HolderAcquireAnd
   };
 }
 
-/** How far the renew time is behind the API server's stamp of it; negative if it is ahead. Null if either is missing. */
+/**
+ * How far the renew time that the holder wrote is behind the API server's managedFields timestamp of that write; negative if it is ahead.
+ * Null if either time is missing.
+ */
 export function holderClockBehindMs(state: LockState): number | null {
   const [stampedAt, writtenAt] = [serverTimeOfLastRenewal(state), lockRecordOf(state)?.renewTime?.at ?? null];
   return stampedAt === null || writtenAt === null ? null : stampedAt - writtenAt;
 }
 
 /**
- * Whether a report is about the holder's pod: the one that took the lock, or the next pod of a StatefulSet, which has the same name and
- * goes on with plain renewals.
+ * Whether a pod's status belongs to the holder's pod: either the pod that took the lock, or a recreated StatefulSet pod of the same name,
+ * which continues with ordinary renewals.
  */
 export function isHolderPod(
   report: PodProcessStatus,
@@ -121,12 +148,12 @@ export function isHolderPod(
   return hasRenewed && report.name === taker.name && identitySurvivesPodRecreation(holder, taker.name);
 }
 
-/** Whether the next pod of the same name has this identity too. */
+/** Whether a recreated pod of the same name would use the same holder identity: the identity contains the pod's name and no UUID. */
 export function identitySurvivesPodRecreation(holder: string, podName: string): boolean {
   return identityContainsPodName(holder, podName) && uuidsIn(holder).length === 0;
 }
 
-/** Whether the process of `pod` that holds the lock is proven to have ended. */
+/** Checks whether a pod's status proves that the process which holds the lock has ended. */
 export function proveHolderProcessEnded(
   pod: PodProcessStatus,
   tenancy: HolderAcquireAndRenewTimes,
@@ -136,8 +163,8 @@ export function proveHolderProcessEnded(
 }
 
 /**
- * Whether the pod took the lock, never renewed it, and completed as planned. It may be the step of a pipeline that takes a lock for the
- * later steps. Those may release the lock, but its holder does not count as dead.
+ * Whether the pod took the lock, never renewed it, and completed successfully. Such a pod may be a pipeline step that takes a lock for
+ * later steps. Those steps may release the lock, but the holder does not count as dead.
  */
 export function podCompletedLeavingLockHeld(
   { hasCompleted = false }: PodProcessStatus,
@@ -148,15 +175,15 @@ export function podCompletedLeavingLockHeld(
   );
 }
 
-/** Whether the holder has ended, given that it ran in this pod. */
+/** Checks whether a pod's status proves that the holder's process has ended, assuming that no other pod uses the holder identity. */
 function endInPod(pod: PodProcessStatus, tenancy: HolderAcquireAndRenewTimes): ProcessEndVerdict {
   if (pod.isDeleted && !pod.isScheduled) return { proof: 'NeverStarted' };
   const electors = electorsOf(pod, tenancy);
   if (electors.length === 0) return unproven('the pod tells of no container');
   const isRenewedSince = (each: ContainerRunStatus): boolean => hasEndedBefore(each, tenancy);
   const isOver = pod.isLast && electors.every((each) => each.isOver);
-  // A container that ended before the last renewal cannot have made that renewal. If the whole pod is over, one of the other containers was
-  // the elector. If the pod still runs, the container may have restarted and renewed.
+  // A container that ended before the lock's last renewal cannot have made that renewal. If all containers have ended for good, another
+  // container may have been the holder. If the pod still runs, the container may have restarted and renewed, so nothing is proven.
   if (isOver ? electors.every(isRenewedSince) : electors.some(isRenewedSince))
     return unproven('the lock was renewed after a container had ended');
   return isOver ? { proof: 'PodEnded' } : containerEnd(pod, electors, tenancy);
@@ -168,14 +195,14 @@ function hasEndedBefore({ endedAt }: ContainerRunStatus, { renewedAt }: HolderAc
 
 const sharedName = 'its identity does not belong to one pod, so another pod may renew under it';
 
-/** What is known about a pod without reading it from the API server. */
+/** A pod's name and uid, which are known without fetching the pod, plus its UUIDs and host names if it was fetched. */
 type KnownPod = Pick<PodProcessStatus, 'name' | 'uid'> &
   Partial<Pick<PodProcessStatus, 'uuids' | 'hostNames'>>;
 
 /**
- * Whether other pods may hold the lock under this identity, such as the name of a component or a node. lockwarden does not see who renews.
- * A UUID in the pod's spec was given to the pod, and may have been given to others. `HOST_UUID` with another host was
- * made up elsewhere, and this pod only appointed its owner.
+ * Whether other pods may renew the lock under the same holder identity, which lockwarden would not see. That is possible for the name of a
+ * component or a node, and for a UUID from the pod's spec, which other pods may have been given too. It is also possible if the pod wrote
+ * the identity for another process, as with `HOST_UUID` of another host.
  */
 export function mayBeSharedIdentity(
   { name, uid, uuids = [], hostNames = null }: KnownPod,
@@ -188,7 +215,7 @@ export function mayBeSharedIdentity(
   return isAppointed || isElsewhere || !uuidsIn(holder).some((each) => each === uid || !uuids.includes(each));
 }
 
-/** Whether the identity has a UUID that the process generated, so that the next run of its container has another one. */
+/** Whether a holder identity contains a UUID that the process generated itself, so that a restart of its container gives a new identity. */
 export function isIdentityOfOneProcess({ uid, uuids = [] }: KnownPod, holder: string): boolean {
   return uuidsIn(holder).some((each) => each !== uid && !uuids.includes(each));
 }
@@ -217,7 +244,8 @@ function containerEnd(
   const other = electors.find((each) => !isOfThisTerm(each.endedAt) || !isOfThisTerm(each.runningSince));
   if (other !== undefined)
     return unproven(`container ${other.name} may have taken the lock after it was started again`);
-  // Some clients do not update the acquire time.
+  // Some clients do not update the acquire time when they take the lock again. So a running container that started before the last renewal
+  // may be the holder.
   const mayHaveRenewed = ({ runningSince }: ContainerRunStatus): boolean =>
     runningSince !== null && runningSince <= (renewedAt ?? Infinity);
   return electors.some(mayHaveRenewed)
@@ -241,7 +269,9 @@ function unproven(why: string): ProcessEndVerdict {
   return { proof: null, why };
 }
 
-/** Why `processEnd` would find no proof if the holder crashed now. Null if nothing that is known speaks against one. */
+/**
+ * Why lockwarden could not prove the end of the holder's process if that process crashed now. Null if no obstacle to such a proof is known.
+ */
 export function whyHolderCrashIsUnprovable(
   pod: KnownPod | PodProcessStatus,
   tenancy: HolderAcquireAndRenewTimes,
@@ -249,7 +279,8 @@ export function whyHolderCrashIsUnprovable(
   const { holder, acquiredAt, container = null } = tenancy;
   if (mayBeSharedIdentity(pod, tenancy)) return sharedName;
   if ('containers' in pod) {
-    // A pod has no container statuses until its kubelet has reported.
+    // A pod has no container statuses until its kubelet has reported them, so an empty list does not mean that the configured container is
+    // missing.
     const isMissing = pod.containers.length > 0 && electorsOf(pod, tenancy).length === 0;
     if (container !== null && isMissing) return `its pod has no container ${container}`;
     if (pod.restartsAll) return 'its pod has a RestartAllContainers rule, which hides the end of a container';
@@ -260,9 +291,9 @@ export function whyHolderCrashIsUnprovable(
 }
 
 /**
- * The state of the holder's process. `ended`: proven. `running`: the pod exists, and nothing proves an end. `abandoned`: the pod was
- * deleted before its processes were reported as ended, as in a forced deletion. Its token is rejected, but it may keep working for a while.
- * `outlived`: the process that took the lock has ended, but somebody has renewed the lock since.
+ * The state of the holder's process. `ended`: the pod's status proves the end. `running`: the pod exists, and nothing proves an end.
+ * `abandoned`: the pod was deleted before its processes were reported as ended, as in a forced deletion; its token is rejected, but the
+ * process may keep working for a while. `outlived`: the process that took the lock has ended, but somebody has renewed the lock since.
  */
 export type HolderProcessState = 'running' | 'ended' | 'abandoned' | 'outlived' | 'unknown';
 
@@ -272,7 +303,7 @@ export function holderProcessStateOf(
 ): HolderProcessState {
   if (report === null) return 'unknown';
   if (proveHolderProcessEnded(report, tenancy).proof !== null) return 'ended';
-  // The process in this pod has ended, but one in another pod may hold the lock under the same name.
+  // The process in this pod has ended, but a process in another pod may hold the lock under the same identity.
   if (endInPod(report, tenancy).proof !== null) return 'unknown';
   const hasTakerEnded = endInPod(report, { ...tenancy, renewedAt: tenancy.acquiredAt }).proof !== null;
   if (hasTakerEnded && electorsOf(report, tenancy).every((each) => hasEndedBefore(each, tenancy)))

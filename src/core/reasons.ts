@@ -1,11 +1,18 @@
 /**
- * All reasons for a violation. Each reason is one rule, and has a clause in `docs/semantics.md`.
+ * The list of all admission rules, by the reason code that their violations carry, and the default action for each. `docs/semantics.md`
+ * specifies every rule.
  */
 
-/** CamelCase code of a rule, stable across versions. It appears in denials, logs and metrics. */
+/**
+ * The CamelCase code of an admission rule, such as `PrematureTakeover`. The codes are stable across versions, and appear in rejections,
+ * logs and metrics.
+ */
 export type ViolationReason = keyof typeof violationReasonDescriptions;
 
-/** What a violation causes: reject the write, let it pass with a warning to the client, or only record it. */
+/**
+ * The actions that a policy can set for a rule violation: reject the write (`Deny`), allow it with a warning to the client (`Warn`), or
+ * only record it (`Audit`).
+ */
 export const enforcementActions = ['Deny', 'Warn', 'Audit'] as const;
 
 export type Enforcement = (typeof enforcementActions)[number];
@@ -16,7 +23,7 @@ export function milderEnforcement(a: Enforcement, b: Enforcement): Enforcement {
   return enforcementSeverity[a] <= enforcementSeverity[b] ? a : b;
 }
 
-/** Every reason with one line of meaning. */
+/** The reason code of every admission rule, with the one-line description that violation messages use. */
 export const violationReasonDescriptions = {
   PrematureTakeover: "another identity takes the lock before the holder's lease has expired",
   PrematureRecreation: 'a live lock was deleted, and another identity takes it before its lease has expired',
@@ -47,7 +54,10 @@ export const violationReasonDescriptions = {
 
 export const allViolationReasons = Object.keys(violationReasonDescriptions) as readonly ViolationReason[];
 
-/** The `Compatible` profile, which is the default. Rules that a policy must configure first are set to `Deny`. */
+/**
+ * The action for each rule under the default policy profile, `Compatible`. Rules that only apply once a policy configures them, such as
+ * bounds on the lease duration, are set to `Deny`.
+ */
 export const compatibleEnforcementProfile: Readonly<Record<ViolationReason, Enforcement>> = {
   PrematureTakeover: 'Deny',
   PrematureRecreation: 'Deny',
@@ -77,8 +87,8 @@ export const compatibleEnforcementProfile: Readonly<Record<ViolationReason, Enfo
 };
 
 /**
- * The `Strict` profile, for locks of client-go and clients that write as it does: it also rejects what client-go never
- * writes.
+ * The action for each rule under the policy profile `Strict`, which is meant for client-go and clients that write like it. Beyond the
+ * defaults, the profile rejects writes that client-go never makes.
  */
 export const strictEnforcementProfile: Readonly<Record<ViolationReason, Enforcement>> = {
   ...compatibleEnforcementProfile,

@@ -1,6 +1,7 @@
 /**
- * Reads the facts for a decision from a lock's memory. The watch may be behind the request, so a copy of the memory first catches up with
- * what the request shows. The copy is not kept: the API server may show an old object, and anybody who reaches the port can fake a review.
+ * Extracts the input for an admission decision from what the replica remembers about a lock. The watch may be behind the admission request,
+ * so a copy of the memory is first updated with the request's old object. The copy is discarded: the old object may be outdated, and
+ * anybody who reaches the webhook's port can forge an AdmissionReview.
  */
 import {
   renewalAdmittedAt,
@@ -32,10 +33,16 @@ import {
 } from './stored.ts';
 import type { Interval, MonotonicMs } from './time.ts';
 
-/** LIMIT: the creation time is up to a second early, and a watch that works shows an object within milliseconds. */
+/**
+ * LIMIT: the watch counts as behind if it has not shown a lock this long after the lock's creation timestamp. That timestamp is up to a
+ * second early, and a working watch shows an object within milliseconds.
+ */
 const shownWithinMs = 2_000;
 
-/** Collects the facts for a write that arrives at `at`. `voidBefore` is the last step of a clock (`ServerClock.steppedAt`). */
+/**
+ * Collects what the replica knows about a lock, as the input for deciding on one write. `voidBefore` is when a clock last jumped; durations
+ * that began earlier have no reliable upper bound.
+ */
 export function decisionFactsFromLockMemory(
   memory: LockMemory,
   write: LockWrite,
@@ -58,7 +65,7 @@ export function decisionFactsFromLockMemory(
   };
 }
 
-/** The memory as it will be once the watch has reached `before`, the object of a request. */
+/** A copy of the replica's memory of a lock, as it will be once the watch has caught up with the old object of an admission request. */
 export function lockMemoryCaughtUpToRequest(
   memory: LockMemory,
   before: LockState | null,
@@ -68,8 +75,8 @@ export function lockMemoryCaughtUpToRequest(
     state.version === view.stored?.version && state.uid === view.stored.state.uid
       ? view
       : nextLockMemory(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
-  // A review may be fake. So a deletion of an object that the watch has not shown yet counts only if it would free the lock, and never
-  // against a candidate.
+  // An AdmissionReview may be forged. So an allowed deletion of an object that the watch has not shown yet counts only if it would free the
+  // lock, and never leads to the rejection of a candidate.
   const ends = admittedLeaseEndingWrites(memory.admitted)
     .filter(
       ({ state, attribution }) =>
@@ -80,14 +87,18 @@ export function lockMemoryCaughtUpToRequest(
   const isShown = ended === null || (memory.stored !== null && isSameLockVersion(ended, memory.stored.state));
   const view = isShown ? memory : show(memory, ended);
   if (before !== null) return show(view, before);
-  // A request to create the lock does not prove that the name is free: it is reviewed before the API server finds out.
+  // A request to create the lock does not prove that the old object is gone, because admission runs before the API server checks whether
+  // the name is free.
   const { stored, heldAt, known } = view;
   const isTold = known.deleted?.uid === stored?.state.uid && (known.deleted?.version ?? 0) >= heldAt;
   const mayBeGone = stored !== null && (ended !== null || isTold || stored.state.terminating);
   return mayBeGone ? nextLockMemory(view, { kind: 'gone', state: null, at, serverNow: null }) : view;
 }
 
-/** The earlier lease that still protects the lock's name, although the object no longer shows it. */
+/**
+ * The lease from before the lock was deleted, released or shortened, if that lease may still keep other candidates out. Null if there is no
+ * such lease, or a later holder has replaced it.
+ */
 function guardingEnding(
   memory: LockMemory,
   at: MonotonicMs,
@@ -99,10 +110,11 @@ function guardingEnding(
   if (ending === null) return null;
   const { promise, spentBy } = ending;
   if (spentBy !== null && serverNow !== null && serverNow.min >= spentBy) return null;
-  // The earlier lease does not count if the stored object is older than it, or has a lease of its own.
+  // The remembered lease of a deleted or released lock is ignored if the stored object is older than that lease, or has a new lease of its
+  // own.
   if (stored !== null && (stored.state.version ?? Infinity) < promise.version) return null;
   if (stored?.holder != null && !isLeaseShortened(promise.state, stored.state)) return null;
-  // Another replica has seen a later holder, and the watch of this one is late.
+  // The remembered lease is obsolete if another replica has reported a later holder, which this replica's watch has not shown yet.
   const isHeldSince = known.asserted.some(
     ({ uid, version, pod }) =>
       version > promise.version && (uid !== promise.state.uid || pod?.isFound !== true),
@@ -117,7 +129,8 @@ function tombstoneOf(
   voidBefore: MonotonicMs | null,
 ): LeaseTombstone | null {
   if (isEndedByHolderOrSystem(by)) return null;
-  // An unseen holder is assumed only on a recreated object, because a released lock has a holder's times anyway.
+  // Times left in a free lock suggest a holder that this replica missed, but only if the object was recreated. A lock that was merely
+  // released still has the times of its known holder.
   const mayBeOver = unseenUntil > promise.version && stored?.state.uid !== promise.state.uid;
   return {
     state: promise.state,
@@ -129,15 +142,15 @@ function tombstoneOf(
 }
 
 /**
- * Whether the watch should have shown the object long ago. It may then have missed a holder, because some clients leave no trace when they
- * release a lock.
+ * Whether the watch should have shown the request's old object long ago. The replica may then have missed a holder, because some clients
+ * clear all fields when they release a lock.
  */
 function isWatchBehind(
   { stored }: LockMemory,
   before: LockState | null,
   serverNow: Interval | null,
 ): boolean {
-  // The watch does not show an object without a record.
+  // The lock watch skips a ConfigMap or Endpoints without the leader annotation, so such an object does not show that the watch is behind.
   if (before?.reading.kind !== 'record' || before.uid === stored?.state.uid) return false;
   return (serverNow?.min ?? -Infinity) - (before.createdAt ?? Infinity) > shownWithinMs;
 }
@@ -152,8 +165,8 @@ function bindingsFor(
   const held = write.before !== null && stored?.holder != null ? stored : null;
   const authors = held === null ? [] : holderPodsOf(held, asserted);
   const holderPod = lastKnownWriterPod(authors);
-  // If the holder's pod is unknown, the requester's earlier identity proves nothing. The same pod may have taken the lock under a new
-  // identity, in a write that another replica reviewed.
+  // If the holder's pod is unknown, it proves nothing that the requester's pod once used another identity. The same pod may have taken the
+  // lock under a new identity, in a write that another webhook replica checked.
   const isAuthorKnown =
     held === null
       ? ending !== null && (ending.holderPod !== null || holderPodsOf(ending.promise, asserted).length > 0)
@@ -168,7 +181,10 @@ function bindingsFor(
   };
 }
 
-/** The time since the renewal in a request's old object. That renewal has been stored, even if the watch has yet to show it. */
+/**
+ * Bounds on the time since the renewal in an admission request's old object was stored, as far as this replica observed it. The watch may
+ * not have shown that renewal yet.
+ */
 function observationFor(
   { stored, admitted }: LockMemory,
   before: LockState,

@@ -1,19 +1,25 @@
 /**
- * The renew times that each identity has stored in a lock, to detect a replayed one (S2). They are kept as numbers to save memory, because
- * every lock has them.
+ * Remembers the recent renew times that each holder identity has stored in a lock, to detect a new holder that replays an old renew time
+ * (S2). The times are kept as numbers to save memory, because every lock has such a list.
  */
 import type { LockState } from './lock.ts';
 import { lockRecordOf } from './stamps.ts';
 
-/** Times are Unix milliseconds. The oldest holder and the oldest time come first. */
+/** The recent renew times of a lock's recent holders, in Unix milliseconds. The oldest holder and the oldest time come first. */
 export type RecentRenewTimesByHolder = readonly {
   readonly holder: string;
   readonly times: readonly number[];
 }[];
 
-/** LIMIT: half a minute of client-go's renewals. With an older renew time, the new lease has already expired (S1). */
+/**
+ * LIMIT: at most this many renew times are kept per holder, which is half a minute of client-go's renewals. A replay of an older time is
+ * caught anyway, because the new lease would already have expired (S1).
+ */
 const timesMax = 16;
-/** LIMIT: a replay matters for two leases, and a lock rarely changes hands more often in that time. */
+/**
+ * LIMIT: renew times are kept for at most this many holders of a lock. A replayed renew time matters for two lease durations, and a lock
+ * rarely has more holders in that time.
+ */
 const holdersMax = 4;
 
 export function withRenewTime(known: RecentRenewTimesByHolder, state: LockState): RecentRenewTimesByHolder {

@@ -8,14 +8,17 @@
  */
 export type ResourceVersion = number | bigint;
 
-/** Null unless `text` is a positive decimal integer. LIMIT: 40 digits hold 128 bits, and etcd counts in 64. */
+/**
+ * Parses a resource version. Null unless the text is a positive decimal integer. LIMIT: at most 40 digits are accepted, which hold 128
+ * bits; etcd counts in 64 bits.
+ */
 export function parseVersion(text: string): ResourceVersion | null {
   if (!/^[1-9]\d{0,39}$/.test(text)) return null;
   const version = Number(text);
   return Number.isSafeInteger(version) ? version : BigInt(text);
 }
 
-/** The version that is `steps` writes later, or earlier if `steps` is negative. */
+/** Adds `steps`, which may be negative, to a resource version. The result is exact for bigint versions too. */
 export function versionPlus(version: ResourceVersion, steps: number): ResourceVersion {
   const exact = BigInt(version) + BigInt(steps);
   return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
@@ -25,7 +28,7 @@ export function laterVersion(a: ResourceVersion, b: ResourceVersion): ResourceVe
   return a < b ? b : a;
 }
 
-/** Sorts the oldest first. */
+/** Compares two resource versions for sorting, oldest first. */
 export function compareVersions(a: ResourceVersion, b: ResourceVersion): number {
   return a < b ? -1 : Number(a > b);
 }

@@ -1,6 +1,6 @@
 /**
- * The rules, and the table of the rules that apply to each transition. A transition without an entry does not compile. docs/semantics.md
- * describes each clause.
+ * The admission rules, and the table of which rules apply to each kind of write (takeover, renewal, release and so on). A kind of write
+ * that is missing from the table does not compile. docs/semantics.md specifies each rule.
  */
 import { clockSkewRule, staleRenewTimeRule } from './clock-rules.ts';
 import {
@@ -51,7 +51,8 @@ const prematureTakeover: Rule = (context) => {
     case 'doubt':
       return { clause: 'U13', reason: 'UncertainExpiry', detail: '' };
     case 'untimed':
-      // Some programs use Leases as a name registry, or as locks that never expire. Those are not elections.
+      // A Lease with neither a duration nor a renew time is not a leader election, so its takeover causes no warning. Some programs use
+      // such Leases as a name registry, or as locks that never expire.
       if (before?.leaseDurationMs == null && before?.renewTime == null) return null;
       return { clause: 'U12', reason: 'UntimedRecord', detail: 'its holder promised no time' };
     case 'free':
@@ -69,7 +70,10 @@ function takeoverOfLiveLock(context: RuleContext): RuleFinding {
   return { clause: 'U15', reason: 'PrematureTakeover', summary, detail: '' };
 }
 
-/** The words for a lease that was ended early. If the lock is still the same object, it was released and not deleted. */
+/**
+ * The phrases for the message about a takeover of a lock whose live lease was cut off. `released` is used if the lock is still the same
+ * object, and `deleted` otherwise.
+ */
 const endings = {
   deleted: {
     summary: 'it was deleted while held',
@@ -99,13 +103,17 @@ const prematureRecreation: Rule = (context) => {
   return { ...early, detail: words.byUnknown, atMost: 'Warn' };
 };
 
-/** An unreadable record is checked like a recreation with a holder, because some client may read a holder in it. */
+/**
+ * Checks a write of an unparsable election record to a deleted or released lock as if the write named a new holder, because some client may
+ * read a holder in that record.
+ */
 const unreadableRecreation: Rule = (context) =>
   context.write.after?.reading.kind === 'unreadable' ? prematureRecreation(context) : null;
 
 /**
- * Rejects `lockwarden release` while a tombstone keeps candidates out, so that the command never seems to work while they stay locked out.
- * A requester that may force a release gets a warning instead, which tells the command that there is a lockout to end.
+ * Rejects `lockwarden release` while the remembered lease of a deleted or released lock keeps candidates out, because the command would
+ * seem to work and change nothing. A requester that may force a release gets a warning instead, which tells the command that candidates
+ * were being kept out.
  */
 const releaseOfKeptName: Rule = (context) => {
   if (!isReleaseCommand(context) || context.settings.enforcement.PrematureRecreation !== 'Deny') return null;
@@ -120,8 +128,8 @@ function wasEndedByOther({ facts: { tombstone, bindings }, predecessorRelation }
 }
 
 /**
- * Finds a new Lease beside a live ConfigMap or Endpoints lock of the same name (C4). A client that moves from one kind of lock to another
- * writes both under one identity, so the same holder causes no warning.
+ * Reports a new Lease while a ConfigMap or Endpoints lock of the same name is live (C4). A client that migrates between lock kinds writes
+ * both under one identity, so there is no warning if both have the same holder.
  */
 const besideAnotherKind: Rule = ({ facts, write, after, now, settings }) => {
   for (const { kind, state, observation } of facts.namesakes ?? []) {
@@ -173,8 +181,9 @@ const foreignRelease: Rule = (context) => {
       holderProcess === 'abandoned' ? "the holder's pod was deleted, but its process may run on" : '';
     return { clause, reason: 'ForeignRelease', detail };
   }
-  // An exempt person is never rejected, so the process need not be looked up; but the release is recorded, as a takeover is.
-  // An exempt control plane component may also release its own lock. Such locks have no known holder pod.
+  // When an exempt person releases another holder's lock, the release is recorded as a violation, but never rejected, so the holder's pod
+  // need not be looked up. A `system:` user is not recorded if the holder's pod is unknown, because a control plane component may be
+  // releasing its own lock.
   const { username, pod } = write.requester;
   const isPerson = pod === null && (holderPod !== null || !username.startsWith('system:'));
   if (requesterMayBreakRules(context) && isPerson && holderProcess !== 'ended')
@@ -199,20 +208,24 @@ const foreignRelease: Rule = (context) => {
 };
 
 /**
- * Whether a former holder frees the lock of its successor as client-go does, which sets the duration to one second. That needs no pod
- * behind the successor's identity. Operators that free a lock which another replica took for some resource leave the duration alone.
+ * Whether a former holder releases its successor's lock in client-go's way, which sets the lease duration to one second. This test works
+ * even if the successor's pod is unknown. It does not match operators that legitimately free a lock which another of their pods took,
+ * because those leave the duration unchanged.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (release)
  */
 function isLateRelease({ transition, write, before, after, facts: { bindings } }: RuleContext): boolean {
   const holder = before?.holder ?? '';
   if (transition !== 'release' || after?.leaseDurationMs !== releasedLeaseDurationMs) return false;
   if (bindings.holderPod !== null && isIdentityOfOnePod(holder, bindings.holderPod)) return false;
-  // The identity names the requester's pod, so somebody has made that pod the holder again since.
+  // If the holder identity contains the name of the requester's pod, that pod has become the holder again, and is releasing its own lock.
   if (identityContainsPodName(holder, write.requester.pod?.name ?? '')) return false;
   return requesterUsedAnotherIdentity(holder, write.requester, bindings);
 }
 
-/** Whether the requester once held the lock under its node's name, and the present holder has another name. Pods of a node share that name, so this only warns. */
+/**
+ * Whether the requester once held the lock under its node's name, and the current holder identity does not contain that name. All pods on a
+ * node can use the node's name, so a release by such a requester only causes a warning.
+ */
 function wentByItsNode({ write, before, facts: { bindings } }: RuleContext): boolean {
   const node = write.requester.pod?.node ?? '';
   const isAlive = bindings.holderProcess !== 'ended';
@@ -237,15 +250,17 @@ const foreignRenewal: Rule = (context) => {
   if (!requesterSuperseded || holderPod === null) return null;
   const detail = `pod ${holderPod.name} goes by the same identity`;
   if (relation === 'foreign') return { clause: 'U8', reason: 'DuplicateIdentity', detail };
-  // An identity not tied to one pod only warns: it may name a component, node or job, or two indistinguishable candidates.
+  // If two pods renew under an identity that is not tied to one pod, that only causes a warning. The identity may name a component, node or
+  // job for which any pod may write, or two candidates that cannot be told apart.
   return isSharedIdentity(holder, facts.bindings)
     ? { clause: 'U8', reason: 'DuplicateIdentity', detail, atMost: 'Warn' }
     : null;
 };
 
 /**
- * Checks who renews, with the rules for a foreign renewal and for a second pod. Both may find a duplicate identity: one finding is enough,
- * and a rejection goes before a warning.
+ * Checks that a renewal comes from the holder's pod, by two rules: against renewals by a pod that is not the holder, and against a second
+ * pod with the holder's identity. Both rules may report the same problem, so only one violation is returned, and a rejection is preferred
+ * to a warning.
  */
 const wrongRenewer: Rule = (context) => {
   const foreign = foreignRenewal(context);
@@ -268,8 +283,8 @@ const planted: Rule = (context) =>
     : findPlantedManagedFields(context.write, mayAddEntry(context));
 
 /**
- * Whether the requester may add its own entry to a full managedFields list. Holders and their successors need one, or the lock would be
- * stuck for ever.
+ * Whether the requester may add one entry to a lock's managedFields that has already reached the size limit. Holders and new holders need
+ * an entry of their own, or the lock would be stuck for ever.
  */
 function mayAddEntry({ transition, relation }: RuleContext): boolean {
   if (relation === 'own' || (transition === 'renew' && relation === 'unknown')) return true;
@@ -279,8 +294,8 @@ function mayAddEntry({ transition, relation }: RuleContext): boolean {
 const falsified: Rule = (context) => {
   const { write, expiry, relation, transition, facts, settings } = context;
   if (!leaseMayBeLive(expiry) || restoresManagedFieldsFromBackup(context)) return null;
-  // The holder's write may reach an API server whose clock is behind by any amount, before a replica has noticed that. A requester that
-  // passes for the holder gains nothing by an older stamp, because it may release the lock.
+  // A requester that may be the holder is allowed to move the managedFields timestamp back, because its write may reach an API server whose
+  // clock is far behind. An impostor gains nothing from that, because it could release the lock anyway.
   const mayBeHolder = relation === 'own' || (relation === 'unknown' && transition !== 'unchanged');
   return findForgedManagedFieldsTimes(
     write,
@@ -297,11 +312,11 @@ const backward: Rule = ({ before, after }) => {
 };
 
 const oddTransitions: Rule = ({ write, before, after, transition }) => {
-  // In coordinated elections the API server appoints holders, and never counts.
+  // In coordinated leader elections the API server writes the holder, and never increments the transition count.
   if (write.requester.username === apiServerUser) return null;
   const then = before?.transitions ?? null;
   const now = after?.transitions ?? null;
-  // Many clients never write the count, and one that is absent is not odd.
+  // Many clients never write the transition count, so a missing count is no violation.
   if (then === null || now === null) return null;
   const expected = transition === 'takeover' || transition === 'acquire' ? then + 1 : then;
   return now === expected
@@ -385,18 +400,21 @@ const rulesOf: Readonly<Record<LockWriteKind, readonly Rule[]>> = {
   delete: [liveLockDeleted, policyConditionsRule],
 };
 
-/** The clauses about the times and the count of an election. */
+/** The ids of the rules that check a lock's renew time, acquire time and transition count, which make sense only in a leader election. */
 const aboutElections: readonly SpecClauseId[] = ['U12', 'S2', 'W1', 'W2', 'W3', 'W4'];
 
 /**
- * Whether a finding about an election's times or count is irrelevant. A record without a duration is a register or a marker, and its fields
- * mean whatever its program wants.
+ * Whether a violation about a lock's times or transition count should be dropped because the lock has no lease duration. Such an object is
+ * not a leader election, and its fields mean whatever its program wants.
  */
 function isMoot({ clause }: RuleFinding, { before, after }: RuleContext): boolean {
   return before?.leaseDurationMs == null && after?.leaseDurationMs == null && aboutElections.includes(clause);
 }
 
-/** Runs the rules of the write's transition in order. System deletions skip them, or deleting a namespace could hang forever. */
+/**
+ * Runs the admission rules for this kind of write, in order. Deletions by the API server, the garbage collector and the namespace
+ * controller skip all rules, or deleting a namespace could hang forever.
+ */
 export function applyRules(context: RuleContext): readonly RuleFinding[] {
   if (context.transition === 'delete' && isControlPlaneDeleter(context.write.requester)) return [];
   const found: RuleFinding[] = [];

@@ -1,10 +1,11 @@
 /**
- * The rule of one pod per identity (P5): of the pods that use one holder identity, the first keeps the lock. A client takes its own
- * identity in the lock as proof that it leads, so the second pod never takes the lock over. It just renews it, and it stays a standby for
- * as long as those renewals are rejected.
+ * The optional rule of one pod per holder identity (P5): if several pods use the same identity, the first pod keeps the lock. A client that
+ * finds its own identity in the lock believes that it leads, so the second pod never makes a takeover. It just renews, and stays a standby
+ * for as long as those renewals are rejected.
  *
- * INVARIANT: replicas never reject both pods. Their memories may disagree, because facts come late or never. So a replica rejects only
- * after it has read the published facts during the review, and only in favour of the one pod that they name (`publishedHolderPodOf`).
+ * INVARIANT: the webhook replicas never reject both pods, although they may disagree about which pod came first. So a replica rejects a pod
+ * only after reading the ConfigMap that all replicas share during that admission request, and only in favour of the one pod that the
+ * ConfigMap names.
  */
 import { requesterMayBreakRules, type RuleContext } from './context.ts';
 import type { Expiry } from './expiry.ts';
@@ -16,23 +17,28 @@ import { quoteUntrustedText } from './message.ts';
 import type { SharedLockFacts } from './shared-facts.ts';
 
 /**
- * Whether the rule of one pod per identity (P5) applies: the settings ask for it, and the write renews or releases an election's lock as
- * its holder would.
+ * Whether the rule of one pod per holder identity (P5) applies to a write: the policy turns the rule on, and the write renews or releases a
+ * leader election lock in the way that its holder would.
  */
 export function isOnePodPerIdentityEnforced({ settings, transition, before, after }: RuleContext): boolean {
   if (settings.onePodPerIdentity !== true || settings.enforcement.DuplicateIdentity !== 'Deny') return false;
-  // Heartbeat Leases that pods share on purpose have no acquire time or transition count, and writers that take turns change those fields.
+  // Leases that pods share on purpose are not checked for a duplicate identity. Leases that only signal liveness have no acquire time or
+  // transition count, and writers that take turns change those fields.
   if (before?.acquireTime == null || before.transitions === null || before.transitions !== after?.transitions)
     return false;
   if (transition === 'renew') return keepsAcquireTime(before.acquireTime.raw, after.acquireTime?.raw ?? null);
-  // A client-go leader whose renewals are rejected releases the lock when it gives up, with a duration of one second.
+  // Releases are checked too: a second client-go pod whose renewals are rejected gives up and releases the lock, with a lease duration of
+  // one second. That would free the first pod's lock.
   return (
     (transition === 'release' || transition === 'shorten') &&
     after.leaseDurationMs === releasedLeaseDurationMs
   );
 }
 
-/** The pod that holds the live lock, if another pod writes under its identity and the rule against that (P5) applies. */
+/**
+ * The pod that holds the live lock, if the requester is another pod with the same holder identity, and the policy allows only one pod per
+ * identity (P5). Null otherwise.
+ */
 export function firstPodWithIdentity(context: RuleContext): PodRef | null {
   const { write, expiry, relation, facts } = context;
   const { holderPod, isHolderPodOutdated = false } = facts.bindings;
@@ -43,20 +49,26 @@ export function firstPodWithIdentity(context: RuleContext): PodRef | null {
 }
 
 /**
- * Whether the first pod's lease counts as live. If it is about to expire, the next pod may take the lock. If its age is merely unknown, the
- * first pod keeps it.
+ * Whether the lease of the first of two pods with the same identity counts as live. If the lease is about to expire, the second pod may
+ * take the lock. If the lease's age is merely unknown, the first pod keeps the lock.
  */
 function seemsLive(expiry: Expiry): boolean {
   return expiry.verdict === 'live' || (expiry.verdict === 'doubt' && expiry.ageMs.max === Infinity);
 }
 
-/** Whether the requester is a second pod, and nothing proves that the first one has ended. */
+/**
+ * Whether the requester is a second pod with the holder's identity, while the policy forbids that and nothing proves that the first pod has
+ * ended.
+ */
 export function isSecondPodWithSameIdentity(context: RuleContext): boolean {
   const { holderProcess } = context.facts.bindings;
   return firstPodWithIdentity(context) !== null && holderProcess !== 'ended' && holderProcess !== 'outlived';
 }
 
-/** The pod that the published facts of a lock name last. It does not depend on anything else that a replica knows. */
+/**
+ * The last pod that was seen taking or renewing a lock, according to the ConfigMap that webhook replicas share. The result depends on
+ * nothing else, so that all replicas agree on the pod.
+ */
 export function holderPodInSharedFacts({ asserted }: SharedLockFacts): PodRef | null {
   return asserted.findLast(({ pod }) => pod !== null && pod.isFound !== true)?.pod ?? null;
 }

@@ -1,10 +1,10 @@
 /**
- * A replica's estimate of the API server's clock: an interval for its offset from the monotonic clock.
+ * A webhook replica's estimate of the API server's clock, kept as an interval for the offset from the replica's monotonic clock.
  *
- * A response's `Date` header, with the send and receive times, bounds the offset on both sides. The latest samples are intersected. Stamps
- * in objects are not used, because writers can influence them. Skew between API servers makes samples contradict each other slightly; then
- * their hull is used. A larger contradiction means that the monotonic clock stopped (a suspended machine) or that the server's clock
- * jumped. All earlier measurements are then invalid, and `steppedAt` records that moment.
+ * A response's `Date` header, with the send and receive times, bounds the offset on both sides. The latest samples are intersected.
+ * Timestamps in objects are not used, because writers can influence them. Skew between API servers makes samples contradict each other
+ * slightly; then the interval that encloses them all is used. A larger contradiction means that the monotonic clock stopped (a suspended
+ * machine) or that the server's clock jumped. All earlier measurements are then invalid, and `steppedAt` records that moment.
  */
 import {
   enclosingInterval,
@@ -15,36 +15,51 @@ import {
   type ServerMs,
 } from './time.ts';
 
-/** LIMIT: eight samples span 80 seconds at most: a drift of 100 ppm moves the clocks by 8 ms in that time. */
+/**
+ * LIMIT: the estimate of the API server's clock uses at most this many `Date` headers. Eight samples span 80 seconds at most, in which a
+ * drift of 100 ppm moves the clocks by 8 ms.
+ */
 const samplesMax = 8;
-/** LIMIT: API servers of one cluster share an etcd, whose leases already require clocks within seconds of each other. */
+/**
+ * LIMIT: a `Date` header that is further than this from the estimate counts as a clock jump, and not as skew between API servers. The API
+ * servers of a cluster share an etcd, whose leases already require clocks within seconds of each other.
+ */
 const skewMaxMs = 5000;
 
 export interface ApiServerClockEstimate {
-  /** Offsets (server minus monotonic, in milliseconds), oldest first. */
+  /** The latest measurements of the API server's clock minus this replica's monotonic clock, as intervals in milliseconds, oldest first. */
   readonly samples: readonly Interval[];
-  /** The offset that the samples give. */
+  /** Bounds on the API server's clock minus this replica's monotonic clock, combined from all samples. Null before the first sample. */
   readonly offset: Interval | null;
-  /** When the last step was noticed, or null. Nothing measured on the monotonic clock before it is comparable. */
+  /**
+   * When a jump between the API server's clock and the monotonic clock was last noticed, or null. Monotonic times from before the jump
+   * cannot be compared with later ones.
+   */
   readonly steppedAt: MonotonicMs | null;
-  /** The offsets of all API servers, while their clocks are known to differ. It then replaces the samples. */
+  /**
+   * An interval that covers the clock offsets of all API servers, set while their clocks are known to differ. It is then used in place of
+   * the samples from `Date` headers.
+   */
   readonly spread?: Interval | null;
 }
 
-/** Bounds on the API server's time. `isSpread`: they span clocks that differ, so the stamp of one server cannot narrow them. */
+/**
+ * Bounds on the API server's current time, in Unix milliseconds. `isSpread` is set if the bounds cover several API servers whose clocks
+ * differ, so that a timestamp from one server must not narrow them.
+ */
 export type ApiServerTimeBounds = Interval & { readonly isSpread?: true };
 
 export const unknownApiServerClock: ApiServerClockEstimate = { samples: [], offset: null, steppedAt: null };
 
-/** Adds a sample from a response's `Date` header, which has whole seconds. */
+/** Updates the estimate of the API server's clock with a response's `Date` header, which has whole seconds. */
 export function withDateHeaderSample(
   clock: ApiServerClockEstimate,
   sentAt: MonotonicMs,
   receivedAt: MonotonicMs,
   date: ServerMs,
 ): ApiServerClockEstimate {
-  // Samples from API servers with different clocks would look like clock steps, and discard the observations that can still prove a lease
-  // to be live.
+  // `Date` headers are ignored while the API servers' clocks are known to differ. The differences would look like clock jumps, which
+  // discard the observed renewal times that can still prove a lease to be live.
   if (clock.spread) return clock;
   const sample = { min: date - receivedAt, max: date + serverTimestampResolutionMs - sentAt };
   if (clock.offset !== null && apart(clock.offset, sample) > skewMaxMs)
@@ -53,7 +68,10 @@ export function withDateHeaderSample(
   return { ...clock, samples, offset: offsetOf(samples) };
 }
 
-/** Bounds on the API server's time at `at`, in Unix milliseconds, or null before the first two-sided sample. */
+/**
+ * Bounds on the API server's time at a moment of the monotonic clock, in Unix milliseconds. Null until the API server's clock has been
+ * measured.
+ */
 export function serverTimeAt(clock: ApiServerClockEstimate, at: MonotonicMs): ApiServerTimeBounds | null {
   if (clock.spread) return { min: at + clock.spread.min, max: at + clock.spread.max, isSpread: true };
   const { offset } = clock;

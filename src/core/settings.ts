@@ -1,6 +1,6 @@
 /**
- * How strictly the writes to a lock are checked: the effective policy, as far as a decision needs it. A policy resolver fills it in;
- * without any policy `builtInDefaults` holds.
+ * The settings that say how strictly the writes to a lock are checked: the effective policy, as far as an admission decision needs it. The
+ * code in `src/policy` computes them, and the built-in defaults apply if no policy matches.
  */
 import {
   allViolationReasons,
@@ -11,28 +11,28 @@ import {
 } from './reasons.ts';
 import type { LockWriteForCel } from './view.ts';
 
-/** A policy expression that a write must satisfy, compiled to a pure function. `holds` returns null if the evaluation fails. */
+/** A policy's CEL expression that a write must satisfy, compiled to a pure function. `holds` returns null if the evaluation fails. */
 export interface CompiledPolicyCondition {
   readonly name: string;
-  /** The policy that has the expression. */
+  /** The name of the policy that defines this condition, for violation messages. */
   readonly policy?: string;
-  /** The text for a denial, as a lower-case phrase. */
+  /** The text for the violation message if a write does not meet the condition, as a lower-case phrase. */
   readonly message: string;
   readonly holds: (view: LockWriteForCel) => boolean | null;
 }
 
-/** The requesters that may take a lock. */
+/** A policy's restrictions on who may take a lock, and under which holder identity. */
 export interface AllowedCandidates {
-  /** User names of ServiceAccounts (`system:serviceaccount:<namespace>:<name>`); null: anybody. */
+  /** The ServiceAccounts that may take the lock, as user names (`system:serviceaccount:<namespace>:<name>`). Null means anybody. */
   readonly usernames: readonly string[] | null;
-  /** How the holder must agree with the name of the requester's pod. */
+  /** Whether a new holder identity may be anything, must equal the name of the requester's pod, or must begin with that name. */
   readonly holder: 'Any' | 'PodName' | 'PodNamePrefix';
   readonly holderCondition: CompiledPolicyCondition | null;
 }
 
 /**
- * The settings that the check against a floor takes from the team's LockPolicy. Any other setting, also a new one, must have the
- * ClusterLockPolicy's value there.
+ * The settings that keep the value from the team's LockPolicy when a write is checked against a floor. Every other setting, including any
+ * that is added later, must take the ClusterLockPolicy's value in that check.
  */
 type UncheckedSetting =
   | 'policy'
@@ -44,59 +44,71 @@ type UncheckedSetting =
   | 'exempt'
   | 'note';
 
-/** The values of the ClusterLockPolicies that a LockPolicy has replaced under a floor. A write is checked against them too. */
+/**
+ * The ClusterLockPolicy settings that a team's LockPolicy has overridden although a floor applies. Each write is checked against these
+ * settings too, so that the team cannot weaken them.
+ */
 export interface PolicyFloorSettings {
   readonly values: Required<Omit<Settings, UncheckedSetting | 'origins'>> & Pick<Settings, 'origins'>;
-  /** For each rule, the strictest enforcement that this check may cause. */
+  /** For each rule, the strictest action (`Deny`, `Warn` or `Audit`) that the check against this floor may cause. */
   readonly atMost: Settings['enforcement'];
 }
 
-/** The milder values that a policy has replaced. If a rejected write would pass with them, that policy is responsible. */
+/**
+ * A policy that made the tolerance or the exemptions stricter, with the milder values that it replaced. If a rejected write would pass with
+ * the milder values, the rejection names this policy.
+ */
 export interface SettingsBeforeStricterPolicy {
   readonly policy: string;
   readonly values: Partial<Pick<Settings, 'toleranceMs' | 'exempt'>>;
 }
 
-/** The settings of one decision. */
+/** The effective policy settings with which one write to a lock is checked. */
 export interface Settings {
-  /** The name of the most specific policy, or `built-in defaults`. */
+  /** The name of the most specific policy that applies to the lock, or `built-in defaults`. */
   readonly policy: string;
-  /** The policy that is responsible for a rule, if that is not `policy`. */
+  /** For each rule, the policy that set the rule, where that is not the most specific policy. Violation messages name that policy. */
   readonly origins?: Readonly<Partial<Record<ViolationReason, string>>>;
   readonly floors?: readonly PolicyFloorSettings[];
   readonly tightened?: readonly SettingsBeforeStricterPolicy[];
-  /** The rules that never reject the holder's own renewals, and only warn of them. */
+  /** The rules that only cause a warning, and never a rejection, when the holder's own renewal violates them. */
   readonly sparesHolder?: readonly ViolationReason[];
   /**
-   * Only one pod may renew under an identity (P5). That holds if renewals are inspected, and a policy itself sets `DuplicateIdentity` to
-   * `Deny`.
+   * Set if only one pod may renew under a holder identity (P5). That requires that renewals are sent to the webhook, and that a policy
+   * explicitly sets `DuplicateIdentity` to `Deny`.
    */
   readonly onePodPerIdentity?: true;
-  /** How much before its end a lease may be taken without being rejected, in milliseconds, at least 0. */
+  /** How long before a lease expires a takeover is already allowed, in milliseconds, at least 0. */
   readonly toleranceMs: number;
   readonly enforcement: Readonly<Record<ViolationReason, Enforcement>>;
   /**
-   * What happens when a live lock is deleted. `Tombstone`: the deletion passes, but no other candidate may recreate the lock until its
-   * lease has expired. `Deny`: it is rejected.
+   * How the deletion of a live lock by somebody other than its holder is handled. By default the deletion is allowed, but no other
+   * candidate may recreate the lock until the lease has expired. With `Deny`, the deletion is rejected.
    */
   readonly deletion: 'Tombstone' | 'Deny';
-  /** Requesters whose violations only warn (break-glass). */
+  /** The users and groups whose rule violations only cause warnings, for emergency (break-glass) access. */
   readonly exempt: { readonly usernames: readonly string[]; readonly groups: readonly string[] };
-  /** Bounds on the duration of a lease that is taken or lengthened, in milliseconds; null: none. */
+  /**
+   * The shortest and longest lease duration, in milliseconds, that the policy allows when a lock is taken or its lease is lengthened. Null
+   * means no bound.
+   */
   readonly leaseDurationMs: { readonly min: number | null; readonly max: number | null };
   readonly candidates: AllowedCandidates;
-  /** Extra conditions for writes other than renewals. */
+  /** The policies' custom CEL conditions, which writes other than renewals must meet. */
   readonly conditions: readonly CompiledPolicyCondition[];
-  /** Text added to each violation message. May be empty. */
+  /** The policy's custom text, which is appended to each violation message. May be empty. */
   readonly note: string;
 }
 
-/** The policy that somebody must change to let a violation of a rule pass. */
+/** The name of the policy that set the given rule, and so must be changed to allow a write that violates the rule. */
 export function responsiblePolicyFor({ origins, policy }: Settings, reason: ViolationReason): string {
   return origins?.[reason] ?? policy;
 }
 
-/** The settings with some values replaced, also in the checks against floors. */
+/**
+ * Returns the settings with some values overridden. The values are also overridden in the settings of every floor, so that no floor
+ * restores the old ones.
+ */
 export function overriddenSettings(
   settings: Settings,
   values: Partial<PolicyFloorSettings['values']>,
@@ -105,7 +117,10 @@ export function overriddenSettings(
   return { ...settings, ...values, ...(floors && { floors }) };
 }
 
-/** The settings of a floor's check, with the enforcement that results for it. */
+/**
+ * The complete settings for checking a write against one floor: the ClusterLockPolicy's values, with each rule's action limited to what
+ * that floor enforces.
+ */
 function settingsOfFloor(settings: Settings, { values, atMost }: PolicyFloorSettings): Settings {
   const enforcement = { ...settings.enforcement };
   for (const reason of allViolationReasons)
@@ -113,15 +128,17 @@ function settingsOfFloor(settings: Settings, { values, atMost }: PolicyFloorSett
   return { ...settings, ...values, enforcement, floors: [] };
 }
 
-/** The settings themselves, preceded by those of the floors. A write must satisfy each of them. */
+/** All sets of settings that a write to the lock must satisfy: one set for each floor, followed by the lock's own settings. */
 export function floorAndOwnSettings(settings: Settings): readonly Settings[] {
   return [...(settings.floors ?? []).map((floor) => settingsOfFloor(settings, floor)), settings];
 }
 
 /**
- * LIMIT: the tolerance covers a request's latency on both sides, the skew between the API servers of one cluster and
- * the clock error of candidates that compare the recorded renew time with their own clock (margins down to -49 ms
- * were recorded with all clocks in sync). A larger tolerance would allow takeovers that much earlier.
+ * The settings for a lock to which no policy applies.
+ *
+ * LIMIT: a takeover is allowed one second before the lease expires. That tolerance covers a request's latency on both sides, the skew
+ * between the API servers of one cluster, and the clock error of candidates that compare the renew time with their own clock (margins down
+ * to -49 ms were recorded with all clocks in sync). A larger tolerance would allow takeovers that much earlier.
  */
 export const builtInDefaults: Settings = {
   policy: 'built-in defaults',

@@ -1,10 +1,9 @@
 /**
- * The facts about a lock that replicas share: which pod took or renewed it under which identity, and who deleted it. One replica reviewed
- * the write and then saw it stored; the others cannot know this by themselves.
+ * The facts about a lock that webhook replicas share: which pod took or renewed the lock under which identity, and who deleted it. Only the
+ * replica that got the admission request, and then saw the write stored, can know these by itself.
  *
- * Facts arrive late, twice, in any order, or never. So they are values with a join that is commutative, associative and idempotent, and
- * they are ordered by the API server's own resource versions, never by a time that a client wrote. Conclusions depend on the whole set, not
- * on the order of arrival.
+ * Facts arrive late, twice, in any order, or never. So merging them is commutative, associative and idempotent, and they are ordered by the
+ * API server's resource versions, never by a time that a client wrote. Conclusions depend on the whole set, not on the order of arrival.
  */
 import type { LeaseEndedBy, LeaseEndedByOrSuspected } from './decision.ts';
 import type { PodRef } from './facts.ts';
@@ -21,10 +20,16 @@ import { compareVersions, type ResourceVersion } from './resource-version.ts';
 import { lockRecordOf, startOfLease } from './stamps.ts';
 import { serverMs, type Interval, type ServerMs } from './time.ts';
 
-/** LIMIT: the pods of one election (rarely over five) and their recent predecessors. */
+/**
+ * LIMIT: a replica keeps at most this many records per lock of which pod wrote which holder identity. That is enough for the pods of one
+ * election (rarely over five) and their recent predecessors.
+ */
 export const holderPodFactsMax = 16;
 
-/** The optional fields that clients update on a change of holder. Different values mean a different term. */
+/**
+ * A lock's acquire time and transition count, which clients update on a change of holder. If either differs between two states of a lock,
+ * the states belong to different leadership terms.
+ */
 export interface AcquireTimeAndTransitions {
   /** The acquire time, exactly as the client wrote it. */
   readonly acquireTime: string | null;
@@ -32,59 +37,73 @@ export interface AcquireTimeAndTransitions {
 }
 
 /**
- * A shared fact that links a holder identity to a pod: the pod took the lock as `holder`, or renewed it after another pod had. If no
- * replica saw such a write, the pod was looked up by its name (`isFound`).
+ * A record, shared between webhook replicas, of which pod is behind a holder identity: the pod took the lock under that identity, or
+ * renewed it after another pod had. If no replica saw such a write, the pod was looked up by its name, and is marked `isFound`.
  */
 export interface HolderPodFact extends AcquireTimeAndTransitions {
-  /** The uid of the lock's object. */
+  /** The uid of the lock object that the pod wrote to, which tells a recreated lock from the earlier one. */
   readonly uid: string;
-  /** The resource version at which it was seen stored. */
+  /** The lock's resource version at which the pod's write was seen stored. */
   readonly version: ResourceVersion;
   readonly holder: string;
-  /** The requester's pod. Null means that the token is bound to no pod, not that the pod is unknown. */
+  /** The pod that sent the write. Null means that the requester's token is bound to no pod, not that the pod is unknown. */
   readonly pod: PodRef | null;
 }
 
-/** The shared fact that a lock was deleted, released or shortened while its lease may have been live. */
+/** A record, shared between webhook replicas, that a lock was deleted, released or shortened while its lease may have been live. */
 export interface LockDeletionFact {
   readonly uid: string;
-  /** The resource version of the deletion itself. */
+  /** The resource version of the deletion. For a released or shortened lock, the last resource version that showed the whole lease. */
   readonly version: ResourceVersion;
   readonly attribution: LeaseEndedBy;
   readonly holderPod: PodRef | null;
-  /** This field and the next three are the lock's last lease and the API server's stamp of it. */
+  /**
+   * The deleted lock's last holder. The next three fields are that holder's lease duration, its renew time, and the API server's
+   * managedFields timestamp of that renewal.
+   */
   readonly holder: string;
   readonly leaseDurationMs: number;
   readonly renewTime: ClientWrittenTime;
   readonly stampedAt: ServerMs | null;
-  /** When the lease has expired at the latest, on the API server's clock. */
+  /** The time by which the deleted lock's lease has certainly expired, on the API server's clock. */
   readonly spentBy: ServerMs;
 }
 
-/** The shared facts about one lock. `asserted` is sorted by version, oldest first. */
+/**
+ * The information that webhook replicas share about one lock. `asserted` lists which pod wrote which holder identity, sorted by resource
+ * version, oldest first.
+ */
 export interface SharedLockFacts {
   readonly asserted: readonly HolderPodFact[];
-  /** The latest deletion. */
+  /** The lock's latest deletion, release or shortening that a replica has shared. Null if there is none. */
   readonly deleted: LockDeletionFact | null;
 }
 
 export const noSharedLockFacts: SharedLockFacts = { asserted: [], deleted: null };
 
-/** The possible authors of a deletion, from the most to the least suspicious. */
+/** The categories of who deleted or released a lock, ordered from the most to the least likely to be a thief. */
 const bySuspicion: readonly LeaseEndedByOrSuspected[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
 
-/** Any of several attempts to delete an object may be the one that succeeded, so the least suspicious one counts. */
+/**
+ * Of two possible deleters of a lock, returns the one that is less likely to be a thief. Any of several attempts to delete an object may be
+ * the one that succeeded, so the benefit of the doubt applies.
+ */
 export function leastSuspiciousDeleter<T extends LeaseEndedByOrSuspected>(a: T, b: T): T {
   return bySuspicion.indexOf(a) > bySuspicion.indexOf(b) ? a : b;
 }
 
-/** Marks a deletion as harmless, so that it leaves no tombstone. Null if it is already harmless. */
+/**
+ * Marks a lock's deletion as harmless, so that the deleted lease keeps no candidate out. Null if the deletion already counts as harmless.
+ */
 export function asHarmlessDeletion(deleted: LockDeletionFact): LockDeletionFact | null {
   const attribution = leastSuspiciousDeleter<LeaseEndedBy>(deleted.attribution, 'system');
   return attribution === deleted.attribution ? null : { ...deleted, attribution };
 }
 
-/** Merges two sets of facts and keeps the latest `max` about holders' pods. Returns `a` itself if `b` adds nothing. */
+/**
+ * Merges two sets of shared information about a lock, keeping the later deletion and the latest `max` records of holder pods. Returns the
+ * first set itself if the second adds nothing.
+ */
 export function mergeFacts(a: SharedLockFacts, b: SharedLockFacts, max = holderPodFactsMax): SharedLockFacts {
   if (b.asserted.length === 0 && b.deleted === null) return a;
   const known = new Set(a.asserted.map(identityOf));
@@ -95,7 +114,10 @@ export function mergeFacts(a: SharedLockFacts, b: SharedLockFacts, max = holderP
   return isNew ? { asserted, deleted } : a;
 }
 
-/** The facts that remain valid after etcd was restored from a backup with the latest version `version`. */
+/**
+ * Drops the shared records about a lock that are newer than the given resource version. They are invalid after etcd was restored from a
+ * backup that ends at that version.
+ */
 export function factsUpToVersion(
   { asserted, deleted }: SharedLockFacts,
   version: ResourceVersion,
@@ -104,20 +126,23 @@ export function factsUpToVersion(
   return { asserted: asserted.filter(isLeft), deleted: deleted !== null && isLeft(deleted) ? deleted : null };
 }
 
-/** The range of a lock's versions that `holderPodFactsOfTerm` searches. */
+/** A holder, and the range of the lock's resource versions in which to search for the pods that wrote during the holder's current term. */
 export interface HolderTermVersionRange extends AcquireTimeAndTransitions {
   readonly uid: string;
   readonly holder: string;
   /** The holder took the lock after this resource version. */
   readonly after: ResourceVersion;
   readonly upTo: ResourceVersion;
-  /** From this version on, a change of holder would have been seen. Before it, only the `TermMarks` can reveal one. */
+  /**
+   * From this resource version on, the watch would have shown any change of holder. Before it, only a different acquire time or transition
+   * count can reveal such a change.
+   */
   readonly seenFrom: ResourceVersion;
 }
 
 /**
- * The facts about which pods wrote for the span's holder in its current term, oldest first. Empty if they are unknown. Another holder in
- * between, or a different acquire time or transition count, separate this term from earlier ones.
+ * The shared records of which pods took or renewed the lock during the holder's current term, oldest first. Empty if the pods are unknown.
+ * A record of another holder, or with a different acquire time or transition count, marks the end of an earlier term.
  */
 export function holderPodFactsOfTerm(
   asserted: readonly HolderPodFact[],
@@ -129,10 +154,11 @@ export function holderPodFactsOfTerm(
   const before = within.findLastIndex((each) => each.holder !== span.holder || !continues(each, span));
   const all = within.slice(before + 1);
   const term = all.filter(({ pod }) => pod?.isFound !== true);
-  // A pod that was looked up by its name counts only if no replica saw a pod write.
+  // A pod that was only looked up by the name in the holder identity counts only if no replica saw any pod write during this leadership
+  // term.
   if (term.length < 2) return term.length === 0 ? all.slice(-1) : term;
-  // Each version is one write. If it has two authors, one of them lost a race with the same record, or sent a fake review.
-  // Then only a pod that the identity names counts.
+  // Each resource version comes from one write. If two pods are recorded for the same version, one of them lost a race with identical
+  // content, or sent a forged AdmissionReview. Then only a pod whose name is in the holder identity counts.
   const hasTwin = (each: HolderPodFact): boolean =>
     term.some((other) => other !== each && other.version === each.version);
   const likely = term.filter(
@@ -151,8 +177,8 @@ export function lastIdentityOfPod(asserted: readonly HolderPodFact[], podUid: st
 }
 
 /**
- * Builds the shared fact for a deletion. Null if the lock has no lease with a duration and a time, or if its version or the server time is
- * unknown.
+ * Builds the record that tells other replicas about a lock's deletion or release. Null if the lock had no holder, lease duration or time,
+ * or if its resource version or the API server's time is unknown.
  *
  * @param serverNow bounds on the API server's time of the deletion
  */
@@ -181,7 +207,10 @@ export function deletionFactOf(
   };
 }
 
-/** Rebuilds enough of a deleted lock's last state to judge its expiry by the stamps. */
+/**
+ * Rebuilds a deleted lock's last state from the record that a replica has shared, with just enough fields to check whether its lease has
+ * expired.
+ */
 export function lockStateFromDeletionFact({
   uid,
   version,
@@ -212,7 +241,10 @@ function continues(each: HolderPodFact, span: HolderTermVersionRange): boolean {
   );
 }
 
-/** Many clients write neither an acquire time nor a transition count, so a missing value matches anything. */
+/**
+ * Whether two acquire times, or two transition counts, can belong to the same leadership term. A missing value matches anything, because
+ * many clients write neither field.
+ */
 function agree<T>(
   earlier: T | null,
   later: T | null,
@@ -231,7 +263,10 @@ function laterDeletion(a: LockDeletionFact | null, b: LockDeletionFact | null): 
   return isNew ? { ...a, attribution, holderPod, spentBy } : a;
 }
 
-/** Picks one of two pods by uid. The order is arbitrary, but every replica must pick the same. */
+/**
+ * Picks one pod when replicas report different holder pods for the same deletion. The order by uid is arbitrary, but makes every replica
+ * pick the same pod.
+ */
 function laterPod(a: PodRef | null, b: PodRef | null): PodRef | null {
   if (a === null || b === null) return a ?? b;
   return b.uid > a.uid ? b : a;

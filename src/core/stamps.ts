@@ -1,8 +1,8 @@
 /**
- * Reading the API server's stamps (`metadata.managedFields[].time`).
+ * Tells when a lock was renewed from the API server's own timestamps, `metadata.managedFields[].time`.
  *
- * The API server stamps the writer's entry with its own time, before validating admission. A requester cannot choose that value, but it can
- * submit a forged list, so no entry is trusted for its time alone. When a write changes a field, the API server removes that field from
+ * The API server sets the time of the writer's managedFields entry before validating admission. A requester cannot choose that value, but
+ * can submit a forged list, so no entry is trusted for its time alone. When a write changes a field, the API server removes that field from
  * every other manager. So the only owner of a changed field is the entry that the API server has just written.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/managedfieldsupdater.go
  */
@@ -16,9 +16,9 @@ import type {
 import { serverTimestampResolutionMs, type ServerMs } from './time.ts';
 
 /**
- * When the present renew time was stored, at the latest: the earliest timed entry that owns it. Null for an untracked lock.
- * This is only an upper bound, because the same manager may have written another field later. Entries without a time do occur: a forced
- * apply of identical values leaves one.
+ * The earliest timestamp among the managedFields entries that own the lock's renew time, or null if there is none. The renewal was stored
+ * no later than that, but maybe earlier, because the same manager may have written another field since. Entries without a time are skipped;
+ * a forced apply of identical values leaves such an entry.
  */
 export function renewTimeManagedFieldsTime(stamps: ManagedFieldsStamps): ServerMs | null {
   return earliestStamp(stamps, 'ownsRenewTime');
@@ -34,16 +34,16 @@ function earliestStamp(stamps: ManagedFieldsStamps, field: 'ownsRenewTime' | 'ow
 }
 
 /**
- * The API server's stamp of a lock's last renewal. An object restored from a backup may have stamps older than itself; its creation time
- * counts then.
+ * The API server's managedFields timestamp of a lock's last renewal. An object that was restored from a backup may have timestamps from
+ * before its creation; the creation time is returned then.
  */
 export function serverTimeOfLastRenewal({ stamps, createdAt }: LockState): ServerMs | null {
   return notBeforeCreation(renewTimeManagedFieldsTime(stamps), createdAt);
 }
 
 /**
- * The time that a lease counts from, and its stamp. That is the renew time, unless the record has none, or a takeover has left the
- * predecessor's in place. Then it is the acquire time.
+ * The time in the lock from which its lease counts, with the API server's managedFields timestamp of that write. That is the renew time,
+ * unless the lock has none, or a takeover has left the previous holder's renew time in place. Then it is the acquire time.
  */
 export function startOfLease(state: LockState): {
   readonly time: ClientWrittenTime | null;
@@ -61,8 +61,8 @@ export function startOfLease(state: LockState): {
 }
 
 /**
- * Whether somebody else than the holder has set back the renew time of a lease that had expired, as people do after a wrong clock. That is
- * no renewal.
+ * Whether another field manager than the holder's has moved back the renew time of an expired lease, as people do to repair a time from a
+ * wrong clock. Such a write is not a renewal.
  */
 export function isRenewTimeSetBack(before: LockState, after: LockState): boolean {
   const [then, now] = [lockRecordOf(before), lockRecordOf(after)];
@@ -74,14 +74,15 @@ export function isRenewTimeSetBack(before: LockState, after: LockState): boolean
 }
 
 function notBeforeCreation(stamp: ServerMs | null, createdAt: ServerMs | null): ServerMs | null {
-  // On a normal create, the stamp may be one second earlier than the creation timestamp.
+  // A managedFields timestamp that is older than the object shows a restore from a backup. One second is tolerated, because on a normal
+  // create the timestamp may be that much earlier than the creation timestamp.
   const isRestored = stamp !== null && createdAt !== null && stamp < createdAt - serverTimestampResolutionMs;
   return isRestored ? createdAt : stamp;
 }
 
 /**
- * The entry that the API server stamped for the write from `before` to `after`: the only owner of a field that the write changed. Null if
- * the write changed neither renew time nor holder, if it only removed them, or if the lock is untracked.
+ * The managedFields entry that the API server wrote for this write: the only owner of the renew time or holder that the write changed. Null
+ * if the write changed neither field or only removed them, or if the lock has no managedFields.
  */
 export function managedFieldsEntryOfWrite(
   before: LockState | null,
@@ -97,7 +98,10 @@ export function managedFieldsEntryOfWrite(
   return null;
 }
 
-/** Whether the stamps show a renewal as the last write: no other manager has written in that second or later. */
+/**
+ * Whether a lock's managedFields shows that its last write was a renewal: no other field manager has written in the second of the last
+ * renewal, or later.
+ */
 export function isLastWriteARenewal({ stamps }: LockState): boolean {
   const renewedAt = renewTimeManagedFieldsTime(stamps);
   return (
@@ -106,7 +110,7 @@ export function isLastWriteARenewal({ stamps }: LockState): boolean {
   );
 }
 
-/** Whether a write comes from another field manager than the ones that stored and renewed the holder in `before`. */
+/** Whether a write comes from another field manager than those that own the holder and the renew time in the old object. */
 export function isByAnotherFieldManager(before: LockState | null, after: LockState | null): boolean {
   const earlier = before?.stamps.entries ?? [];
   const holders = earlier.filter((each) => each.ownsRenewTime || each.ownsHolder);
@@ -118,7 +122,7 @@ export function isByAnotherFieldManager(before: LockState | null, after: LockSta
   return holders.length > 0 && stamped.length > 0 && !stamped.some(isOfHolder);
 }
 
-/** The record of a state, or null if it is missing or unreadable. */
+/** The election record of a lock state. Null if there is no state, or its record is missing or unreadable. */
 export function lockRecordOf(state: LockState | null): LockRecord | null {
   return state?.reading.kind === 'record' ? state.reading.record : null;
 }

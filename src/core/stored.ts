@@ -1,4 +1,7 @@
-/** A stored lock state, with a replica's knowledge of when it was last renewed and when its holder's term began. */
+/**
+ * Tracks the last stored state of a lock, together with when this webhook replica saw the lock renewed, and when it saw the holder's term
+ * begin.
+ */
 import type { RenewalObservation, PodRef } from './facts.ts';
 import { keepsAcquireTime, type LockState } from './lock.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
@@ -22,34 +25,49 @@ export interface HolderAndRenewTime {
   readonly renewTime: string | null;
 }
 
-/** When the holder's term began. If the state came from a list, a change of holder may have been missed. */
+/**
+ * The replica's knowledge of when the current holder's leadership term began, mostly as resource versions. If the lock was seen in a list
+ * and not in a watch event, a change of holder may have been missed.
+ */
 export interface ObservedLeadershipTerm extends AcquireTimeAndTransitions {
-  /** The term began after this resource version. */
+  /** The holder's leadership term began after this resource version. */
   readonly after: ResourceVersion;
-  /** The first version at which the holder was seen. */
+  /** The first resource version at which this replica saw the current holder in the lock. */
   readonly heldFrom: ResourceVersion;
-  /** From this version on, no change of holder was missed. */
+  /** From this resource version on, this replica has missed no change of the lock's holder. */
   readonly seenFrom: ResourceVersion;
-  /** When the holder was first seen, on the monotonic clock. */
+  /** When this replica first saw the current holder in the lock, on the monotonic clock. */
   readonly shownAt: number;
 }
 
 export interface ObservedStoredLock extends HolderAndRenewTime {
   readonly state: LockState;
-  /** The resource version. If the state has none, a local counter that preserves the order. */
+  /** The lock's resource version. For a lock state without a resource version, a local counter that preserves the order of the states. */
   readonly version: ResourceVersion;
-  /** When the pair was stored: not before `since.min` (-Infinity: unknown), not after `since.max`. */
+  /**
+   * Bounds on when the lock's current holder and renew time were stored, on this replica's monotonic clock. `min` is -Infinity if there is
+   * no lower bound.
+   */
   readonly since: Interval;
   readonly stampedAt: ServerMs | null;
   readonly term: ObservedLeadershipTerm;
-  /** The resource version of the last write that came after the lease had expired; 0: the watch has shown none. */
+  /**
+   * The resource version of the last renewal or takeover that came after the previous lease had expired. 0 if the watch has shown no such
+   * write.
+   */
   readonly resumedAt: ResourceVersion;
 }
 
-/** A watch shows every change. A list, and the old object of a request, may leave some out. */
+/**
+ * Where a replica saw a lock's state. A watch shows every change, while a list or the old object of an admission request may skip some
+ * changes.
+ */
 export type LockStateSource = 'watch' | 'list' | 'request';
 
-/** The remembered state that follows `before`. A known renewal keeps its times, and a new one was stored within `since`. */
+/**
+ * Updates the remembered state of a lock with a newly seen state. If the holder and renew time are unchanged, the observed time of the
+ * renewal is kept. Otherwise `since` bounds when the new renewal was stored.
+ */
 export function nextStoredLock(
   before: ObservedStoredLock | null,
   state: LockState,
@@ -60,7 +78,8 @@ export function nextStoredLock(
   const { holder, renewTime } = holderAndRenewTimeOf(state);
   const isSame = previous?.holder === holder && previous.renewTime === renewTime;
   const known = previous?.version ?? 0;
-  // Without resource versions, a local counter orders the states. It advances by two, to leave room for a write that was not shown.
+  // If a lock's states have no resource versions, a local counter orders them. The counter advances by two, to leave room for a write that
+  // was not seen.
   const version = laterVersion(known, state.version ?? versionPlus(known, isSame ? 0 : 2));
   if (isSame) return { ...previous, state, version };
   if (previous !== null && isRenewTimeSetBack(previous.state, state)) {
@@ -82,8 +101,8 @@ export function nextStoredLock(
 }
 
 /**
- * Whether the previous lease had expired by `at`. Only the API server's stamps count, so that all replicas agree. They have whole seconds,
- * so a gap that is one second short counts too.
+ * Whether the lock's previous lease had expired by the time of the next write. Only the API server's managedFields timestamps are compared,
+ * so that all replicas agree. Those have whole seconds, so a lease with one second left counts as expired too.
  */
 function hasRunOut(previous: ObservedStoredLock | null, at: ServerMs | null): boolean {
   if (previous === null || at === null) return false;
@@ -104,7 +123,8 @@ function termFrom(
   const earlier = previous?.holder === (record?.holder ?? null) ? previous.term : null;
   if (earlier !== null && source !== 'list') return earlier;
   const { acquireTime, transitions } = acquireTimeAndTransitionsOf(record);
-  // A list shows the same holder. If the acquire time or the transition count differs, it may have lost the lock and got it again.
+  // A list may skip changes. If it shows the same holder with a different acquire time or transition count, the holder may have lost the
+  // lock and taken it again.
   const goesOn = earlier?.transitions === transitions && keepsAcquireTime(earlier.acquireTime, acquireTime);
   const { heldFrom, shownAt } = goesOn ? earlier : { heldFrom: version, shownAt: at };
   const after = earlier?.after ?? (source === 'watch' ? versionPlus(version, -1) : (previous?.version ?? 0));
@@ -121,7 +141,8 @@ export function isSameRenewal(a: HolderAndRenewTime, b: HolderAndRenewTime): boo
 }
 
 /**
- * The pods that took or renewed the lock for its holder, oldest first; null for a token that is bound to no pod. Empty if they are unknown.
+ * The pods that took or renewed the lock for its current holder, oldest first. An item is null if the writer's token was bound to no pod.
+ * The list is empty if the writers are unknown.
  */
 export function holderPodsOf(
   { state, holder, version, term }: ObservedStoredLock,
@@ -142,8 +163,8 @@ export function holderPodOf(
 }
 
 /**
- * Whether another pod may lead by now: since the holder's pod was last seen writing, the lease has expired, or the acquire time or
- * transition count has changed.
+ * Whether another pod may lead under the same holder identity by now: since the holder's pod was last seen writing, the lease has expired,
+ * or the acquire time or transition count has changed.
  */
 export function isHolderPodFactOutdated(
   { state, version, resumedAt }: ObservedStoredLock,
@@ -159,7 +180,8 @@ export function isHolderPodFactOutdated(
 }
 
 /**
- * The pod that took the lock for its holder. The first known write counts as that takeover, unless the holder was seen stored before it.
+ * The pod whose write made the current holder the holder, or null if that pod is unknown. The first recorded write of the holder's term
+ * counts as that takeover, unless the lock already showed the holder before that write.
  */
 export function podThatTookLock(
   { state, holder, version, term }: ObservedStoredLock,
@@ -170,7 +192,10 @@ export function podThatTookLock(
   return first !== undefined && first.version <= term.heldFrom ? podIfSeenWritingLock(first.pod) : null;
 }
 
-/** The pod, if a replica saw it write. Null if it was only looked up by its name. */
+/**
+ * Returns the given pod if a webhook replica saw it write to the lock. Null if the pod was only looked up by the name in the holder
+ * identity.
+ */
 export function podIfSeenWritingLock(pod: PodRef | null): PodRef | null {
   return pod?.isFound === true ? null : pod;
 }
@@ -179,13 +204,17 @@ export function lastKnownWriterPod(authors: readonly (PodRef | null)[]): PodRef 
   return authors.findLast((each) => each !== null) ?? null;
 }
 
-/** The time from when a renewal was stored until `at`. `voidBefore` is the last step of a clock (`ServerClock.steppedAt`). */
+/**
+ * Bounds on the age of a renewal at the given moment, on the monotonic clock. `voidBefore` is when a clock last jumped; a renewal from
+ * before that has no maximum age.
+ */
 export function renewalObservationOf(
   { since, stampedAt }: Pick<ObservedStoredLock, 'since' | 'stampedAt'>,
   at: MonotonicMs,
   voidBefore: MonotonicMs | null,
 ): RenewalObservation {
-  // A clock that stopped has counted too little. The minimum age stays valid, but the maximum does not.
+  // If the monotonic clock may have stopped since the renewal, it has counted too little time. The renewal's minimum age stays valid, but
+  // its maximum age is unknown.
   const max = voidBefore === null || since.min >= voidBefore ? at - since.min : Infinity;
   return { ageMs: { min: Math.max(0, at - since.max), max }, stampedAt };
 }

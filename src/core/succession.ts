@@ -1,7 +1,8 @@
 /**
- * Two early takeovers are allowed, because rejecting them would protect nobody: a pod that keeps a lock for others names the next holder
- * (U20), or the holder's process has ended (U21). Both depend on the pod that took the lock. A renewal never changes that pod, so a thief
- * cannot prepare them with a harmless write. If the settings deny them, they are early takeovers like any other.
+ * Recognises the two early takeovers that are allowed, because rejecting them would protect nobody: a pod that manages a lock on behalf of
+ * others writes the next holder (U20), or the holder's process has ended (U21). Both depend on which pod took the lock. A renewal never
+ * changes that pod, so a thief cannot qualify by a harmless write. If a policy sets these rules to `Deny`, such takeovers are rejected like
+ * any theft.
  */
 import type { RuleContext } from './context.ts';
 import type { PodRef } from './facts.ts';
@@ -20,7 +21,10 @@ export const longhornServiceAccountName = knownRuleBreakingPrograms.Longhorn.acc
 
 const keepersForNodes = knownProgramsWithBehavior('KeepsForNodes');
 
-/** Whether a known program writes a Lease that it keeps for a node. Anybody can create its ServiceAccount elsewhere, so it counts only in the Lease's namespace. */
+/**
+ * Whether the write comes from a known program, such as Longhorn, that manages this Lease on behalf of a node. The program's ServiceAccount
+ * counts only in the Lease's own namespace, because anybody can create an account of that name elsewhere.
+ */
 export function isLeaseManagedForNode({ write, before, facts, settings }: RuleContext): boolean {
   const { lock, requester } = write;
   if (settings.enforcement.HandedOn === 'Deny' || lock.kind !== 'Lease') return false;
@@ -28,8 +32,8 @@ export function isLeaseManagedForNode({ write, before, facts, settings }: RuleCo
     ({ account }) => requester.username === `system:serviceaccount:${lock.namespace}:${account}`,
   );
   if (program === undefined || matchesAnyName(program.elections, lock.name)) return false;
-  // An election that the table of known programs does not list is recognised by its holder, which names a host or a pod, or by its
-  // candidates, which are replicas of one workload.
+  // The program's ordinary leader elections must stay protected, even if the table of known programs does not list them. They are
+  // recognised by a holder identity that names a host or a pod, or by candidates that belong to the same workload.
   const [holder, pod, { holderPod }] = [before?.holder ?? '', requesterPodOf(requester), facts.bindings];
   if (hostInIdentity(holder) !== null || identityContainsPodName(holder, holderPod?.name ?? '')) return false;
   return (
@@ -37,7 +41,10 @@ export function isLeaseManagedForNode({ write, before, facts, settings }: RuleCo
   );
 }
 
-/** Whether the requester's pod keeps the lock for others, and replaces the holder that it stored itself. */
+/**
+ * Whether an early takeover is a legitimate handover: the requester's pod manages the lock on behalf of others, and replaces a holder that
+ * this pod, or its predecessor, wrote itself.
+ */
 export function isHandoverByManagingPod(context: RuleContext): boolean {
   const { write, before, after, facts, settings } = context;
   if (settings.enforcement.HandedOn === 'Deny') return false;
@@ -48,16 +55,16 @@ export function isHandoverByManagingPod(context: RuleContext): boolean {
   return !mayBeItself(before?.holder ?? '', after?.holder ?? '', pod, write.requester.pod?.node ?? '');
 }
 
-/** Matches an IP address, or a host name that is made of one. */
+/** Matches an IP address, or a host name that is derived from an IP address, such as `ip-10-0-0-1`. */
 const address = /\d[-.]\d{1,3}[-.]\d{1,3}[-.]\d|:[0-9a-f]{0,4}:/;
 
 /**
- * Whether the requester may be the successor of the pod that kept the lock. An example is an operator that names a database's primary in a
- * Lease: after the operator's own rollout, its new pod must be able to name another one. The caller still has to find out that the old pod
- * has ended, and that somebody has renewed since.
+ * Whether the requester may have replaced the pod that managed the lock on behalf of others. An example is an operator that writes a
+ * database's primary into a Lease: after the operator's own rollout, its new pod must be able to write another primary. The caller must
+ * still check that the old pod has ended, and that somebody has renewed since.
  *
- * Candidates of an election do not look like that. The pods of a Deployment share one configuration, so a new pod goes on under an old pod's
- * identity only if that identity names a machine. Such identities are left out.
+ * Ordinary candidates do not match. The pods of a Deployment share one configuration, so a new candidate renews an old pod's identity only
+ * if that identity names a machine, and such identities are ruled out.
  */
 export function mayBeSuccessorOfManagingPod({ write, before, after, facts, settings }: RuleContext): boolean {
   const [pod, { takenBy, holderPod }] = [requesterPodOf(write.requester), facts.bindings];
@@ -71,23 +78,31 @@ export function mayBeSuccessorOfManagingPod({ write, before, after, facts, setti
   );
 }
 
-/** Whether the pod that replaces `holder` by `next` may be an ordinary candidate whose process has restarted under a new identity. */
+/**
+ * Whether a pod that replaces the holder identity which it wrote earlier may be an ordinary candidate whose process restarted under a new
+ * identity, and not a pod that manages the lock for others.
+ */
 function mayBeItself(holder: string, next: string, pod: PodRef, node: string): boolean {
   if (identityContainsPodName(holder, pod.name) || identityContainsPodName(next, pod.name)) return true;
-  // On the host's network, a process goes by the name of its node.
+  // A process with `hostNetwork` uses its node's name in its holder identity, so the old and the new identity may both be the requester's
+  // own.
   if (uuidsIn(holder).length === 0)
     return identityContainsPodName(holder, node) && identityContainsPodName(next, node);
-  // A process that starts again makes a new UUID, but keeps its host name.
+  // A restarted process generates a new UUID for its `HOST_UUID` identity, but keeps its host name.
   const [host, nextHost] = [hostInIdentity(holder), hostInIdentity(next)];
   return host === null || nextHost === null || host === nextHost || host === node;
 }
 
-/** Whether a takeover would pass if the process in the holder's pod had ended. That process must be the holder itself. */
+/**
+ * Whether an early takeover would be allowed if a lookup showed that the process in the holder's pod has ended. That requires a holder
+ * identity which belongs to that pod alone.
+ */
 export function isTakeoverAllowedIfHolderDead({ before, facts, settings }: RuleContext): boolean {
   const { holderPod, takenBy } = facts.bindings;
   if (settings.enforcement.DeadHolderTakeover === 'Deny') return false;
   if (holderPod === null || before?.holder == null) return false;
-  // A decision can look up only one process, so the tombstone and the lock must name the same pod.
+  // A decision can look up only one pod. So if the lock also has a remembered lease from before a deletion or release, that lease must
+  // belong to the same pod as the current one.
   if (facts.tombstone !== null && facts.tombstone.holderPod?.uid !== holderPod.uid) return false;
   if (identityContainsPodName(before.holder, holderPod.name)) return true;
   return isIdentityOfOnePod(before.holder, holderPod) && takenBy?.uid === holderPod.uid;

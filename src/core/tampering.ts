@@ -1,7 +1,8 @@
 /**
- * Detects writes that tamper with `managedFields`. Four methods work on a real API server, and no well-behaved client uses them: emptying
- * the list (`[]` or `[{}]`, which resets it permanently); back-dating or renaming the entry that owns the renew time, along with a harmless
- * change; and planting so many entries that the holder's renewals time out.
+ * Detects writes that tamper with a lock's `managedFields`, whose timestamps lockwarden uses to date renewals. Four methods work on a real
+ * API server, and no well-behaved client uses them: emptying the list (`[]` or `[{}]`, which resets it permanently); back-dating or
+ * renaming the entry that owns the renew time, along with a harmless change; and adding so many entries that the holder's renewals time
+ * out.
  */
 import type { RuleContext } from './context.ts';
 import { leaseMayBeLive } from './expiry.ts';
@@ -18,22 +19,23 @@ import { serverTimestampResolutionMs } from './time.ts';
 import { lockWriteKindOf } from './transition.ts';
 
 /**
- * Managers under which the API server itself adds entries: old updaters are merged into one, and the first
- * server-side apply of an object accounts for what was there before it.
+ * The field managers under which the API server itself adds managedFields entries. It merges old update entries into `ancient-changes`, and
+ * on an object's first server-side apply assigns the existing fields to `before-first-apply`.
  * SOURCE: https://github.com/kubernetes/apimachinery/tree/master/pkg/util/managedfields/internal (capmanagers.go, skipnonapplied.go)
  */
 const mergedManager = 'ancient-changes';
 const adoptedManager = 'before-first-apply';
 
 /**
- * LIMIT: the API server keeps the entries of ten updaters, and appliers are few. Half of the maximum leaves room for later writers of the
- * lock, and does not slow them down.
+ * LIMIT: a backup tool may restore at most this many managedFields entries on a lock. Real lists are shorter: the API server keeps ten
+ * update entries, and few managers use server-side apply. Half of the overall maximum leaves room for later writers, and does not slow them
+ * down.
  */
 export const restoredManagedFieldsMax = managedFieldsEntriesMax / 2;
 
 /**
- * Whether a write harmlessly replaces managedFields, as backup tools do after creating an object. The stamps of a lease that may be live
- * must not be replaced, unless the lock has not been renewed since its creation.
+ * Whether a write harmlessly replaces a lock's managedFields, as backup tools do after creating an object. While the lease may be live,
+ * that is harmless only if the lock has not been renewed since its creation.
  */
 export function restoresManagedFieldsFromBackup({ write, transition, expiry, facts }: RuleContext): boolean {
   const { before, after, requester } = write;
@@ -48,8 +50,8 @@ export function restoresManagedFieldsFromBackup({ write, transition, expiry, fac
 }
 
 /**
- * Whether a lock that was not renewed since its creation gets managedFields entries that are all older than the lock. No evidence is lost:
- * the lease then counts from the creation time (`renewalStampedAt`), which nobody can forge.
+ * Whether a write restores managedFields from a backup: the lock has not been renewed since its creation, and all new entries are older
+ * than the lock. That hides no renewal, because the lease then counts from the creation timestamp, which nobody can forge.
  */
 function bringsBackup({ createdAt, stamps }: LockState, after: LockState): boolean {
   const stamp = renewTimeManagedFieldsTime(stamps);
@@ -63,7 +65,10 @@ function bringsBackup({ createdAt, stamps }: LockState, after: LockState): boole
   return after.stamps.entries.every(({ at }) => at === null || at < createdAt);
 }
 
-/** Whether the lease had already expired when the object was created. That is true of a restored backup, and of a candidate whose clock is behind. */
+/**
+ * Whether a lock's lease, going by the renew time in it, had already expired when the object was created. That is true of a lock restored
+ * from a backup, and of a lock created by a candidate whose clock is behind.
+ */
 function wasStaleWhenCreated(state: LockState): boolean {
   const { leaseDurationMs = null, renewTime = null } = lockRecordOf(state) ?? {};
   const renewedAt = renewTime?.at ?? null;
@@ -72,7 +77,8 @@ function wasStaleWhenCreated(state: LockState): boolean {
 }
 
 /**
- * Detects planted entries, whatever the state of the lock (clause U19). Null if there are none.
+ * Reports a write that adds made-up entries to a lock's managedFields, or makes the list too long, whether or not the lock is held (U19).
+ * Null if the write does neither.
  *
  * @param mayAddOne whether a list that is too long may still grow by the requester's own entry
  */
@@ -92,10 +98,11 @@ export function findPlantedManagedFields(
 }
 
 /**
- * Detects that the stamps of a held lock are removed, forged or moved back (clause U18). Null when they are intact. The caller decides
- * whether the lease was live: one that has expired needs no evidence.
+ * Reports a write that removes, forges or back-dates the managedFields timestamps of a held lock (U18). Null if they are intact. The caller
+ * must check that the lease may be live, because the timestamps of an expired lease do not matter.
  *
- * @param earliestNowMs the earliest time that an API server may have stamped on this write. The old stamp is later if a clock was ahead.
+ * @param earliestNowMs the earliest timestamp that an API server may have given this write. The old timestamp can be later than that if a
+ * clock was ahead.
  */
 export function findForgedManagedFieldsTimes(
   write: LockWrite,
@@ -113,7 +120,8 @@ export function findForgedManagedFieldsTimes(
   if (stampAfter === null) return tampered('U18', 'the stamp of the renew time is removed');
   if (surplusEntries(before, after).length > 0) return tampered('U18', 'a stamp is forged');
   if (then.renewTime?.raw !== now.renewTime.raw) return null;
-  // LIMIT: another API server may stamp by a clock that lags by up to the tolerance, and stamps are whole seconds.
+  // LIMIT: the managedFields timestamp may move back by the tolerance plus one second without counting as tampering. Another API server's
+  // clock may lag by the tolerance, and the timestamps have whole seconds.
   if (stampAfter < Math.min(stampBefore, earliestNowMs) - toleranceMs - serverTimestampResolutionMs) {
     return tampered('U18', 'the stamp of the renew time is moved back');
   }
@@ -126,9 +134,13 @@ function tampered(clause: 'U18' | 'U19', detail: string): RuleFinding {
   return { clause, reason: 'EvidenceTampered', detail };
 }
 
-/** Changed entries that the request does not explain. The API server stamps only one entry per request: the requester's. */
+/**
+ * The managedFields entries that a write added or gave a new timestamp, beyond the requester's own entry. The API server updates only one
+ * entry per request, so the requester forged the others.
+ */
 function surplusEntries(before: LockState | null, after: LockState): readonly ManagedFieldsStamp[] {
-  // Of a long managedFields list, only the owners of holder and renew time are certain to have been read.
+  // If the old managedFields list was too long to be read in full, only the entries that own the holder or the renew time are compared,
+  // because those are always read.
   const isCut = before !== null && before.stamps.count > before.stamps.entries.length;
   const compared = after.stamps.entries.filter((entry) => !isCut || entry.ownsRenewTime || entry.ownsHolder);
   const touched = compared.filter(
@@ -141,15 +153,18 @@ function surplusEntries(before: LockState | null, after: LockState): readonly Ma
 }
 
 /**
- * The managedFields entry with this key. A linear search is enough for the usual one to three entries, and at most 64. An index would have
- * to be built for each write.
+ * Finds a lock's managedFields entry by its key. A linear search is enough for the usual one to three entries, and at most 64; an index
+ * would have to be built for each write.
  */
 function entryOf(state: LockState | null, key: string): ManagedFieldsStamp | undefined {
-  // If several entries have the same key, the API server keeps the last.
+  // If several managedFields entries have the same key, the API server keeps the last, so the search starts from the end.
   return state?.stamps.entries.findLast((entry) => entry.key === key);
 }
 
-/** An annotation is a single field. A write that releases, shortens or takes it therefore gets the stamp, even if the renew time stays the same. */
+/**
+ * Whether a write releases, shortens or takes a ConfigMap or Endpoints lock. The whole election record is one annotation there, so the
+ * writer becomes the managedFields owner of the renew time even if that time stays the same.
+ */
 function rewritesAnnotation(write: LockWrite): boolean {
   return (
     hasRecordInAnnotation(write.lock.kind) &&
@@ -158,7 +173,8 @@ function rewritesAnnotation(write: LockWrite): boolean {
 }
 
 /**
- * Whether the renew time still has one of its field managers. An unchanged value keeps its owner, unless the API server merges old entries.
+ * Whether a field manager that owned the renew time before a write still owns it afterwards. An unchanged value keeps its owner, unless the
+ * API server merges old managedFields entries.
  */
 function keepsAnOwner(before: LockState, after: LockState): boolean {
   const owned = (key: string): boolean =>

@@ -1,9 +1,9 @@
 /**
- * Time as the core sees it: plain numbers that come in as data.
+ * The types for times and time intervals in the decision code, which never reads a clock and gets all times as numbers.
  *
- * Two clocks never mix. The API server's clock stamps what it stores (`managedFields[].time`) and is the only one
- * by which a lock is judged; a replica's monotonic clock measures how long ago the replica saw something. A
- * replica's wall clock appears nowhere: it may be an hour off, or step, and no decision changes.
+ * Two clocks are kept apart. The API server's clock sets `managedFields[].time`, and is the only clock against which a lock's times are
+ * checked. A webhook replica's monotonic clock measures how long ago the replica saw something. A replica's wall clock is never used, so it
+ * may be an hour off, or jump, without changing any decision.
  */
 
 /** An instant on the API server's clock, in milliseconds since the Unix epoch. */
@@ -12,40 +12,49 @@ export type ServerMs = number & { readonly clock: 'server' };
 /** An instant on this process's monotonic clock, in milliseconds since an arbitrary start. Never compare across processes. */
 export type MonotonicMs = number & { readonly clock: 'monotonic' };
 
-/** Brands `ms` (milliseconds since the Unix epoch) as an instant on the API server's clock. */
+/** Types a number of Unix milliseconds as a time on the API server's clock, so that the compiler keeps it apart from monotonic times. */
 export function serverMs(ms: number): ServerMs {
   return ms as ServerMs;
 }
 
-/** Brands `ms` as an instant on this process's monotonic clock. */
+/**
+ * Types a number of milliseconds as a time on this process's monotonic clock, so that the compiler keeps it apart from API server times.
+ */
 export function monotonicMs(ms: number): MonotonicMs {
   return ms as MonotonicMs;
 }
 
 /**
- * Bounds on a quantity that is not known exactly. INVARIANT: `min <= max`. Either bound may be infinite.
- * The true value may be anywhere in between, and a write is never rejected on a guess.
+ * Bounds on a time or duration that is not known exactly. The true value may be anywhere in between, so a write is rejected only if every
+ * value justifies that.
+ * INVARIANT: `min <= max`. Either bound may be infinite.
  */
 export interface Interval {
   readonly min: number;
   readonly max: number;
 }
 
-/** The smallest interval that contains both. */
+/** The smallest interval that contains both given intervals. */
 export function enclosingInterval(a: Interval, b: Interval): Interval {
   return { min: Math.min(a.min, b.min), max: Math.max(a.max, b.max) };
 }
 
-/** Null if the intervals are disjoint. */
+/** The overlap of two intervals. Null if the intervals are disjoint. */
 export function intersect(a: Interval, b: Interval): Interval | null {
   const both = { min: Math.max(a.min, b.min), max: Math.min(a.max, b.max) };
   return both.min <= both.max ? both : null;
 }
 
-/** LIMIT: `managedFields[].time` is a metav1.Time, which is stored in whole seconds, rounded down. */
+/**
+ * LIMIT: the API server's timestamps are accurate only to one second, because `managedFields[].time` is a metav1.Time, which is rounded
+ * down to whole seconds.
+ */
 export const serverTimestampResolutionMs = 1000;
 
-/** The one-second interval that a stamp or a `Date` header stands for. Both are rounded down. */
+/**
+ * The one-second interval in which the true time of a managedFields timestamp or a `Date` header lies. Both are rounded down to whole
+ * seconds.
+ */
 export function oneSecondIntervalFrom(stamp: number): Interval {
   return { min: stamp, max: stamp + serverTimestampResolutionMs };
 }

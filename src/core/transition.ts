@@ -1,10 +1,14 @@
 /**
- * Names what a write does to a lock's record. The names are the rows of the truth table in docs/semantics.md.
+ * Classifies a write to a lock as a takeover, renewal, release, deletion and so on. The names of the kinds are the rows of the truth table
+ * in docs/semantics.md.
  */
 import { emptyLockRecord, type LockRecord, type LockWrite } from './lock.ts';
 import { lockRecordOf } from './stamps.ts';
 
-/** What a write does to the record. */
+/**
+ * The kinds of change that a write can make to a lock's election record. `acquire` takes a free lock, `takeover` replaces a holder,
+ * `unheld` updates a lock that stays free, and the `strip-` kinds remove the lease's times or the whole record.
+ */
 export type LockWriteKind =
   | 'create-free'
   | 'create-held'
@@ -19,7 +23,10 @@ export type LockWriteKind =
   | 'takeover'
   | 'delete';
 
-/** Classifies a write. Never throws: a missing `before` or `after` counts as an object without a record. */
+/**
+ * Classifies a write to a lock as a takeover, renewal, release and so on. Never throws: a missing old or new object counts as an object
+ * without an election record.
+ */
 export function lockWriteKindOf(write: Pick<LockWrite, 'operation' | 'before' | 'after'>): LockWriteKind {
   if (write.operation === 'DELETE') return 'delete';
   if (write.operation === 'CREATE')

@@ -1,13 +1,13 @@
 /**
- * A write as the expressions of policies see it: plain values without null, so that no expression fails for an absent
- * field. Text that is absent is empty, a number that is absent 0.
+ * Builds the variables through which a policy's CEL expressions see a write to a lock. No value is null, so that no expression fails on an
+ * absent field: an absent string is empty, and an absent number is 0.
  */
 import { isLeaseWithDurationAndTime, type Expiry } from './expiry.ts';
 import { serviceAccountOf } from './identity.ts';
 import type { LockKind, LockRecord, LockWrite } from './lock.ts';
 import type { LockWriteKind } from './transition.ts';
 
-/** The election record before or after a write. Durations are in seconds. */
+/** A lock's election record before or after a write, as a policy's CEL expressions see it. Durations are in seconds. */
 export interface LockRecordForCel {
   readonly held: boolean;
   readonly holder: string;
@@ -15,20 +15,28 @@ export interface LockRecordForCel {
   readonly transitions: number;
 }
 
-/** The write, its transition, and the state of the lease before it. */
+/**
+ * The variables of a policy's CEL expressions: the kind of write, the lock before and after it, the state of the lease, and the requester.
+ */
 export interface LockWriteForCel {
   readonly operation: LockWrite['operation'];
   readonly transition: LockWriteKind;
   readonly lock: { readonly kind: LockKind; readonly namespace: string; readonly name: string };
   readonly before: LockRecordForCel;
   readonly after: LockRecordForCel;
-  /** `elapsedSeconds` is a lower bound on the time since the last renewal. `remainingSeconds` is an upper bound on the time left. */
+  /**
+   * The state of the lease before the write, for CEL expressions. `elapsedSeconds` is a lower bound on the time since the last renewal, and
+   * `remainingSeconds` is an upper bound on the time left.
+   */
   readonly lease: {
     readonly state: Expiry['verdict'];
     readonly elapsedSeconds: number;
     readonly remainingSeconds: number;
   };
-  /** `serviceAccount` is `namespace/name`, empty for other users; `pod` the name in a bound token. */
+  /**
+   * The requester, for CEL expressions. `serviceAccount` is `namespace/name`, or empty for other users. `pod` is the name of the pod that
+   * the token is bound to, or empty.
+   */
   readonly requester: {
     readonly username: string;
     readonly groups: readonly string[];
@@ -45,9 +53,12 @@ export interface CelVariablesSource {
   readonly expiry: Expiry;
 }
 
-/** LIMIT: users are in only a few groups. Expressions do not see groups beyond this number. */
+/** LIMIT: a policy's CEL expressions see at most this many of the requester's groups. Real users are in only a few groups. */
 const groupsMax = 64;
-/** LIMIT: four times the longest pod name. Expressions see no more, so a writer cannot make them fail with a long identity. */
+/**
+ * LIMIT: a policy's CEL expressions see at most this many characters of a holder identity, so that a writer cannot make them fail with a
+ * huge identity. The limit is four times the longest pod name.
+ */
 const holderLengthMax = 1_024;
 
 export function lockWriteForCelOf({

@@ -1,6 +1,6 @@
 /**
- * ConfigMaps and Endpoints of older clients: the record is the JSON in one annotation. Only metadata is looked at, so
- * a PartialObjectMetadata reads the same as the whole object.
+ * Reads the ConfigMap and Endpoints locks of older clients, whose election record is JSON in the leader annotation. Only metadata is read,
+ * so a PartialObjectMetadata gives the same result as the whole object.
  */
 import type { LockState } from '../lock.ts';
 import { asText } from './json.ts';
@@ -10,13 +10,17 @@ import { readManagedFieldsStamps, type RenewTimeAndHolderPaths } from './stamps.
 import { readResourceVersion } from './version.ts';
 import { annotationOf, metadataOf } from './fields.ts';
 
-/** SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/leaderelection/resourcelock/interface.go (LeaderElectionRecordAnnotationKey) */
+/**
+ * The annotation in which ConfigMap and Endpoints locks keep their election record.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/leaderelection/resourcelock/interface.go
+ * (LeaderElectionRecordAnnotationKey)
+ */
 export const leaderAnnotation = 'control-plane.alpha.kubernetes.io/leader';
 
 const annotationField = ['f:metadata', 'f:annotations', `f:${leaderAnnotation}`];
 const owned: RenewTimeAndHolderPaths = { renewTime: annotationField, holder: annotationField };
 
-/** Reads a ConfigMap or Endpoints. Never throws. */
+/** Parses a ConfigMap or Endpoints object as a lock, from its leader annotation and other metadata. Never throws. */
 export function readAnnotatedLock(object: unknown): LockState {
   const { uid, managedFields, creationTimestamp, deletionTimestamp } = metadataOf(object);
   const text = annotationOf(object, leaderAnnotation);
@@ -30,7 +34,7 @@ export function readAnnotatedLock(object: unknown): LockState {
   };
 }
 
-/** Whether an object carries a record at all, readable or not. */
+/** Whether an object has the leader annotation, whether or not the election record in it can be parsed. */
 export function hasLeaderAnnotation(object: unknown): boolean {
   return annotationOf(object, leaderAnnotation) !== undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * The fields of lock objects that lockwarden reads. An object may come from a review, an audit log or a file, so it counts as unchecked
- * until `readLock` has made a `LockState` of it.
+ * The fields of lock objects that lockwarden reads. An object may come from an admission request, an audit log or a file, so it counts as
+ * unvalidated until `readLock` has parsed it into a `LockState`.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/apis/meta/v1/types.go (ObjectMeta)
  */
 import { asText, valueAtPath, asUnchecked, type Unchecked } from './json.ts';
@@ -35,7 +35,7 @@ export type ManagedFieldsEntry = Readonly<
   Record<'manager' | 'operation' | 'apiVersion' | 'subresource' | 'time', string> & { fieldsV1: unknown }
 >;
 
-/** The spec of a Lease, or the JSON in the annotation of an older lock. */
+/** The fields of an election record: the spec of a Lease, or the JSON in the leader annotation of a ConfigMap or Endpoints. */
 export interface ElectionRecordFields {
   readonly holderIdentity: string;
   readonly leaseDurationSeconds: number;
@@ -43,13 +43,13 @@ export interface ElectionRecordFields {
   readonly renewTime: string;
   readonly strategy: string;
   readonly preferredHolder: string;
-  /** The count of holder changes in a Lease. */
+  /** The number of changes of holder, under the name that a Lease's spec uses. */
   readonly leaseTransitions: number;
-  /** The count of holder changes in an annotation. */
+  /** The number of changes of holder, under the name that the leader annotation of a ConfigMap or Endpoints uses. */
   readonly leaderTransitions: number;
-  /** The lease duration as the fabric8 client writes it into an annotation. */
+  /** The lease duration as the fabric8 Java client writes it into the leader annotation: an ISO 8601 duration such as `PT15S`. */
   readonly leaseDuration: string;
-  /** A field that only Istio writes into an annotation. */
+  /** An extra field of the election record that only Istio writes into the leader annotation. */
   readonly holderKey: string;
 }
 

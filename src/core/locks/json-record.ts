@@ -12,9 +12,15 @@ import { parseJson } from './json.ts';
 import { readClientWrittenTime } from './recorded-time.ts';
 import type { ElectionRecordFields } from './fields.ts';
 
-/** LIMIT: a record is 200 bytes plus an identity. The API server's CEL expressions do not inspect longer ones either. */
+/**
+ * LIMIT: a longer leader annotation counts as unreadable. A real election record is 200 bytes plus the holder identity, and lockwarden's
+ * CEL expressions in the API server do not inspect longer annotations either.
+ */
 const lengthMax = 16 * 1024;
-/** LIMIT: a record is flat. The parser descends by recursion, so brackets are counted first; identities may hold a few. */
+/**
+ * LIMIT: a leader annotation with more opening brackets counts as unreadable, because deep nesting could overflow the recursive parser. A
+ * real election record is flat, but a holder identity may contain a few brackets.
+ */
 const bracketsMax = 64;
 
 const knownKeys = [
@@ -28,7 +34,7 @@ const knownKeys = [
   'preferredHolder',
 ] as const satisfies readonly (keyof ElectionRecordFields)[];
 
-/** Reads the annotation's text. The empty text and `{}` are records that nobody holds. */
+/** Parses the JSON election record in a leader annotation. The empty text and `{}` mean that nobody holds the lock. */
 export function readJsonRecord(text: string): LockRecordParseResult {
   if (text.trim() === '') return { kind: 'record', record: emptyLockRecord };
   if (text.length > lengthMax) return unreadable(`it is longer than ${lengthMax} characters`);
@@ -42,7 +48,10 @@ interface Properties {
   get(key: (typeof knownKeys)[number]): Node | undefined;
 }
 
-/** The values by key, or the reason why the text is unreadable. */
+/**
+ * Parses the JSON of a leader annotation into its values by key. Returns the reason as a string if the text is invalid or has ambiguous
+ * keys.
+ */
 function propertiesOf(text: string): Properties | string {
   const errors: ParseError[] = [];
   const tree = parseTree(text, errors, { disallowComments: true });
@@ -86,7 +95,7 @@ function recordOf(properties: Properties): LockRecordParseResult {
   };
 }
 
-/** A string property. Null if it is absent or null; undefined if it has another type. */
+/** Reads a string field of the JSON election record. Null if the field is absent or null; undefined if it has another type. */
 function textOf(properties: Properties, key: (typeof knownKeys)[number]): string | null | undefined {
   const node = properties.get(key);
   if (node === undefined || node.type === 'null') return null;
@@ -94,7 +103,10 @@ function textOf(properties: Properties, key: (typeof knownKeys)[number]): string
   return typeof value === 'string' ? value : undefined;
 }
 
-/** The lease duration in milliseconds. Null if it is absent or not positive; undefined if it is unreadable. */
+/**
+ * Reads the lease duration from the JSON election record, in milliseconds. Null if the duration is absent or not positive; undefined if it
+ * is unreadable.
+ */
 function durationOf(properties: Properties): number | null | undefined {
   const seconds = wholeOf(properties.get('leaseDurationSeconds'), true);
   const iso = isoDurationOf(properties.get('leaseDuration'));
@@ -105,15 +117,16 @@ function durationOf(properties: Properties): number | null | undefined {
 }
 
 /**
- * Reads an integer as Go does: digits only. `quoted` also accepts it inside a string, which is how the official Python client writes its
- * duration.
+ * Reads a JSON integer as strictly as Go does: digits only. With `quoted`, digits inside a string are accepted too, which is how the
+ * official Python client writes its lease duration.
  */
 function wholeOf(node: Node | undefined, quoted: boolean): number | null | undefined {
   if (node === undefined || node.type === 'null') return null;
   const value: unknown = node.value;
   if (node.type === 'string' && quoted && typeof value === 'string') return digits(value);
   if (node.type !== 'number' || typeof value !== 'number') return undefined;
-  // Detect `1e1` and `10.0` by their source length, which differs from that of `10`. The node does not keep its source text.
+  // Go rejects `1e1` and `10.0` as integers. The parsed JSON node does not keep its source text, so such numbers are detected by their
+  // source length, which differs from that of `10`.
   return node.length === String(value).length ? digits(String(value)) : undefined;
 }
 
@@ -121,7 +134,10 @@ function digits(text: string): number | undefined {
   return /^-?\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
 
-/** SOURCE: https://docs.oracle.com/javase/8/docs/api/java/time/Duration.html#toString-- */
+/**
+ * Matches an ISO 8601 duration as Java prints it, such as `PT15S`.
+ * SOURCE: https://docs.oracle.com/javase/8/docs/api/java/time/Duration.html#toString--
+ */
 const isoDuration = /^PT(?=\d)(?:(\d{1,9})H)?(?:(\d{1,9})M)?(?:(\d{1,9}(?:\.\d{1,9})?)S)?$/;
 
 function isoDurationOf(node: Node | undefined): number | null | undefined {

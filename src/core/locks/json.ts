@@ -1,14 +1,19 @@
-/** Reading JSON of unknown shape: own properties only, so that `__proto__` and `constructor` are keys like any other. */
+/**
+ * Helpers that read JSON of unknown shape. They look only at own properties, so that `__proto__` and `constructor` are keys like any other.
+ */
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
 /**
- * Input that should be a `T`, but that nobody has checked. The compiler checks the names of its fields, and their values are unknown.
- * A nested object may be any JSON value, so only read its fields with `?.`, which is safe for all of them.
+ * JSON input that should have the type `T`, but has not been validated. The compiler checks the field names that code uses, and all values
+ * are `unknown`. A nested object may be any JSON value, so read its fields only with `?.`, which is safe for every value.
  */
 export type Unchecked<T> = { readonly [K in keyof T]?: UncheckedField<Exclude<T[K], null | undefined>> };
 
-/** Lists, and maps with free keys, have no names to check. */
+/**
+ * The type of one field of unvalidated JSON. Nested objects keep their field names for the compiler; lists, maps with free keys and scalars
+ * become `unknown`.
+ */
 type UncheckedField<T> = T extends string | number | readonly unknown[]
   ? unknown
   : string extends keyof T
@@ -22,28 +27,31 @@ export function isObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** The own properties of `value`; none if it is no object. */
+/** Returns a value's own properties, or an empty object if the value is not a JSON object. */
 export function fieldsOf(value: unknown): JsonObject {
   if (!isObject(value)) return {};
   return Object.getPrototypeOf(value) === Object.prototype ? value : { ...value };
 }
 
-/** Like `fieldsOf`, for a value that should be a `T`. It copies nothing, so it is cheap enough for every renewal. */
+/**
+ * Types a value as an unvalidated `T`, or returns an empty object if the value is not a JSON object. Plain objects are not copied, so the
+ * call is cheap enough for every renewal.
+ */
 export function asUnchecked<T>(value: unknown): Unchecked<T> {
   return fieldsOf(value) as Unchecked<T>;
 }
 
-/** `value` if it is a string, or else the empty one. */
+/** Returns the value if it is a string, and the empty string otherwise. */
 export function asText(value: unknown): string {
   return typeof value === 'string' ? value : '';
 }
 
-/** `value` if it is a list, or else an empty one. */
+/** Returns the value if it is an array, and an empty array otherwise. */
 export function asList(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
-/** The strings in a list. */
+/** Returns the strings in an array, and drops its other items. The result is empty if the value is not an array. */
 export function asStringList(value: unknown): readonly string[] {
   const items = asList(value);
   return items.every(isText) ? items : items.filter(isText);
@@ -53,7 +61,7 @@ function isText(value: unknown): value is string {
   return typeof value === 'string';
 }
 
-/** Checks an object whose fields are strings. A field that is missing or has another type becomes the empty string. */
+/** Reads the given keys of an object as strings. A field that is missing or has another type becomes the empty string. */
 export function stringFieldsOf<Key extends string>(
   value: unknown,
   keys: readonly Key[],
@@ -63,19 +71,22 @@ export function stringFieldsOf<Key extends string>(
 }
 
 /**
- * Returns `known` in place of `text` if the two are equal, to save memory: parsing makes a new copy of each string, and a table of locks
- * would keep them all.
+ * Returns the already stored string `known` in place of `text` if the two are equal. That saves memory: JSON parsing makes a new copy of
+ * each string, and the table of all locks would keep every copy.
  */
 export function reuseStringIfEqual(text: string, known: string | null | undefined): string {
   return text === known ? known : text;
 }
 
-/** The value at `path`, or undefined. */
+/** The value at a path of keys in nested JSON objects, or undefined if the path does not exist. */
 export function jsonValueAt(value: unknown, ...path: readonly string[]): unknown {
   return valueAtPath(value, path);
 }
 
-/** Like `at`. Passing a path on as a list is much faster than spreading it. */
+/**
+ * The value at a path of keys in nested JSON objects, or undefined. The path is one array, because passing it on is much faster than
+ * spreading it into arguments.
+ */
 export function valueAtPath(value: unknown, path: readonly string[]): unknown {
   let current = value;
   for (const key of path) {
@@ -85,23 +96,23 @@ export function valueAtPath(value: unknown, path: readonly string[]): unknown {
   return current;
 }
 
-/** The string at `path`, or the empty string if there is none. */
+/** The string at a path of keys in nested JSON objects, or the empty string if there is none. */
 export function textAt(value: unknown, ...path: readonly string[]): string {
   return asText(valueAtPath(value, path));
 }
 
-/** The time at `path` in Unix milliseconds, or null. */
+/** The timestamp at a path of keys in nested JSON objects, in Unix milliseconds. Null if it is missing or invalid. */
 export function timeAt(value: unknown, ...path: readonly string[]): number | null {
   const ms = Date.parse(textAt(value, ...path));
   return Number.isNaN(ms) ? null : ms;
 }
 
-/** The list at `path`, or an empty one. */
+/** The array at a path of keys in nested JSON objects, or an empty array if there is none. */
 export function listAt(value: unknown, ...path: readonly string[]): readonly unknown[] {
   return asList(valueAtPath(value, path));
 }
 
-/** The object at `path`, or an empty one. */
+/** The object at a path of keys in nested JSON objects, or an empty object if there is none. */
 export function objectAt(value: unknown, ...path: readonly string[]): JsonObject {
   const found = valueAtPath(value, path);
   return isObject(found) ? found : {};

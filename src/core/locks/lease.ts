@@ -1,5 +1,5 @@
 /**
- * The Lease: `spec` is the record.
+ * Parses a Lease as a lock. The Lease's `spec` is its election record.
  * SOURCE: https://github.com/kubernetes/api/blob/master/coordination/v1/types.go (LeaseSpec)
  */
 import type { LockState } from '../lock.ts';

@@ -1,4 +1,7 @@
-/** A lock without lease semantics, with the state of its holders' pods. Pure. */
+/**
+ * Describes locks that have no lease duration, such as operator-lib's leader-for-life ConfigMap, together with the state of their holders'
+ * pods. The code does no I/O.
+ */
 import type { LockRef, LockState } from '../lock.ts';
 import {
   adviceForDeadHolder,
@@ -10,15 +13,17 @@ import {
 interface HoldingPod {
   readonly namespace: string;
   readonly name: string;
-  /** How the pod is known. `judged`: a replica saw it take the lock. `identity`: the lock names it. */
+  /**
+   * How lockwarden knows the holder's pod. `judged`: the webhook saw the pod take the lock. `identity`: the lock contains the pod's name.
+   */
   readonly told: 'judged' | 'identity';
   readonly state: 'runs' | 'gone' | 'unknown';
 }
 
 export interface HolderWithPodState extends DurationlessLockHolder {
-  /** The holder's pod. Null if nothing names a pod. */
+  /** The pod that holds the lock. Null if neither the lock nor an admission request names a pod. */
   readonly pod: HoldingPod | null;
-  /** How the holder's pod has ended. Null if it runs, or its state is not known. */
+  /** How the holder's pod has ended: deleted, finished or stopped. Null if the pod runs, or its state is not known. */
   readonly end: PodTerminationKind | null;
 }
 
@@ -28,11 +33,14 @@ export interface DurationlessLock extends DurationlessLockRecord {
   readonly holders: readonly HolderWithPodState[];
 }
 
-/** A holder whose pod has ended. The texts are printable, because the API server restricts the names and keys in them. */
+/**
+ * A report that a lock without a lease duration is held by a pod that has ended. The texts are safe to print without escaping, because they
+ * quote only names and keys that the API server validates.
+ */
 export interface DeadHolderPodReport {
   readonly pod: HoldingPod;
   readonly end: PodTerminationKind;
-  /** What shows that the pod has ended, as a clause in lower case. */
+  /** The evidence for the user that the holder's pod has ended, as a lower-case phrase: `the pod NAMESPACE/NAME holds it, and is gone`. */
   readonly evidence: string;
   readonly remedy: string;
 }

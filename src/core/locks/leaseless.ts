@@ -1,6 +1,7 @@
 /**
- * The kinds of lock without lease semantics. They promise no time, so there is nothing to enforce, and only commands read them. Anybody who
- * may write an object can make it look like one of these, so no decision depends on this table.
+ * Recognises the locks of programs that write no lease duration, such as Apache Camel, operator-lib and Terraform. Such locks have no
+ * expiry to enforce, so only the CLI reads them. Anybody who may write an object can make it look like such a lock, so no admission
+ * decision depends on this table.
  */
 import { hasRecordInAnnotation, type LockKind, type LockRef } from '../lock.ts';
 import { hasLeaderAnnotation } from './annotation.ts';
@@ -14,22 +15,31 @@ import {
   type OwnerReference,
 } from './fields.ts';
 
-/** A holder of a lock without lease semantics. The texts come from the object, so escape them before they are shown. */
+/**
+ * A holder of a lock that has no lease duration. The strings are untrusted content of the lock object, so escape them before they are
+ * shown.
+ */
 export interface DurationlessLockHolder {
   readonly identity: string;
-  /** One ConfigMap may hold several elections. Null if the object has only one. */
+  /**
+   * The name of the election that the holder leads, because one ConfigMap may hold several elections. Null if the object has only one
+   * election.
+   */
   readonly role: string | null;
-  /** The holder's pod in the lock's namespace, if the program goes by the names of pods. */
+  /** The name of the holder's pod in the lock's namespace. Null unless the program uses pod names as holder identities. */
   readonly podName: string | null;
 }
 
 export interface DurationlessLockRecord {
   readonly program: DurationlessLockProgram;
-  /** The lock's holders. Empty if it is free. */
+  /** The holders of a lock that has no lease duration. Empty if the lock is free. */
   readonly holders: readonly DurationlessLockHolder[];
 }
 
-/** `deleted`: the pod is gone. `finished`: it has failed, as after an eviction, or succeeded. `stopped`: none of its containers runs. */
+/**
+ * How a pod has ended. `deleted`: the pod is gone. `finished`: the pod has failed, as after an eviction, or has succeeded. `stopped`: none
+ * of its containers runs.
+ */
 export type PodTerminationKind = 'deleted' | 'finished' | 'stopped';
 
 export interface HolderWithTerminatedPod {
@@ -41,31 +51,38 @@ export interface HolderWithTerminatedPod {
 
 interface LeaselessKind {
   readonly kind: LockKind;
-  /** Whether an object may be such a lock. It reads only metadata, because ConfigMaps are listed without their data. */
+  /**
+   * Whether an object may be a lock of this program. The test needs only the metadata of a ConfigMap, because ConfigMaps are listed without
+   * their data.
+   */
   readonly resembles: (object: unknown) => boolean;
-  /** Reads the holders from the whole object. Null if it is no such lock after all. */
+  /** Reads the lock's holders from the whole object. Null if the object turns out not to be a lock of this program. */
   readonly holdersOf: (object: unknown) => readonly DurationlessLockHolder[] | null;
-  /** How the lock gets its next holder after the pod of the last one has ended. */
+  /** Builds the advice for users on how the lock gets a new holder after the holder's pod has ended. */
   readonly remedy: (holder: HolderWithTerminatedPod) => string;
 }
 
 const leaselessKinds = {
+  // Apache Camel writes each leader's pod name into the data of a ConfigMap.
   // SOURCE: https://github.com/apache/camel/tree/camel-4.18.0/components/camel-kubernetes (ConfigMapLeaseResourceManager.java)
   'Apache Camel': {
     ...inData('leader.pod.', { provider: 'camel', kind: 'locks' }),
     remedy: ({ lock }) =>
       `Another pod takes it within seconds if it is ready. Look for one: kubectl -n ${lock.namespace} get pods`,
   },
+  // Spring Cloud Kubernetes writes each leader's pod name into the data of a ConfigMap.
   // SOURCE: https://github.com/spring-cloud/spring-cloud-kubernetes/tree/v3.3.0/spring-cloud-kubernetes-commons (LeadershipController.java)
   'Spring Cloud Kubernetes': {
     ...inData('leader.id.', { provider: 'spring-cloud-kubernetes', kind: 'leaders' }),
     remedy: ({ lock }) =>
       `Another pod takes it within spring.cloud.kubernetes.leader.update-period (60 s by default), so shorten that. If none does, look for one that is ready: kubectl -n ${lock.namespace} get pods`,
   },
+  // operator-lib's leader-for-life lock is an empty ConfigMap that the leader's pod owns.
   // SOURCE: https://github.com/operator-framework/operator-lib/blob/v0.19.0/leader/leader.go
   'operator-lib': {
     kind: 'ConfigMap',
-    // A pod may own an empty ConfigMap for other reasons. The SDK's projects call theirs `OPERATOR-lock`.
+    // A pod may own an empty ConfigMap for other reasons than leader election, so the name must match too. Operator SDK projects call their
+    // lock `OPERATOR-lock`.
     resembles: (object) =>
       ownerPodOf(object) !== null &&
       /lock|leader/.test(asText(metadataOf(object).name)) &&
@@ -79,7 +96,8 @@ const leaselessKinds = {
         ? `The garbage collector frees it. If it does not: kubectl -n ${lock.namespace} delete configmap ${lock.name}`
         : `No other pod can lead while that pod exists: kubectl -n ${pod.namespace} delete pod ${pod.name}`,
   },
-  // The acquire time is a heartbeat, and only the candidates' configuration says how long it counts.
+  // Pekko and Akka renew a Lease by updating its acquire time. The lease duration is only in the candidates' configuration, not in the
+  // Lease.
   // SOURCE: https://github.com/apache/pekko-management/tree/v1.1.1/lease-kubernetes (NativeKubernetesApiImpl.scala, reference.conf)
   'Pekko or Akka': {
     kind: 'Lease',
@@ -89,6 +107,7 @@ const leaselessKinds = {
     remedy: ({ lock }) =>
       `Another node takes it after its heartbeat-timeout (120 s by default). If none does, look for one that runs: kubectl -n ${lock.namespace} get pods`,
   },
+  // Terraform and OpenTofu lock their state with a Lease that never expires.
   // SOURCE: https://github.com/opentofu/opentofu/blob/main/internal/backend/remote-state/kubernetes/client.go
   'Terraform or OpenTofu': {
     kind: 'Lease',
@@ -103,12 +122,15 @@ export type DurationlessLockProgram = keyof typeof leaselessKinds;
 
 const programs = Object.keys(leaselessKinds) as readonly DurationlessLockProgram[];
 
-/** Whether the metadata of a ConfigMap makes it worth reading its data. */
+/**
+ * Whether an object looks like a known program's lock without a lease duration. For a ConfigMap, the metadata is enough to tell whether its
+ * data is worth fetching.
+ */
 export function mayBeDurationlessLock(kind: LockKind, object: unknown): boolean {
   return resembled(kind, object).length > 0;
 }
 
-/** Reads a whole object as a lock without lease semantics. Null if it is none. Never throws. */
+/** Parses a whole object as a known program's lock without a lease duration. Null if the object is no such lock. Never throws. */
 export function readDurationlessLock(kind: LockKind, object: unknown): DurationlessLockRecord | null {
   for (const program of resembled(kind, object)) {
     const holders = leaselessKinds[program].holdersOf(object);
@@ -118,8 +140,8 @@ export function readDurationlessLock(kind: LockKind, object: unknown): Durationl
 }
 
 /**
- * Says in one or two sentences how the lock gets its next holder. Apart from names of objects, they contain no text from the lock's
- * writers.
+ * Advises the user in one or two sentences how a lock without a lease duration gets a new holder after the holder's pod has ended. Apart
+ * from object names, the advice contains no text that the lock's writers control.
  */
 export function adviceForDeadHolder(
   program: DurationlessLockProgram,
@@ -135,9 +157,9 @@ interface PodFields {
 type ContainerFields = Record<'state' | 'lastState', Record<'running' | 'terminated', unknown>>;
 
 /**
- * How a pod has ended, or null if it has not.
+ * Whether a pod was deleted, has finished, or has only stopped containers. Null if the pod may still run.
  *
- * @param pod null if it does not exist
+ * @param pod the Pod object, or null if the pod does not exist
  */
 export function podTerminationKindOf(pod: unknown): PodTerminationKind | null {
   if (pod === null) return 'deleted';
@@ -159,7 +181,10 @@ function resembled(kind: LockKind, object: unknown): readonly DurationlessLockPr
   );
 }
 
-/** A ConfigMap whose data maps `PREFIX.ROLE` to the name of a pod. If somebody else created it, it has the default name in place of the labels. */
+/**
+ * Describes a program whose lock is a ConfigMap with data that maps `PREFIX.ROLE` to the leader's pod name. The ConfigMap is recognised by
+ * the program's labels, or by the default name `leaders` if somebody else created it without those labels.
+ */
 function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<LeaselessKind, 'remedy'> {
   return {
     kind: 'ConfigMap',
@@ -176,7 +201,10 @@ function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<
   };
 }
 
-/** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names */
+/**
+ * Matches a valid name of a Kubernetes object, which is a DNS subdomain.
+ * SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names
+ */
 const objectName = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
 
 function podHolder(identity: string, role: string | null): DurationlessLockHolder {
@@ -194,7 +222,7 @@ function ownerPodOf(object: unknown): string | null {
   return isPod && others.length === 0 ? asText(owner.name) : null;
 }
 
-/** `managedFields` names the keys, so they are known without the data. */
+/** The keys of a ConfigMap's data. They are also read from `managedFields`, so that they are known when only the metadata was fetched. */
 function dataKeysOf(object: unknown): readonly string[] {
   return (['data', 'binaryData'] as const).flatMap((field) => [
     ...Object.keys(fieldsOf(asUnchecked<LockObjectFields>(object)[field])),
@@ -205,8 +233,8 @@ function dataKeysOf(object: unknown): readonly string[] {
 }
 
 /**
- * Whether the holder is `SYSTEM@HOST:PORT`, as for a Pekko or Akka cluster singleton. That identifies the program even if its user agent
- * was changed.
+ * Whether a Lease's holder has the form `SYSTEM@HOST:PORT`, as for a Pekko or Akka cluster singleton. That form identifies the program even
+ * if its user agent, and so its field manager, was changed.
  */
 function isHeldByAddress(object: unknown): boolean {
   const isAddress = /^[-\w]+@[^@]+:\d+$/.test(asText(specOf(object).holderIdentity));

@@ -1,4 +1,4 @@
-/** Locks as objects, read and written as client-go does. */
+/** Builds and reads Lease, ConfigMap and Endpoints lock objects in the same way as client-go's leader election does. */
 import {
   hasRecordInAnnotation,
   lockKindApiInfo,
@@ -31,16 +31,19 @@ export function apiVersionOf(kind: LockKind): string {
   return group === '' ? version : `${group}/${version}`;
 }
 
-/** An election record as a client sees it. An empty holder means that the lock is free. */
+/** A lock's election record as a leader election client reads and writes it. An empty holder means that the lock is free. */
 export interface ClientElectionRecord {
   readonly holder: string;
   readonly leaseDurationMs: number;
   readonly transitions: number;
-  /** The acquire time exactly as it is stored. Without this key, a write sets the current time. */
+  /**
+   * The acquire time exactly as it is stored in the lock. If this property is absent, writing the record sets the acquire time to the
+   * current time.
+   */
   readonly acquireTime?: unknown;
 }
 
-/** A new lock object. Its record is empty if `record` is null. */
+/** Builds a new Lease, ConfigMap or Endpoints lock object with the given election record, or with an empty record if that is null. */
 export function newLock(lock: LockRef, record: ClientElectionRecord | null, nowMs: number): JsonObject {
   const { kind, namespace, name } = lock;
   const bare = { apiVersion: apiVersionOf(kind), kind, metadata: { name, namespace } };
@@ -67,7 +70,10 @@ export function lockObjectWithRecord(
   });
 }
 
-/** SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (release) */
+/**
+ * Returns the lock object as client-go writes it on release: without a holder, and with a lease duration of one second.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (release)
+ */
 export function releasedLock(kind: LockKind, old: JsonObject, nowMs: number): JsonObject {
   const transitions = storedRecordOf(kind, old)?.transitions ?? 0;
   return lockObjectWithRecord(
@@ -78,7 +84,7 @@ export function releasedLock(kind: LockKind, old: JsonObject, nowMs: number): Js
   );
 }
 
-/** The record in an object; null if it is missing or unreadable. */
+/** Reads the election record from a lock object, as a client would. Null if the record is missing or is not a JSON object. */
 export function storedRecordOf(kind: LockKind, object: JsonObject): ClientElectionRecord | null {
   const annotation = asText(annotationOf(object, leaderAnnotation));
   const stored = hasRecordInAnnotation(kind)

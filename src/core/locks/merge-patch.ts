@@ -1,7 +1,10 @@
-/** SOURCE: https://www.rfc-editor.org/rfc/rfc7396 (JSON Merge Patch) */
+/**
+ * Applies a JSON Merge Patch to an object.
+ * SOURCE: https://www.rfc-editor.org/rfc/rfc7396
+ */
 import { isObject, type JsonObject } from './json.ts';
 
-/** `target` with `patch` merged into it: null removes, objects are merged, everything else replaces. */
+/** Returns `target` with a JSON Merge Patch applied: null removes a key, objects are merged, and any other value replaces the old one. */
 export function mergePatch(target: JsonObject, patch: JsonObject): JsonObject {
   const result = new Map(Object.entries(target));
   for (const [key, value] of Object.entries(patch)) {

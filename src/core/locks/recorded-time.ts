@@ -5,15 +5,21 @@
 import type { ClientWrittenTime } from '../lock.ts';
 import { serverMs, type ServerMs } from '../time.ts';
 
-/** SOURCE: https://www.rfc-editor.org/rfc/rfc3339#section-5.6, with the space and the missing offset of other writers. */
+/**
+ * Matches an RFC 3339 timestamp. A space in place of the `T` and a missing UTC offset are accepted too, because some clients write those.
+ * SOURCE: https://www.rfc-editor.org/rfc/rfc3339#section-5.6
+ */
 const timePattern = /^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d(?:[.,]\d{1,12})?(?:[Zz]|[+-]\d\d:?\d\d)?$/;
-/** The index after the seconds, at which a fraction or an offset begins. */
+/** The index in an RFC 3339 timestamp just after the seconds, where the fraction or the UTC offset begins. */
 const secondEnd = 19;
 
-/** Go's zero time, which its clients write for "never". */
+/** Matches Go's zero time, `0001-01-01T00:00:00Z`, which Go clients write for "never". */
 const zeroTime = /^0001-01-01[Tt ]00:00:00(?:\.0+)?[Zz]$/;
 
-/** Reads a recorded time; null for an absent, empty or zero one. Anything else is kept, if only as text. */
+/**
+ * Reads a renew or acquire time from a lock. Null if the time is absent, empty or Go's zero time. Any other string is kept as text, even if
+ * it cannot be parsed.
+ */
 export function readClientWrittenTime(
   value: unknown,
   known?: ClientWrittenTime | null,
@@ -24,8 +30,8 @@ export function readClientWrittenTime(
 }
 
 /**
- * Parses a time. Null if it is invalid or has no offset. Digits are read in place because this runs six times per review, and capture
- * groups take four times as long (550 ns instead of 130 ns).
+ * Parses an RFC 3339 timestamp into Unix milliseconds. Null if it is invalid or has no UTC offset. Digits are read in place because this
+ * runs six times per admission request, and regex capture groups take four times as long (550 ns instead of 130 ns).
  */
 export function parseTimestampMs(text: string): ServerMs | null {
   if (!timePattern.test(text)) return null;
@@ -44,16 +50,19 @@ export function parseTimestampMs(text: string): ServerMs | null {
   return serverMs(minutes * 60_000 + second * 1_000 + ms - offsetMs(text.slice(fractionEnd)));
 }
 
-/** Date.UTC is slower, and maps years below 100 to the 20th century. Years are counted from March here, so that a leap day comes last. */
+/**
+ * The number of days from 1 January 1970 to a date. Date.UTC is not used, because it is slower and maps years below 100 to the 20th
+ * century. Years are counted from March here, so that a leap day comes last.
+ */
 function daysSinceEpoch(year: number, month: number, day: number): number {
   const years = month > 2 ? year : year - 1;
   const leapDays = Math.floor(years / 4) - Math.floor(years / 100) + Math.floor(years / 400);
-  // From March on, five months have 153 days.
+  // Counted from March, month lengths repeat every five months (31, 30, 31, 30, 31), which add up to 153 days.
   const daysBeforeMonth = Math.floor((153 * ((month + 9) % 12) + 2) / 5);
   return years * 365 + leapDays + daysBeforeMonth + day - daysUntilEpoch;
 }
 
-/** 1 January 1970 is this day, if 1 March of the year 0 is the first. */
+/** The day number of 1 January 1970, if 1 March of the year 0 is day 1. */
 const daysUntilEpoch = 719_469;
 
 /** Parses the decimal digits from `start` up to, but excluding, `end`. */
@@ -76,7 +85,7 @@ function fractionEndOf(text: string): number {
   return end;
 }
 
-/** Truncates the fraction to milliseconds. */
+/** Reads a timestamp's fraction of a second as milliseconds, and ignores digits beyond the third. */
 function millisecondsIn(text: string, fractionEnd: number): number {
   let ms = 0;
   for (let at = secondEnd + 1; at <= secondEnd + 3; at += 1)
@@ -97,16 +106,15 @@ function offsetMs(offset: string): number {
 }
 
 /**
- * `ms` (since the Unix epoch) as a MicroTime, which Leases and Events hold.
- *
- * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/micro_time.go: six digits, neither
- * more nor fewer; anything else is answered with 400.
+ * Formats Unix milliseconds as a Kubernetes MicroTime, as in Leases and Events. The API server demands exactly six fractional digits, and
+ * answers anything else with 400.
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/micro_time.go
  */
 export function formatMicroTime(ms: number): string {
   return new Date(ms).toISOString().replace('Z', '000Z');
 }
 
-/** Formats `ms` in whole seconds, as used in metadata, conditions and annotation records. */
+/** Formats Unix milliseconds as an RFC 3339 time in whole seconds, as used in metadata, conditions and leader annotations. */
 export function formatMetaV1Time(ms: number): string {
   return `${new Date(ms).toISOString().slice(0, 19)}Z`;
 }

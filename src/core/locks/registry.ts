@@ -1,14 +1,17 @@
-/** Maps Kubernetes kinds to lock kinds and their readers. */
+/** Recognises which Kubernetes objects are locks (Lease, ConfigMap, Endpoints), and picks the parser for each kind. */
 import { hasRecordInAnnotation, lockKindApiInfo, lockKinds, type LockKind, type LockState } from '../lock.ts';
 import { hasLeaderAnnotation, readAnnotatedLock } from './annotation.ts';
 import { readLease } from './lease.ts';
 
-/** Reads an object of the given kind, of any version that the API serves. The result shares what is equal with `known`. Never throws. */
+/**
+ * Parses a Lease, ConfigMap or Endpoints object, of any API version, into a lock state. To save memory, the result reuses equal values from
+ * the earlier state `known`. Never throws.
+ */
 export function readLock(kind: LockKind, object: unknown, known: LockState | null = null): LockState {
   return hasRecordInAnnotation(kind) ? readAnnotatedLock(object) : readLease(object, known);
 }
 
-/** The kind of lock that a Kubernetes kind is, or null. */
+/** The lock kind (Lease, ConfigMap or Endpoints) for a Kubernetes API group and kind. Null if objects of that kind cannot be locks. */
 export function lockKindOf(kind: { readonly group: string; readonly kind: string }): LockKind | null {
   return lockKinds.find((each) => each === kind.kind && lockKindApiInfo[each].group === kind.group) ?? null;
 }

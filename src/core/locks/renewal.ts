@@ -1,8 +1,14 @@
-/** Recognises a plain renewal. Nearly every write to a lock is one, so replicas and commands take a short way for it. */
+/**
+ * Recognises a write that only moves a lock's renew time forward. Nearly every write to a lock is such a plain renewal, so the webhook and
+ * the CLI handle it on a fast path.
+ */
 import type { LockState } from '../lock.ts';
 import { lockRecordOf } from '../stamps.ts';
 
-/** Whether a write has moved the renew time of a timed lease forward, and has changed nothing else in the record or in who owns its fields. */
+/**
+ * Whether a write only moved the renew time forward on a held lock with a lease duration. The rest of the election record, and the
+ * managedFields owners of its fields, must be unchanged.
+ */
 export function isPlainRenewal(before: LockState, after: LockState): boolean {
   const [then, now] = [lockRecordOf(before), lockRecordOf(after)];
   return (
@@ -19,7 +25,7 @@ export function isPlainRenewal(before: LockState, after: LockState): boolean {
   );
 }
 
-/** Whether managedFields is unchanged, except that the stamp of the renew time may have moved forward. */
+/** Whether a lock's managedFields is unchanged, except that the timestamp of the entry that owns the renew time may have moved forward. */
 function hasSameOwners({ stamps: then }: LockState, { stamps: now }: LockState): boolean {
   return (
     then.count === now.count &&

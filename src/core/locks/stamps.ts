@@ -1,5 +1,6 @@
 /**
- * Reads the parts of `metadata.managedFields` that serve as evidence.
+ * Reads from `metadata.managedFields` which field managers wrote a lock's holder and renew time, and when the API server stored those
+ * writes.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/apis/meta/v1/types.go (ManagedFieldsEntry)
  */
 import { managedFieldsEntriesMax, type ManagedFieldsStamp, type ManagedFieldsStamps } from '../lock.ts';
@@ -7,13 +8,13 @@ import { asList, asText, fieldsOf, valueAtPath, isObject, asUnchecked } from './
 import { parseTimestampMs } from './recorded-time.ts';
 import type { ManagedFieldsEntry } from './fields.ts';
 
-/** The paths of the renew time and the holder in an entry's `fieldsV1`. */
+/** The paths under which a managedFields entry's `fieldsV1` lists the lock's renew time and holder. */
 export interface RenewTimeAndHolderPaths {
   readonly renewTime: readonly string[];
   readonly holder: readonly string[];
 }
 
-/** Never throws. An entry that is not an object is counted, but has no time and owns nothing. */
+/** Parses a lock's managedFields, and never throws. An entry that is not an object is counted, but has no time and owns no field. */
 export function readManagedFieldsStamps(
   managedFields: unknown,
   fields: RenewTimeAndHolderPaths,
@@ -29,7 +30,10 @@ export function readManagedFieldsStamps(
   };
 }
 
-/** The API server sorts entries from old to new, so the evidence is at the end of a long list. */
+/**
+ * Moves the managedFields entries that own the renew time or the holder to the front, so that they survive when a long list is cut. The API
+ * server sorts entries from old to new, which puts those entries last.
+ */
 function ownersFirst(list: readonly unknown[], fields: RenewTimeAndHolderPaths): readonly unknown[] {
   const owns = (entry: unknown, path: readonly string[]): boolean =>
     isObject(valueAtPath(asUnchecked<ManagedFieldsEntry>(entry).fieldsV1, path));
@@ -39,9 +43,15 @@ function ownersFirst(list: readonly unknown[], fields: RenewTimeAndHolderPaths):
 
 type Writer = Readonly<Record<'key' | 'manager' | 'operation' | 'version' | 'subresource', string>>;
 
-/** LIMIT: a cluster has a few programs that write locks. The API server allows 128 bytes for a manager; a file may have anything. */
+/**
+ * LIMIT: the cache of managedFields keys holds at most this many field managers, and only keys up to this length. A cluster has a few
+ * programs that write locks. The API server allows 128 bytes for a manager's name, but an object from a file may have any length.
+ */
 const [writersMax, keyLengthMax] = [1_024, 256];
-/** The cached entries, by field manager. All locks of a program share their strings, and a renewal need not compose the key again. */
+/**
+ * Caches the key and strings of a managedFields entry, by field manager. All locks of a program then share those strings, and the key is
+ * not built again for each renewal.
+ */
 const writers = new Map<string, Writer>();
 
 function writerOf(manager: string, operation: string, version: string, subresource: string): Writer {
@@ -64,8 +74,10 @@ function readEntry(entry: unknown, fields: RenewTimeAndHolderPaths): ManagedFiel
     time,
     fieldsV1: owned,
   } = asUnchecked<ManagedFieldsEntry>(entry);
-  // An applier keeps its entry whatever version it applies in; an updater has one for each version.
-  // SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/managedfields.go (BuildManagerIdentifier)
+  // The API version is part of a managedFields entry's key only for updates: a manager that uses server-side apply keeps one entry across
+  // versions.
+  // SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/managedfields.go
+  // (BuildManagerIdentifier)
   const version = operation === 'Apply' ? '' : asText(apiVersion);
   const writer = writerOf(asText(manager), asText(operation), version, asText(subresource));
   const read = {

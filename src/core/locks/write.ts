@@ -1,10 +1,10 @@
-/** Converts an admission request to a `LockWrite`. */
+/** Converts an admission request into lockwarden's model of a write: the lock, its state before and after, and the requester. */
 import type { LockKind, LockState, LockWrite, Requester } from '../lock.ts';
 import { asText, isObject } from './json.ts';
 import { lockKindOf, readLock } from './registry.ts';
 import { annotationOf, metadataOf } from './fields.ts';
 
-/** The fields of an admission request that are used here. */
+/** The fields of an admission request that are needed to read it as a write to a lock. */
 export interface LockAdmissionRequest {
   readonly kind: { readonly group: string; readonly kind: string };
   readonly subResource: string;
@@ -17,26 +17,33 @@ export interface LockAdmissionRequest {
     readonly groups: readonly string[];
     readonly extra: Readonly<Record<string, readonly string[]>>;
   };
-  /** The new object, for CREATE and UPDATE. */
+  /** The admission request's new object, for CREATE and UPDATE. */
   readonly object: unknown;
-  /** The stored object, for UPDATE and DELETE. */
+  /** The admission request's old object, for UPDATE and DELETE. */
   readonly oldObject: unknown;
   readonly dryRun: boolean;
   readonly fieldManager?: string | null;
 }
 
-/** The field manager of `lockwarden release`, and the annotation in which it leaves the reason on the lock. */
+/**
+ * The field manager name that `lockwarden release` writes with, and the annotation in which that command stores the user's reason on the
+ * lock.
+ */
 export const releaseCommandFieldManager = 'lockwarden-release';
 export const releaseReasonAnnotation = 'lockwarden.dev/release-reason';
 
-/** SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/authentication/serviceaccount/util.go (PodNameKey, PodUIDKey, NodeNameKey) */
+/**
+ * The keys in a user's `extra` that name the pod and node to which a ServiceAccount token is bound.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/authentication/serviceaccount/util.go (PodNameKey, PodUIDKey,
+ * NodeNameKey)
+ */
 export const podNameKey = 'authentication.kubernetes.io/pod-name';
 export const podUidKey = 'authentication.kubernetes.io/pod-uid';
 const nodeNameKey = 'authentication.kubernetes.io/node-name';
-/** The keys of a user's `extra` that `requesterOf` reads. */
+/** The keys of a user's `extra` that lockwarden reads: the name, uid and node of the requester's pod. */
 export const requesterUserExtraKeys = [podNameKey, podUidKey, nodeNameKey];
 
-/** Returns the write, or the reason why the request is not a write to a lock. */
+/** Parses an admission request as a write to a lock, or returns the reason why the request is no such write. */
 export function toLockWrite(request: LockAdmissionRequest): LockWrite | { readonly notALock: string } {
   const kind = lockKindOf(request.kind);
   if (kind === null) return { notALock: `\`${request.kind.kind}\` is no kind of lock` };
@@ -49,14 +56,17 @@ export function toLockWrite(request: LockAdmissionRequest): LockWrite | { readon
     after: stateOf(kind, request.object),
     requester: requesterOf(request.userInfo),
     dryRun: request.dryRun,
-    // The annotation stays on the lock, so read it only from the write that sets it.
+    // The annotation with the release reason stays on the lock afterwards, so it is read only from a write by `lockwarden release` itself.
     ...(request.fieldManager === releaseCommandFieldManager && {
       releaseReason: asText(annotationOf(request.object, releaseReasonAnnotation)),
     }),
   };
 }
 
-/** The request name is empty for each object of a deletecollection, and for a create with `generateName`. */
+/**
+ * The name of the object that an admission request is about. It falls back to the object's metadata, because the request's name is empty
+ * for each object of a deletecollection, and for a create with `generateName`.
+ */
 export function requestedNameOf({ name, object, oldObject }: LockAdmissionRequest): string {
   return name || asText(metadataOf(oldObject).name) || asText(metadataOf(object).name);
 }
