@@ -1,22 +1,28 @@
-/** Delays between attempts that fail. */
+/** Computes growing, randomised delays between the retries of a failing operation. */
 
-/** Bounds of a back-off, and where its randomness comes from. */
+/** The first and the longest delay of an exponential back-off, and the source of its jitter. */
 export interface BackoffOptions {
-  /** The longest first delay, in milliseconds. */
+  /** The upper bound of the first retry delay, in milliseconds. The bound doubles with each further failure. */
   readonly baseMs?: number;
   readonly capMs?: number;
-  /** Returns a random number, uniform in [0, 1). */
+  /** The source of the jitter in retry delays. Returns a random number, uniform in [0, 1). */
   readonly random?: () => number;
 }
 
-/** LIMIT: the first delay is shorter than a person notices, and long enough that a refused connection does not spin. */
+/**
+ * LIMIT: by default the first retry comes within this time. That is shorter than a person notices, and long enough to avoid a busy loop on
+ * a refused connection.
+ */
 const baseMsDefault = 500;
-/** LIMIT: with this cap, an API server that returns after an outage is noticed within the usual lease (15 s). */
+/**
+ * LIMIT: by default no retry delay is longer than this, so that an API server that returns after an outage is noticed within the usual
+ * lease duration (15 s).
+ */
 const capMsDefault = 10_000;
 
 /**
- * Exponential back-off with a cap. Each delay is drawn from the upper half of its step, so replicas that lost the same
- * API server do not return to it at once, and none returns immediately.
+ * Exponential back-off with a cap and jitter. Each delay is random between half and all of the current bound, so that replicas which lost
+ * the same API server do not all retry together, and none retries immediately.
  */
 export class Backoff {
   readonly #baseMs: number;
@@ -30,14 +36,15 @@ export class Backoff {
     this.#random = options.random ?? Math.random;
   }
 
-  /** How many delays were taken since the last reset. */
+  /** The number of retry delays that this back-off has handed out since it was last reset. */
   get attempts(): number {
     return this.#attempts;
   }
 
-  /** The next delay in whole milliseconds, never below `atLeastMs` (a server's `Retry-After`). */
+  /** The delay before the next retry, in whole milliseconds. It is never below `atLeastMs`, which is meant for a server's `Retry-After`. */
   nextMs(atLeastMs = 0): number {
-    // 2 ** attempts overflows to Infinity after about a thousand attempts. The cap still applies.
+    // 2 ** attempts overflows to Infinity after about a thousand attempts. That is harmless, because `Math.min` still limits the delay to
+    // the cap.
     const stepMs = Math.min(this.#capMs, this.#baseMs * 2 ** this.#attempts);
     this.#attempts += 1;
     return Math.max(atLeastMs, Math.round(stepMs * (0.5 + this.#random() / 2)));

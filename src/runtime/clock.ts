@@ -1,27 +1,32 @@
 /**
  * The only module that reads clocks. Other modules get times, or a `Clock`, as arguments.
  *
- * `performance.now()` stops while the machine is suspended or its VM is paused, but leases keep expiring. A promise seen before a suspend
- * would still look live afterwards. So the suspended time is added, from the kernel's boot clock. Reading that clock costs about 15 us (a
- * file in /proc), so it is read only when the wall clock and the monotonic clock drift apart. The wall clock itself is never trusted.
+ * `performance.now()` stops while the machine is suspended or its VM is paused, but leases keep expiring. A lease that was renewed before a
+ * suspend would still look live afterwards. So the suspended time is added, from the kernel's boot clock. Reading that clock costs about 15
+ * us (a file in /proc), so it is read only when the wall clock and the monotonic clock drift apart. The wall clock itself is never trusted.
  * SOURCE: https://github.com/nodejs/node/issues/47724 (performance.now() does not count suspend)
  */
 import { uptime } from 'node:os';
 import { monotonicMs, type MonotonicMs } from '../core/time.ts';
 
-/** Reads the time. Tests have a manual one. */
+/** The source of monotonic and wall-clock time. It is injected, so that tests can use a clock that they advance by hand. */
 export interface Clock {
-  /** Milliseconds since an arbitrary start; counts suspend; never goes backwards. */
+  /**
+   * Monotonic milliseconds since an arbitrary start. The value includes time in which the machine was suspended, and never goes backwards.
+   */
   monotonicMs(): MonotonicMs;
   /** Milliseconds since the Unix epoch, by this machine's clock. For display and certificates only: it may be wrong, and may step. */
   wallMs(): number;
 }
 
-/** The raw clocks that `systemClock` combines, in milliseconds. */
+/**
+ * The three operating system clocks, in milliseconds, from which a monotonic clock is built that keeps counting while the machine is
+ * suspended.
+ */
 export interface RawSystemClocks {
   /** A monotonic clock that stands still while the machine is suspended. */
   runningMs(): number;
-  /** The time since boot, which is coarse but includes suspends. */
+  /** The time since the machine booted. This clock is coarse, but keeps counting while the machine is suspended. */
   bootMs(): number;
   wallMs(): number;
 }
@@ -33,12 +38,12 @@ const machineClocks: RawSystemClocks = {
 };
 
 /**
- * LIMIT: a shorter suspend is ignored.
- * This is five times the boot clock's resolution (10 ms on Linux), and a suspend takes longer to enter and leave.
+ * LIMIT: a suspend of the machine that is shorter than this is not added to the monotonic clock. This is five times the boot clock's
+ * resolution (10 ms on Linux), and a real suspend takes longer to enter and leave.
  */
 const suspendMinMs = 50;
 
-/** The clock of this machine. */
+/** Creates the real clock of this machine, whose monotonic time includes the time in which the machine was suspended. */
 export function systemClock(sources: RawSystemClocks = machineClocks): Clock {
   const bootLeadMs = sources.bootMs() - sources.runningMs();
   let wallLeadMs = sources.wallMs() - sources.runningMs();
@@ -48,10 +53,11 @@ export function systemClock(sources: RawSystemClocks = machineClocks): Clock {
       const runningMs = sources.runningMs();
       const leadMs = sources.wallMs() - runningMs;
       if (Math.abs(leadMs - wallLeadMs) >= suspendMinMs) {
-        // Either the wall clock was set, or the machine slept: the boot clock knows which.
+        // The wall clock has moved against the monotonic clock: either the wall clock was set, or the machine was suspended. The boot clock
+        // advances only in the second case.
         wallLeadMs = leadMs;
         const sleptMs = sources.bootMs() - runningMs - bootLeadMs;
-        // INVARIANT: `suspendedMs` only grows, so the sum never goes backwards.
+        // INVARIANT: the total suspended time only grows, so the monotonic time that includes it never goes backwards.
         if (sleptMs - suspendedMs >= suspendMinMs) suspendedMs = sleptMs;
       }
       return monotonicMs(runningMs + suspendedMs);

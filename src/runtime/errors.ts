@@ -1,44 +1,47 @@
-/** Errors that are shown to users. A decision never throws, and a rejection is not an error. */
+/**
+ * The errors that lockwarden's commands show to users, and their exit codes. The rejection of a write is not such an error: admission
+ * decisions are returned as values, and never thrown.
+ */
 
-/** Success, failure, or wrong usage. */
+/** The exit code of a lockwarden command: 0 for success, 1 for a failure, and 2 for wrong usage. */
 export type ExitCode = 0 | 1 | 2;
 
-/** Every kind of failure, with the exit code it ends the command with. */
+/** The code of every error that is shown to users, with the exit code that the command then ends with. */
 const exitCodes = {
-  /** A flag, variable or argument that cannot be used as given. */
+  /** The error that a flag, environment variable or argument cannot be used as given. */
   UsageInvalid: 2,
-  /** No kubeconfig, or none that can be read. */
+  /** The error that no kubeconfig exists, or that none can be read. */
   KubeconfigMissing: 2,
-  /** A kubeconfig whose user authenticates in a way that is not supported. */
+  /** The error that the kubeconfig's user authenticates in a way that lockwarden does not support. */
   KubeconfigUnsupported: 2,
-  /** The API server does not answer. */
+  /** The error that the API server does not answer. */
   ClusterUnreachable: 1,
-  /** The API server rejects what lockwarden needs: RBAC is too narrow. */
+  /** The error that the API server forbids a request which lockwarden needs, because an RBAC permission is missing. */
   PermissionMissing: 1,
-  /** Another installation of lockwarden protects the cluster already. */
+  /** The error that another installation of lockwarden already protects the cluster. */
   AlreadyGuarded: 1,
-  /** The address or port to listen on is in use or not permitted. */
+  /** The error that the address or port to listen on is in use or not permitted. */
   ListenFailed: 1,
-  /** A certificate or key that cannot be served. */
+  /** The error that a TLS certificate or key is invalid and cannot be served. */
   CertificateInvalid: 1,
-  /** A certificate rotation could not be requested, or did not finish in time. */
+  /** The error that a certificate rotation could not be requested, or did not finish in time. */
   RotationFailed: 1,
-  /** A program that is needed is not installed, or too old. */
+  /** The error that an external program which the command needs is not installed, or is too old. */
   ToolMissing: 1,
-  /** A program that was built or started failed. */
+  /** The error that an external program which the command built or started has failed. */
   ToolFailed: 1,
-  /** Files could not be read or written. */
+  /** The error that local files could not be read or written. */
   StorageFailed: 1,
-  /** A scenario did not have the expected result. */
+  /** The error that a test or demo scenario did not have the expected result. */
   ScenarioFailed: 1,
 } as const satisfies Record<string, ExitCode>;
 
-/** CamelCase code of a failure, stable across versions. */
+/** The CamelCase code of an error that is shown to users, such as `UsageInvalid`. The codes are stable across versions. */
 export type ErrorCode = keyof typeof exitCodes;
 
 /**
- * A failure with a one-sentence message for the user: lower case, no full stop, user input in backticks, advice at the end. Any other
- * exception is a defect and keeps its stack trace.
+ * An expected error, with a one-sentence message for the user: lower case, no full stop, user input in backticks, advice at the end. Any
+ * other exception is a bug, and keeps its stack trace.
  */
 export class LockwardenError extends Error {
   override readonly name = 'LockwardenError';
@@ -58,12 +61,12 @@ export function misusedFlagError(flag: string, advice: string): LockwardenError 
   return usageError(`${flag} cannot be used like this: ${advice}`);
 }
 
-/** The exit code for whatever was thrown; 1 for a defect. */
+/** The process exit code for a thrown value: the exit code of its kind of error, or 1 for an unexpected exception. */
 export function exitCodeOf(error: unknown): ExitCode {
   return error instanceof LockwardenError ? exitCodes[error.code] : 1;
 }
 
-/** The text of anything that was thrown, for a log line or the inside of a sentence. */
+/** The message of a thrown value, whether or not the value is an `Error`, for use in a log line or inside a sentence. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,37 +1,46 @@
 /**
- * The control loop of everything that works in the background: check, sleep until the next check is due or something has changed, and
- * wait longer after each error.
+ * The reconcile loop that all background tasks use: run a check, sleep until the next check is due or something has changed, and back off
+ * after each error.
  */
 import { Backoff, type BackoffOptions } from './backoff.ts';
 import type { Sleep } from './ports.ts';
 
 export interface LoopOptions {
-  /** Does the work that is due. Resolves to the delay before the next check, in milliseconds. */
+  /** Runs one iteration of the background loop. Resolves to the delay before the next iteration, in milliseconds. */
   readonly check: (signal: AbortSignal) => Promise<number>;
-  /** Called with what `check` threw. The next check follows in `retryInMs`. */
+  /** Called when an iteration of the loop throws, with the error and the delay before the retry. */
   readonly onError: (error: unknown, retryInMs: number) => void;
-  /** The shortest wait after an error. Default: what the error asks for. */
+  /** Returns the minimum delay before the loop retries after the given error. The default is the error's own `Retry-After`, if any. */
   readonly retryAfterMs?: (error: unknown) => number;
   readonly backoff?: BackoffOptions;
-  /** A fixed delay after each error, instead of a back-off; `wake` ends it early. For cheap periodic checks. */
+  /**
+   * A fixed delay before the loop retries after an error, in place of the exponential back-off. `wake` can end this delay early. Meant for
+   * cheap periodic checks.
+   */
   readonly retryMs?: number;
   readonly sleep: Sleep;
 }
 
-/** LIMIT: a timer of more than 24.8 days fires at once. One extra check a day is harmless. */
+/**
+ * LIMIT: the loop sleeps for at most a day, because a Node.js timer of more than 24.8 days fires at once. One extra check a day is
+ * harmless.
+ */
 const pauseMaxMs = 86_400_000;
 
-/** The reason for aborting a pause. Without a reason, each abort would build an exception with a stack. */
+/**
+ * The abort reason that is passed when the loop's sleep is interrupted. Without a reason, each `abort()` would build an exception with a
+ * stack trace.
+ */
 const woken = 'woken';
 
-/** A control loop. Either `start` and `stop` it, or `run` it for as long as a signal lasts. */
+/** A background reconcile loop. Either call `start` and `stop`, or call `run`, which loops until its signal aborts. */
 export class Loop {
   readonly #options: LoopOptions;
   readonly #backoff: Backoff;
   readonly #stopping = new AbortController();
   #running: Promise<void> | null = null;
   #hasFailed = false;
-  /** Ends the pause between checks. It is aborted by `wake`, and when the loop ends. */
+  /** The controller that interrupts the loop's sleep between two checks. It is aborted by `wake`, and when the loop ends. */
   #pause = new AbortController();
 
   constructor(options: LoopOptions) {
@@ -39,7 +48,7 @@ export class Loop {
     this.#backoff = new Backoff(options.backoff);
   }
 
-  /** Whether the previous check has failed. `onError` can use this to log an outage only once. */
+  /** Whether the loop's previous check has thrown. The error handler can use this to log an outage only once. */
   get hasFailed(): boolean {
     return this.#hasFailed;
   }
@@ -54,29 +63,34 @@ export class Loop {
     await this.#running;
   }
 
-  /** Something has changed: check now, or again if a check is under way. */
+  /** Tells the loop that something has changed, so that it runs its check at once, or once more if a check is under way. */
   wake(): void {
     this.#pause.abort(woken);
   }
 
-  /** Runs checks until `signal` aborts. Never rejects. */
+  /** Runs the loop's check repeatedly until `signal` aborts. The promise never rejects: errors go to the error handler. */
   async run(signal: AbortSignal): Promise<void> {
     const { sleep } = this.#options;
     const endPause = (): void => this.#pause.abort(woken);
     signal.addEventListener('abort', endPause);
     while (!signal.aborted) {
-      // INVARIANT: the controller is replaced before the check, so that a change during the check leads to another check.
+      // INVARIANT: a used abort controller is replaced before the check and not after it, so that a `wake` call during the check leads to
+      // another check.
       if (this.#pause.signal.aborted) this.#pause = new AbortController();
       const changed = this.#pause.signal;
       const { pauseMs, quietMs } = await this.#check(signal);
-      // `wake` ends neither a back-off nor a `Retry-After`. A struggling API server reports many changes, and that must not cause more requests.
+      // Waking the loop shortens neither a back-off nor a `Retry-After`. A struggling API server reports many changes, and those must not
+      // cause more requests.
       if (quietMs > 0) await sleep(Math.min(quietMs, pauseMaxMs), signal);
       if (pauseMs > quietMs) await sleep(Math.min(pauseMs - quietMs, pauseMaxMs), changed);
     }
     signal.removeEventListener('abort', endPause);
   }
 
-  /** Runs one check, and returns the pause after it. `quietMs` is the first part of that pause, which `wake` does not end. */
+  /**
+   * Runs the loop's check once, and returns how long to sleep afterwards. `quietMs` is the first part of that sleep, which waking the loop
+   * does not interrupt.
+   */
   async #check(signal: AbortSignal): Promise<{ readonly pauseMs: number; readonly quietMs: number }> {
     const { check, onError, retryAfterMs = retryAfterOf, retryMs } = this.#options;
     try {
@@ -85,7 +99,7 @@ export class Loop {
       this.#hasFailed = false;
       return { pauseMs, quietMs: 0 };
     } catch (error) {
-      // An error during shutdown is not a failure.
+      // An error from a check that was aborted by the loop's shutdown is neither reported nor retried.
       if (signal.aborted) return { pauseMs: 0, quietMs: 0 };
       const quietMs = retryMs === undefined ? this.#backoff.nextMs(retryAfterMs(error)) : retryAfterMs(error);
       const pauseMs = Math.max(quietMs, retryMs ?? 0);
@@ -96,7 +110,7 @@ export class Loop {
   }
 }
 
-/** The wait that an error asks for, such as the API server's `Retry-After`, or 0. */
+/** The retry delay in milliseconds that an error carries, such as the API server's `Retry-After`. 0 if the error has none. */
 export function retryAfterOf(error: unknown): number {
   const asked = error instanceof Error && 'retryAfterMs' in error ? error.retryAfterMs : 0;
   return typeof asked === 'number' ? asked : 0;

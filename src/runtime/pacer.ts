@@ -1,29 +1,35 @@
-/** Cuts long work into slices, so that admission reviews are answered in between. */
+/** Cuts long computations into time slices that yield to the event loop, so that admission requests are answered in between. */
 import type { MonotonicClock, Sleep } from './ports.ts';
 
 interface Pace {
-  /** The length of a slice, which is the longest that the work keeps an admission review waiting. */
+  /** How long a computation may run before it yields to the event loop. This is the longest that it keeps an admission request waiting. */
   readonly sliceMs: number;
-  /** Once the work has computed for this long, it slows down to a fifth of the replica's time. */
+  /** After this much total computing time, a long computation is throttled to a fifth of the process's time. */
   readonly unhurriedAfterMs: number;
 }
 
-/** LIMIT: background work has short slices, because a pass over all locks can wait and an admission review cannot. */
+/**
+ * LIMIT: background work yields to the event loop every 5 ms, and is throttled after a second, because a pass over all locks can wait and
+ * an admission request cannot.
+ */
 const inBackground: Pace = { sliceMs: 5, unhurriedAfterMs: 1_000 };
 /**
- * LIMIT: urgent work never slows down. A pause takes up to a millisecond, so shorter slices would much reduce the
- * highest rate of events that a watch can handle.
+ * LIMIT: urgent work, such as handling watch events, yields to the event loop every 10 ms and is never throttled. Yielding takes up to a
+ * millisecond, so shorter time slices would much reduce the rate of events that a watch can handle.
  */
 export const urgentWorkTimeSlices: Pace = { sliceMs: 10, unhurriedAfterMs: Infinity };
 
-/** Paces one piece of work, which begins with the constructor. */
+/**
+ * Splits one long computation into time slices, and yields to the event loop between them. The first slice begins when the object is
+ * constructed.
+ */
 export class WorkTimeSlicer {
   readonly #clock: MonotonicClock;
   readonly #sleep: Sleep;
   readonly #signal: AbortSignal;
   readonly #pace: Pace;
   #earlierSlicesMs = 0;
-  /** The time that the current slice had used before `#resumedAt`. */
+  /** The computing time that earlier batches of items have already used of the current time slice. */
   #carriedMs = 0;
   #resumedAt: number;
 
@@ -39,7 +45,7 @@ export class WorkTimeSlicer {
     this.#resumedAt = clock.monotonicMs();
   }
 
-  /** The time that the work has computed, without its waits. */
+  /** The total computing time of all time slices so far, without the pauses between them. */
   get workMs(): number {
     return this.#earlierSlicesMs + this.#sliceMs;
   }
@@ -59,7 +65,10 @@ export class WorkTimeSlicer {
     }
   }
 
-  /** Visits items that arrive in batches. Batches share a slice, and the wait between them does not count as work. */
+  /**
+   * Processes one batch of items, and yields to the event loop whenever the time slice is used up. A slice continues across batches, and
+   * the wait for the next batch does not count as computing time.
+   */
   async forEachOfBatch<Item>(items: Iterable<Item>, visit: (item: Item) => void): Promise<void> {
     this.#resumedAt = this.#clock.monotonicMs();
     await this.forEach(items, visit);
@@ -73,7 +82,10 @@ export class WorkTimeSlicer {
     return this.waitFor(this.#sleep(this.workMs < unhurriedAfterMs ? 0 : 4 * sliceMs, this.#signal));
   }
 
-  /** Ends the slice. The next one begins when `waiting` has settled. */
+  /**
+   * Ends the current time slice and awaits the given promise. The next slice begins when the promise has settled, so the wait does not
+   * count as computing time.
+   */
   async waitFor(waiting: Promise<unknown>): Promise<void> {
     this.#earlierSlicesMs = this.workMs;
     try {

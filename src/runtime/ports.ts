@@ -1,23 +1,26 @@
-/** The dependencies that background work is given: clock, sleep and logger. */
+/** The interfaces that are injected into background tasks (clock, sleep and logger), and timer helpers that are built on them. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { MonotonicMs } from '../core/time.ts';
 
-/** The monotonic half of the clock. */
+/** A clock that gives only monotonic time, for code that must not read the wall clock. */
 export interface MonotonicClock {
   monotonicMs(): MonotonicMs;
 }
 
-/** Resolves after `ms` milliseconds, or as soon as `signal` aborts: it never rejects, so callers check the signal. */
+/**
+ * A sleep function that resolves after `ms` milliseconds, or as soon as `signal` aborts. It never rejects, so callers must check the
+ * signal.
+ */
 export type Sleep = (ms: number, signal: AbortSignal) => Promise<void>;
 
-/** Structured log: constant message, variables as fields. pino fits. */
+/** A structured logger: the message is a constant, and variable data goes into fields. A pino logger satisfies this interface. */
 export interface Logger {
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;
   error(fields: object, message: string): void;
 }
 
-/** Sleeps on a timer that does not keep the process alive. */
+/** A sleep function whose timer does not keep the Node.js process alive. */
 export const timerSleep: Sleep = async (ms, signal) => {
   try {
     await delay(ms, undefined, { signal, ref: false });
@@ -34,7 +37,10 @@ export function untilAborted(signal: AbortSignal): Promise<unknown> {
   });
 }
 
-/** Like `AbortSignal.timeout`, on the injected sleep. It also aborts as soon as `signal` does. */
+/**
+ * Like `AbortSignal.timeout`, but timed by the given sleep function, so that tests can control it. The result also aborts as soon as
+ * `signal` does.
+ */
 export function abortAfter(
   ms: number,
   sleep: Sleep,
@@ -45,7 +51,10 @@ export function abortAfter(
   return timeout.signal;
 }
 
-/** Like `setInterval`, on the injected sleep, until `signal` aborts. */
+/**
+ * Calls a function at a fixed interval until `signal` aborts. Unlike `setInterval` it uses the given sleep function, so that tests can
+ * control it.
+ */
 export async function repeatUntilAborted(
   work: () => void,
   ms: number,
@@ -59,7 +68,7 @@ export async function repeatUntilAborted(
   }
 }
 
-/** `repeat` as an object that can be started and stopped. */
+/** Creates a task with `start` and `stop` methods that calls a function at a fixed interval while it runs. */
 export function periodicTask(ms: number, sleep: Sleep, work: () => void): { start(): void; stop(): void } {
   const stopping = new AbortController();
   return {

@@ -1,7 +1,7 @@
-/** Rate limits as token buckets. Time is passed in. */
+/** A token bucket for rate limiting. The caller passes in the current time, so the bucket reads no clock. */
 import type { MonotonicMs } from '../core/time.ts';
 
-/** How often something may happen: `burst` times after a pause, and `perSecond` in the long run. */
+/** The rate limit of a token bucket: up to `burst` events at once after an idle period, and `perSecond` events in the long run. */
 export interface RateLimit {
   readonly burst: number;
   readonly perSecond: number;
@@ -17,7 +17,7 @@ export class TokenBucket {
     this.#tokens = limit.burst;
   }
 
-  /** Takes `amount` tokens. If there are fewer, takes none and returns false. */
+  /** Takes `amount` tokens from the bucket and returns true. If the bucket has fewer, takes none and returns false. */
   take(now: MonotonicMs, amount = 1): boolean {
     const { burst, perSecond } = this.#limit;
     const passedMs = this.#filledAt === null ? 0 : Math.max(0, now - this.#filledAt);

@@ -3,19 +3,19 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { LockwardenError } from './errors.ts';
 
 export interface PollOptions {
-  /** What is waited for. It completes the error message `this did not happen within 10 s: `. */
+  /** A description of the awaited condition, which completes the timeout error `this did not happen within 10 s: `. */
   readonly what: string;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
-/** LIMIT: the conditions take seconds to come true, so ten polls a second are fast enough, and cheap. */
+/** LIMIT: a condition is polled ten times a second. That is cheap, and fast enough for conditions that take seconds to come true. */
 const pollMs = 100;
 
 /**
- * Polls `check` until it returns something other than null, and resolves to that.
+ * Polls `check` until it returns something other than null, and resolves to that value.
  *
- * @throws LockwardenError `ScenarioFailed` when it is never found; the reason of `signal` when that aborts
+ * @throws LockwardenError `ScenarioFailed` on timeout, or the abort reason if the signal aborts
  */
 export async function pollUntil<T>(check: () => Promise<T | null> | T | null, wait: PollOptions): Promise<T> {
   for (let waitedMs = 0; waitedMs <= wait.timeoutMs; waitedMs += pollMs) {

@@ -1,8 +1,11 @@
-/** The version and the files of this package. */
+/** Finds the version of the lockwarden package, and the paths of the files that ship with it. */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-/** A bundle is one folder below the root: in `dist` of a package, or `bin` of an image. This source file is two below. */
+/**
+ * The relative path from this module to the package root. The bundled program is one folder below the root (`dist` in the npm package,
+ * `bin` in the image), and the TypeScript source is two below.
+ */
 const root = import.meta.url.endsWith('.ts') ? '../..' : '..';
 
 /** The path of a file that ships with lockwarden, such as `package.json`. */
