@@ -1,29 +1,29 @@
 /**
- * Finds bypasses: early takeovers that were stored although no replica allowed them. It builds this replica's entry in the shared
- * ConfigMap, and compares the entries of all replicas. Time is passed in.
+ * Detects writes that bypassed the webhook: early takeovers that were stored although no webhook replica allowed them. Each replica lists
+ * the writes that it allowed in a shared ConfigMap, and compares its list with those of the other replicas. The caller passes in the time.
  *
- * INVARIANT: a silent replica neither hides a theft nor turns a handover into an alarm. Without its word, a write is reported only if the
- * stored versions show a theft, and the report names that replica.
+ * INVARIANT: a replica that does not answer neither hides a theft nor causes a false alarm about a normal handover. Without that replica's
+ * list, a write is reported only if the lock's stored versions show a theft, and the report names the missing replica.
  */
 import type { WriteThatBypassedWebhook } from '../reports/records/bypass.ts';
 import { setInLruMap } from '../reports/records/lru.ts';
 import { webhookBypassRetentionMs, type ReplicaWebhookBypassReport } from './bypasses.ts';
 
-/** A stored write that ended a live lease. */
+/** A stored write that ended a live lease, and may have bypassed the webhook. It is reported unless some webhook replica has allowed it. */
 export interface SuspectedWebhookBypass {
-  /** Names the stored version, in the same way in every replica. */
+  /** An id for the version of the lock that the write stored. Every replica computes the same id. */
   readonly id: string;
-  /** The key that a review of this write would have had (`writeKeyOf`). */
+  /** The hash under which a replica would have listed this write if it had allowed the write's admission request. */
   readonly key: string;
   readonly uid: string;
   readonly bypass: WriteThatBypassedWebhook;
-  /** When the watch showed the write, on the monotonic clock. */
+  /** When this replica's watch showed the suspicious write, on the monotonic clock. */
   readonly seenAt: number;
-  /** Whether the stored versions alone show a theft that the policy rejects. */
+  /** Whether the lock's stored versions before and after the write prove a theft that the policy rejects, without knowing who wrote. */
   readonly isTheft: boolean;
   /**
-   * The replicas that may have reviewed the write; null if none had to. It is called after a wait, because a suspension may not be known at
-   * once.
+   * Returns the webhook replicas that may have got the write's admission request, or null if the API server did not have to call any. The
+   * function is called after a delay, because a replica may learn late that lockwarden was suspended.
    */
   readonly judges: () => readonly string[] | null;
 }
@@ -36,37 +36,57 @@ interface Case extends SuspectedWebhookBypass {
   comparisons: number;
 }
 
-/** LIMIT: a replica compares its list of writes with the others this often, however many leaders step down. */
+/**
+ * LIMIT: a replica compares its list of allowed writes with the other replicas' lists at most this often, however many leaders step down.
+ */
 export const webhookBypassCheckIntervalMs = 2_000;
-/** LIMIT: ten seconds for a replica that is slow, or backs off after an outage of the API server. */
+/**
+ * LIMIT: a suspicious write is looked up at most this many times in the lists of replicas that have not answered. That gives ten seconds to
+ * a replica that is slow, or backs off after an outage of the API server.
+ */
 const comparisonsMax = 6;
-/** LIMIT: 5 KiB for each list. In a burst of more handovers, some are not compared. */
+/**
+ * LIMIT: each list of writes in a replica's ConfigMap entry has at most this many items, which is 5 KiB. If more locks change their holder
+ * in one burst, some of those writes are not checked for bypassing the webhook.
+ */
 const listedMax = 200;
-/** LIMIT: about 100 bytes each. A watch shows a write long before this many others were allowed. */
+/**
+ * LIMIT: a replica remembers at most this many writes that it has allowed, at about 100 bytes each. The watch shows a write long before
+ * this many others were allowed.
+ */
 const rememberedMax = 10_000;
-/** LIMIT: as many as `status` prints. */
+/** LIMIT: a replica stores at most this many writes that bypassed the webhook, which is as many as `lockwarden status` prints. */
 const foundMax = 5;
-/** LIMIT: two comparisons, and as long again for a busy API server. */
+/**
+ * LIMIT: a report about a lock waits at most this long to learn whether a write bypassed the webhook. That is time for two comparisons
+ * between the replicas, and as long again for a busy API server.
+ */
 const decidedMs = 4 * webhookBypassCheckIntervalMs;
-/** LIMIT: as many bypasses as `status` prints. */
+/**
+ * LIMIT: a write that bypassed the webhook is offered as evidence for why its lock lost a leader only for this long after the watch showed
+ * it.
+ */
 const recentMs = 60_000;
 
 export class AllowedWritesComparer {
   readonly #name: string;
-  /** The keys of the writes that this replica has allowed, with the API server's time. */
+  /** The hashes of the writes that this webhook replica has allowed, each with the API server's time at which it was allowed. */
   readonly #allowed = new Map<string, number>();
-  /** The keys of the allowed writes that released the lock of another pod. */
+  /** The hashes of the writes that this replica has allowed although they released a lock that another pod held. */
   #foreign: readonly string[] = [];
-  /** The foreign releases that other replicas have allowed. */
+  /** The releases of a lock by somebody other than its holder that other webhook replicas have allowed. */
   #foreignElsewhere: readonly WriteThatBypassedWebhook[] = [];
   readonly #open = new Set<Case>();
   #notAllowed: readonly string[] = [];
-  /** The bypasses, whichever replica has reported them. */
+  /** The latest writes that are known to have bypassed the webhook, whichever replica has reported them. */
   #known: readonly SuspectedWebhookBypass[] = [];
-  /** The bypasses that this replica has reported. */
+  /** The latest writes that bypassed the webhook and that this replica has reported. */
   #found: readonly WriteThatBypassedWebhook[] = [];
   #claimed: readonly string[] = [];
-  /** Counts the changes of this replica's entry that the others must learn of, and how many of them were sent and stored. */
+  /**
+   * Counters of the changes to this replica's ConfigMap entry that other replicas must learn of: how many were made, sent to the API
+   * server, and stored. They show whether the entry must be written again.
+   */
   readonly #news = { made: 0, sent: 0, stored: 0 };
 
   constructor(replica: string) {
@@ -77,7 +97,10 @@ export class AllowedWritesComparer {
     return this.#open.size > 0 || this.#news.made > this.#news.stored;
   }
 
-  /** Whether this replica has claimed a bypass, and will report it after the next write of its entry. */
+  /**
+   * Whether this replica has volunteered to report a write that bypassed the webhook. It reports the write after its next ConfigMap update,
+   * unless another replica volunteered first.
+   */
   get hasClaims(): boolean {
     return [...this.#open].some(({ state }) => state === 'claimed');
   }
@@ -87,7 +110,7 @@ export class AllowedWritesComparer {
     if (hasPeers) this.#news.made += 1;
   }
 
-  /** Whether the watch has shown this write, and it is still being compared. */
+  /** Whether the watch has shown the write with this hash, and the replicas are still working out whether any of them allowed it. */
   isOpen(key: string): boolean {
     return [...this.#open].some((each) => each.key === key);
   }
@@ -96,7 +119,7 @@ export class AllowedWritesComparer {
     this.#foreign = [...this.#foreign, key].slice(-listedMax);
   }
 
-  /** Whether another replica has let somebody other than the holder release this lock at about `atMs`. */
+  /** Whether another webhook replica has allowed somebody other than the holder to release the given lock, at about the given time. */
   wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
     return this.#foreignElsewhere.some(
       (each) =>
@@ -108,16 +131,21 @@ export class AllowedWritesComparer {
 
   stored(suspect: SuspectedWebhookBypass): void {
     const { lock, holder, change } = suspect.bypass;
-    // A deletion has no stamp, so only the creation after it can show that somebody other than the holder was at work.
+    // A deletion leaves no managedFields entry, so it does not show who deleted. If the lock is then recreated by a thief, the pending
+    // writes that ended the same holder's lease count as thefts too.
     if (change === 'create' && suspect.isTheft)
       for (const each of this.#open)
         each.isTheft ||= each.bypass.lock === lock && each.bypass.holder === holder;
-    // The last places in the list are kept for thefts, so that a burst of handovers cannot hide one.
+    // The last 20 places in the list of suspicious writes are reserved for proven thefts, so that a burst of normal handovers cannot hide a
+    // theft.
     if (!this.#allowed.has(suspect.key) && this.#open.size < (suspect.isTheft ? listedMax : listedMax - 20))
       this.#open.add({ ...suspect, state: 'new', replicas: [], comparisons: 0 });
   }
 
-  /** The recent bypasses of a lock. Null while a write to it is still being compared. */
+  /**
+   * The writes to a lock in the last minute that bypassed the webhook. Null while the replicas are still working out whether any of them
+   * allowed a recent write to that lock.
+   */
   recentOf(lock: string, at: number): readonly WriteThatBypassedWebhook[] | null {
     const within = (ms: number) => (each: SuspectedWebhookBypass) =>
       each.bypass.lock === lock && at - each.seenAt < ms;
@@ -125,7 +153,10 @@ export class AllowedWritesComparer {
     return this.#known.filter(within(recentMs)).map(({ bypass }) => bypass);
   }
 
-  /** This replica's entry for the ConfigMap of bypasses. Null if there is no reason to write it now. */
+  /**
+   * Builds this replica's entry for the ConfigMap in which replicas compare the writes that they allowed. Null if there is no reason to
+   * write the entry now.
+   */
   entry(atMs: number, at: number): ReplicaWebhookBypassReport | null {
     for (const each of this.#open)
       if (each.state === 'new' && at - each.seenAt >= webhookBypassCheckIntervalMs / 2) this.#list(each);
@@ -145,7 +176,10 @@ export class AllowedWritesComparer {
     };
   }
 
-  /** Takes all entries as they were right after this replica's write. Returns the bypasses that it must report. */
+  /**
+   * Compares the suspicious writes with all replicas' ConfigMap entries, as read right after this replica stored its own. Returns the
+   * writes that bypassed the webhook and that this replica must report.
+   */
   compare(entries: ReadonlyMap<string, ReplicaWebhookBypassReport>): readonly SuspectedWebhookBypass[] {
     const others = new Map([...entries].filter(([name]) => name !== this.#name));
     const reported: Case[] = [];
@@ -182,7 +216,7 @@ export class AllowedWritesComparer {
     this.#claimed = [...this.#claimed, open.id].slice(-listedMax);
   }
 
-  /** The replicas that have said nothing about a write. Null if one has allowed it. */
+  /** The replicas that have not yet said whether they allowed a suspicious write. Null if a replica has allowed the write, or may have. */
   #silentAbout(
     open: Case,
     others: ReadonlyMap<string, ReplicaWebhookBypassReport>,
@@ -190,13 +224,14 @@ export class AllowedWritesComparer {
     const { id, key, bypass, replicas } = open;
     const undenied = [...others.values()].filter(({ notAllowed }) => !notAllowed.includes(id));
     if (undenied.some(({ allowed }) => allowed.includes(key))) return null;
-    // A replica that has allowed more writes than its list holds may have allowed this one too. That cannot excuse a theft.
+    // If a replica's list of allowed writes has overflowed, that replica may have allowed this write too. So the write is not reported,
+    // unless the lock's stored versions prove a theft.
     if (
       !open.isTheft &&
       undenied.some(({ droppedAtMs }) => droppedAtMs > bypass.atMs - webhookBypassCheckIntervalMs)
     )
       return null;
-    // A list of replicas that lacks this replica may lack others too.
+    // If the list of running replicas lacks even this replica, it is incomplete. So an unknown replica may have allowed the write.
     if (!replicas.includes(this.#name)) return ['another replica'];
     return replicas.filter(
       (name) => name !== this.#name && others.get(name)?.notAllowed.includes(id) !== true,

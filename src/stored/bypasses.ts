@@ -1,6 +1,6 @@
 /**
- * The ConfigMap in which replicas compare which writes they have allowed. Each replica writes only its own key. The keys of
- * an entry are stored, so they must keep their names.
+ * The format of the ConfigMap in which webhook replicas compare which writes they have allowed, to detect writes that bypassed the webhook.
+ * Each replica writes only its own data key. The JSON field names are stored in clusters, so they must not be renamed.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
@@ -12,31 +12,46 @@ import { webhookBypassSchema, type WriteThatBypassedWebhook } from '../reports/r
 
 export const webhookBypassesConfigMapName = 'lockwarden-bypasses';
 
-/** LIMIT: a bypass is shown for as long as Events are kept. */
+/** LIMIT: a write that bypassed the webhook is shown to users for an hour, which is as long as Kubernetes keeps Events. */
 export const webhookBypassRetentionMs = 3_600_000;
 
 const entrySchema = z.object({
-  /** When the entry was written, in the API server's time. */
+  /** When the replica wrote this ConfigMap entry, in Unix milliseconds on the API server's clock. */
   atMs: z.number(),
-  /** The recent writes that ended a live lease, and that this replica was not asked about. Usually another one was. */
+  /**
+   * The ids of recent stored writes that ended a live lease, and for which this replica got no admission request. Usually another replica
+   * got the request.
+   */
   notAllowed: z.array(z.string()),
-  /** The last writes that no replica had allowed. */
+  /** The latest writes that this replica has reported as bypassing the webhook: they were stored although no replica had allowed them. */
   found: z.array(webhookBypassSchema),
-  /** The keys of the last writes that this replica has allowed. Older releases lack this field and the following ones. */
+  /**
+   * The hashes of the latest writes that this replica has allowed. Older lockwarden releases write neither this field nor the fields after
+   * it.
+   */
   allowed: z.array(z.string()).default([]),
-  /** The allowed writes that released the lock of another pod. A watch cannot tell that from a handover. */
+  /**
+   * The hashes of the writes that this replica allowed although they released another pod's lock. Other replicas need the list, because in
+   * a watch event such a write looks like the holder's own release.
+   */
   foreign: z.array(z.string()).optional(),
-  /** When the replica allowed the last write that no longer fits into `allowed`. */
+  /**
+   * When this replica allowed the newest write that has dropped out of its size-limited list of allowed writes. 0 if no write has dropped
+   * out.
+   */
   droppedAtMs: z.number().default(0),
-  /** The bypasses that the replica will report, unless another replica had claimed them before. */
+  /**
+   * The ids of the writes that bypassed the webhook and that this replica volunteers to report. Only the first replica to list a write
+   * reports it, which avoids duplicates.
+   */
   claimed: z.array(z.string()).default([]),
 });
 
 export type ReplicaWebhookBypassReport = z.infer<typeof entrySchema>;
 
 /**
- * A key that is the same for a write in a review and for its watch event. Many releases of a lock have the same result, so the key includes
- * the replaced version.
+ * A hash that identifies a write to a lock, and is the same whether computed from the admission request or from the watch event. The hash
+ * includes the replaced resource version, because many releases of a lock have identical results.
  */
 export function lockWriteHashOf(lock: LockRef, before: LockState | null, after: LockState | null): string {
   const replaced = lockRecordOf(before) && String(before?.version);
@@ -45,7 +60,10 @@ export function lockWriteHashOf(lock: LockRef, before: LockState | null, after: 
   return hash('sha256', JSON.stringify(fields), 'base64').slice(0, 16);
 }
 
-/** The entries in the ConfigMap of bypasses, by replica. A damaged entry is omitted. */
+/**
+ * Parses the ConfigMap in which webhook replicas list the writes that they allowed, into entries by replica name. An entry that cannot be
+ * parsed is omitted.
+ */
 export function readWebhookBypassReports(
   configMap: ConfigMap,
 ): ReadonlyMap<string, ReplicaWebhookBypassReport> {
@@ -56,7 +74,7 @@ export function readWebhookBypassReports(
   return new Map(entries);
 }
 
-/** The bypasses of the last hour, newest first. */
+/** The writes of the last hour that were stored without any webhook replica allowing them, newest first. */
 export function recentWebhookBypasses(
   configMap: ConfigMap,
   nowMs: number,
@@ -67,7 +85,10 @@ export function recentWebhookBypasses(
     .sort((a, b) => b.atMs - a.atMs);
 }
 
-/** The keys in the ConfigMap of bypasses that replicas have not written for an hour. */
+/**
+ * The names of the replicas that have not updated their entry in the ConfigMap `lockwarden-bypasses` for an hour, so that the entry can be
+ * removed.
+ */
 export function replicasWithStaleBypassReports(configMap: ConfigMap, nowMs: number): readonly string[] {
   return [...readWebhookBypassReports(configMap)].flatMap(([key, { atMs }]) =>
     nowMs - atMs > webhookBypassRetentionMs ? key : [],

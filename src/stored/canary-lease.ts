@@ -1,6 +1,7 @@
 /**
- * The canary: a Lease that is live according to the API server's stamps, so even a new replica must reject its takeover. Any replica writes
- * it when needed, by compare-and-swap. No leader is involved.
+ * Maintains the canary, a Lease that lockwarden tries to steal in dry runs to test that the API server calls the webhook. The Lease is kept
+ * live according to its managedFields timestamps, so even a replica that has just started must reject the takeover. Any replica renews the
+ * Lease when needed, by compare-and-swap; no leader is involved.
  */
 import { canaryLeaseName, canaryLeasePolicySettings, canaryTakeoverIdentities } from '../core/canary.ts';
 import { expiryOf, isLeaseWithDurationAndTime } from '../core/expiry.ts';
@@ -36,7 +37,9 @@ import {
   type CanaryCheckFailure,
 } from './canary-outcome.ts';
 
-/** The stored Lease, and the API server's time of the response, rounded down to whole seconds. */
+/**
+ * The canary Lease as the API server returned it, with the time from the response's `Date` header, which is rounded down to whole seconds.
+ */
 export interface CanaryLeaseWithServerTime {
   readonly lease: Lease;
   readonly serverMs: number;
@@ -44,23 +47,32 @@ export interface CanaryLeaseWithServerTime {
 
 export interface CanaryTakeoverResult {
   readonly outcome: 'proven' | CanaryCheckFailure;
-  /** The date of the response, if the attempt was allowed. */
+  /** The time from the `Date` header of the API server's response to the dry-run takeover. Null if the takeover was rejected. */
   readonly dateMs: number | null;
   readonly warnings: readonly string[];
-  /** Whether the successful attempt also shows that lockwarden is not suspended. */
+  /**
+   * Whether the dry-run takeover of the canary Lease also proved that lockwarden is not suspended, by using a holder identity for which a
+   * suspension skips the webhook.
+   */
   readonly isUnsuspended?: boolean;
 }
 
-/** LIMIT: the canary's lease lasts an hour. That is longer than most outages, and one write in half an hour costs nothing. */
+/**
+ * LIMIT: the canary Lease, which lockwarden tries to steal in dry runs, has a duration of an hour. That outlasts most outages, and one
+ * renewal every half hour costs nothing.
+ */
 const leaseDurationMs = 3_600_000;
-/** LIMIT: the API server itself waits two seconds for the webhook, and must then have time to say so. */
+/**
+ * LIMIT: requests for the canary Lease time out after three seconds. The API server itself waits two seconds for the webhook, and then
+ * needs time to report that timeout.
+ */
 const timeoutMsDefault = 3_000;
 
 const fieldManager = 'lockwarden';
 
 /**
- * Keeps the canary live, and tries to steal it. Methods throw a KubeError; concurrent writers cause `conflict`, `already-exists` or
- * `not-found`.
+ * Keeps lockwarden's canary Lease live, and tries to steal it in dry runs to test that the webhook is called. Methods throw a KubeError;
+ * concurrent writers cause `conflict`, `already-exists` or `not-found`.
  */
 export class CanaryLeaseClient {
   readonly #client: KubeClient;
@@ -73,7 +85,10 @@ export class CanaryLeaseClient {
     this.#place = { ...leases, namespace, name: canaryLeaseName };
   }
 
-  /** Returns a live Lease. Writes it first if it is missing, has another holder, or is past half of its duration. */
+  /**
+   * Returns the canary Lease in a live state. Creates or renews the Lease first if it is missing, has another holder, or is past half of
+   * its duration.
+   */
   async ensureLive(signal: AbortSignal): Promise<CanaryLeaseWithServerTime> {
     const found = await this.#send({ method: 'GET', signal }).then(readingOf, nullOnErrorKind('not-found'));
     if (found === null) return this.#create(signal);
@@ -84,12 +99,12 @@ export class CanaryLeaseClient {
     const body = { ...found.lease, spec: specOf(canaryLeaseName, found.serverMs) };
     const renewed = readingOf(await this.#send({ method: 'PUT', body, signal }));
     if (isStamped(renewed)) return renewed;
-    // An update does not repair stamps that were tampered with, so the Lease is recreated.
+    // An update does not repair managedFields that somebody has emptied or flooded, so the canary Lease is deleted and created again.
     await this.#delete(renewed, signal);
     return this.#create(signal);
   }
 
-  /** Reads the canary without writing it. Null if it is not live, or may not be read. */
+  /** Reads the canary Lease without renewing it. Null if the Lease is not live, or cannot be read. */
   async readLive(signal?: AbortSignal): Promise<CanaryLeaseWithServerTime | null> {
     const found = await this.#send({ method: 'GET', signal })
       .then(readingOf)
@@ -98,9 +113,10 @@ export class CanaryLeaseClient {
   }
 
   /**
-   * Tries once to steal the canary without renewing it first, for commands. Null if it is not live. Never throws a KubeError.
+   * Tests once, for CLI commands, whether the API server calls the webhook, by a dry-run takeover of the canary Lease. The Lease is not
+   * renewed first, and the result is null if it is not live. Never throws a KubeError.
    *
-   * @param onWarnings gets the warnings that come with a rejection
+   * @param onWarnings gets the warnings in the API server's response
    */
   async probe(
     onWarnings?: (warnings: readonly string[]) => void,
@@ -118,7 +134,10 @@ export class CanaryLeaseClient {
     }
   }
 
-  /** Tries to take the Lease as one of `canaryThieves`, in a dry run. Throws if the response says nothing about the webhook. */
+  /**
+   * Tries to take over the canary Lease under the given holder identity, in a dry run. Throws if the response does not show whether the
+   * webhook was called.
+   */
   async trySteal(
     { lease, serverMs }: CanaryLeaseWithServerTime,
     thief: string,
@@ -135,7 +154,8 @@ export class CanaryLeaseClient {
       };
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      // Replicas of earlier releases reject every thief. Another webhook may reject what lockwarden has allowed.
+      // Two kinds of error also prove that the webhook was called. Earlier lockwarden releases reject every takeover of the canary Lease
+      // instead of warning, and another webhook may reject a takeover that lockwarden allowed with its warning.
       const outcome =
         isExpectedCanaryRejection(error) || hasWouldRejectWarning(error.warnings)
           ? 'proven'
@@ -145,14 +165,18 @@ export class CanaryLeaseClient {
     }
   }
 
-  /** Asks the stand-in, in a dry run, which heartbeat it sees. Undefined if the response does not show that. */
+  /**
+   * Finds out which version of lockwarden's heartbeat Lease the stand-in sees in this API server, by a dry run that the stand-in rejects
+   * with a message quoting that Lease. Null if the API server skipped the stand-in, and undefined if the response shows neither.
+   */
   async seenHeartbeat(
     reading: CanaryLeaseWithServerTime,
     signal: AbortSignal,
   ): Promise<CachedHeartbeatRenewTime | undefined> {
     const question = { ...reading, lease: withCachedHeartbeatQuery(reading.lease) };
     try {
-      // Admission policies come before webhooks, so an answer from the webhook shows that the API server has skipped the stand-in.
+      // The API server evaluates admission policies before webhooks, and the stand-in always rejects this dry run. So an answer from the
+      // webhook shows that the API server has skipped the stand-in.
       const { outcome } = await this.trySteal(question, canaryTakeoverIdentities.routine, signal);
       return outcome === 'proven' ? null : undefined;
     } catch (error) {
@@ -162,8 +186,9 @@ export class CanaryLeaseClient {
   }
 
   /**
-   * Finds out why an attempt on the canary has passed. A webhook entry that fails open hides the reason, so this makes a dry run that
-   * matches the entry that fails closed, if that exists.
+   * Finds out why the API server allowed a dry-run takeover of the canary Lease. A webhook with `failurePolicy: Ignore` hides the error of
+   * a failed call. So this makes a second dry run, which matches lockwarden's diagnostic webhook with `failurePolicy: Fail`, if that is
+   * registered.
    */
   async withCause(failure: CanaryCheckFailure, signal: AbortSignal): Promise<CanaryCheckFailure> {
     if (failure.cause !== 'allowed') return failure;
@@ -177,7 +202,8 @@ export class CanaryLeaseClient {
   }
 
   async #create(signal: AbortSignal): Promise<CanaryLeaseWithServerTime> {
-    // The renew time must come from the API server's clock.
+    // The canary Lease's renew time must come from the API server's clock, so it is taken from the `Date` header of a request for
+    // `/version`.
     const now = dateOf(
       await this.#client.request({ method: 'GET', path: '/version', timeoutMs: this.#timeoutMs, signal }),
     );
@@ -202,7 +228,9 @@ export class CanaryLeaseClient {
   }
 }
 
-/** Whether any replica can prove the Lease to be live, for at least half of its duration. */
+/**
+ * Whether the canary Lease's managedFields timestamps prove to any replica that the Lease is live, with at least half of its duration left.
+ */
 function isProvablyLive({ lease, serverMs }: CanaryLeaseWithServerTime): boolean {
   const state = readLock('Lease', lease);
   const now = oneSecondIntervalFrom(serverMs);
@@ -218,7 +246,9 @@ function isProvablyLive({ lease, serverMs }: CanaryLeaseWithServerTime): boolean
   );
 }
 
-/** Whether the API server stamps renewals of the Lease, and the number of stamps is within the limit. */
+/**
+ * Whether the canary Lease's managedFields is intact: it has a timestamp for the renew time, and no more entries than lockwarden allows.
+ */
 function isStamped({ lease }: Pick<CanaryLeaseWithServerTime, 'lease'>): boolean {
   const { stamps } = readLock('Lease', lease);
   return renewTimeManagedFieldsTime(stamps) !== null && stamps.count <= managedFieldsEntriesMax;

@@ -1,5 +1,6 @@
 /**
- * Classifies the API server's response to a canary attempt, and suggests a remedy. Pure.
+ * Classifies the API server's response to a dry-run takeover of the canary Lease, by which lockwarden tests that its webhook is called, and
+ * suggests a remedy for each failure. The code does no I/O.
  *
  * SOURCE: test/integration/canary.test.ts gets most of these messages from an API server. Those that need a cluster network come from
  * https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/util/proxy/proxy.go (ResolveEndpoint) and from Go's package net.
@@ -11,7 +12,10 @@ import {
 } from '../enforcement/cel/webhook-configuration.ts';
 import { canaryWouldRejectWarning } from '../core/canary.ts';
 
-/** For each cause of a failed canary attempt, the sentence for the log: what it means, and what to do about it. */
+/**
+ * The reasons why a dry run can fail to prove that the API server calls the webhook, each with a sentence for the log that explains the
+ * failure and what to do about it.
+ */
 export const canaryFailureAdviceByCause = {
   allowed:
     'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`, and repeat the command that installed lockwarden where it is missing',
@@ -33,7 +37,10 @@ export const canaryFailureAdviceByCause = {
     'lockwarden cannot make the attempt; its namespace must exist, and it needs get, create, update and delete on the Lease `lockwarden-canary` there',
 } as const;
 
-/** The remedy for a stored cause, which a later release may have written. */
+/**
+ * The advice for a cause of a failed webhook test that was read from the cluster. A newer lockwarden release may have written an unknown
+ * cause, which gets a generic text.
+ */
 export function canaryFailureAdviceFor(cause: string): string {
   return (
     Object.entries(canaryFailureAdviceByCause).find(([known]) => known === cause)?.[1] ??
@@ -41,18 +48,25 @@ export function canaryFailureAdviceFor(cause: string): string {
   );
 }
 
-/** Why an attempt did not prove that the API server calls lockwarden. `detail` is the API server's message, in one line. */
+/**
+ * Why a dry-run takeover of the canary Lease did not prove that the API server calls lockwarden. `detail` is the API server's message, in
+ * one line.
+ */
 export interface CanaryCheckFailure {
   readonly cause: keyof typeof canaryFailureAdviceByCause;
   readonly detail: string;
-  /** Set if the API server itself is in trouble: the wait that it asks for, and whether it did not answer at all. */
+  /**
+   * The API server's `Retry-After`, if the dry run failed because the API server itself is in trouble. `isStalled` then says whether the
+   * API server did not answer at all.
+   */
   readonly retryAfterMs?: number;
   readonly isStalled?: boolean;
 }
 
 /**
- * Patterns for the start of the API server's message (rejection or failed call), and for the tag at the end of lockwarden's own message. Only
- * the first quoted name counts. Later ones may be part of arbitrary text from another webhook or policy.
+ * The names of lockwarden's two test webhooks, escaped for the patterns that recognise a rejection or a failed call in the API server's
+ * error message. Only the first quoted name in a message counts, because later ones may be part of arbitrary text from another webhook or
+ * policy.
  */
 const [entry, causeEntry] = [canaryLeaseWebhookName, callFailureCauseWebhookName].map((name) =>
   name.replaceAll('.', String.raw`\.`),
@@ -61,7 +75,7 @@ const rejectedByCanary = new RegExp(`^[^"]*admission webhook "${entry}" denied t
 const canaryNotCalled = new RegExp(`^[^"]*failed calling webhook "(?:${entry}|${causeEntry})": `, 'u');
 const expectedRule = '[lockwarden U15 PrematureTakeover, ';
 
-/** Causes of a failed call, by the API server's message. The first match wins. */
+/** Maps patterns in the API server's "failed calling webhook" message to the cause of the failure. The first match wins. */
 const callFailures: readonly (readonly [RegExp, CanaryCheckFailure['cause']])[] = [
   // TLS errors come first, because they quote names from a certificate, which could match any other pattern.
   [/remote error: tls: certificate required/u, 'noClientCertificate'],
@@ -72,29 +86,41 @@ const callFailures: readonly (readonly [RegExp, CanaryCheckFailure['cause']])[] 
   [/context deadline exceeded|i\/o timeout|Client\.Timeout|TLS handshake timeout/u, 'timeout'],
 ];
 
-/** The kinds of error in which the API server itself is in trouble. They say nothing about lockwarden's permissions or its namespace. */
+/**
+ * The kinds of request error that mean that the API server itself is unreachable or in trouble. Such errors say nothing about lockwarden's
+ * permissions or its namespace.
+ */
 const unreachableKinds = ['unreachable', 'timeout', 'throttled', 'server-error', 'too-large', 'malformed'];
 
-/** Whether the error is the rejection that the canary expects. */
+/** Whether an error is lockwarden's own rejection of an early takeover of the canary Lease, which proves that the webhook was called. */
 export function isExpectedCanaryRejection(error: unknown): boolean {
   return (
     error instanceof KubeError && rejectedByCanary.test(error.message) && error.message.includes(expectedRule)
   );
 }
 
-/** Whether a replica says in these warnings that it would have rejected a routine probe. */
+/**
+ * Whether a response's warnings include lockwarden's note that it would have rejected the dry-run takeover of the canary Lease. That note
+ * proves that the webhook was called.
+ */
 export function hasWouldRejectWarning(warnings: readonly string[]): boolean {
   return warnings.includes(canaryWouldRejectWarning);
 }
 
-/** Classifies an attempt that the API server allowed. */
+/**
+ * Explains why a dry-run takeover of the canary Lease was allowed without the expected warning: either lockwarden answered wrongly, or the
+ * API server did not call it.
+ */
 export function canaryFailureOfAllowedTakeover(warnings: readonly string[]): CanaryCheckFailure {
   const detail = warnings.find((each) => each.startsWith('lockwarden'));
   if (detail !== undefined) return { cause: 'judgedWrongly', detail };
   return { cause: 'allowed', detail: 'the attempt passed without a word' };
 }
 
-/** Classifies a KubeError that is no proof. Rethrows any other error. */
+/**
+ * Finds the cause of an unexpected API error from a dry-run takeover of the canary Lease, such as an untrusted certificate or a timeout.
+ * Rethrows anything that is not a KubeError.
+ */
 export function canaryFailureOfApiError(error: unknown): CanaryCheckFailure {
   if (!(error instanceof KubeError)) throw error;
   const { kind, message: detail } = error;
@@ -104,15 +130,15 @@ export function canaryFailureOfApiError(error: unknown): CanaryCheckFailure {
   return { cause: unreachableKinds.includes(kind) ? 'unreachable' : 'notPossible', detail };
 }
 
-/** Classifies the error of a dry run that only looks for the cause. Null if it is not about a call of lockwarden. */
+/** Finds the cause in an API error which says that calling lockwarden's webhook failed. Null for any other API error. */
 export function webhookCallFailureOf(error: unknown): CanaryCheckFailure | null {
   if (!(error instanceof KubeError)) throw error;
   return canaryNotCalled.test(error.message) ? canaryFailureOfApiError(error) : null;
 }
 
 /**
- * Whether a failed attempt shows that the API server does not call lockwarden. If the attempt could not even be made, the webhook may still
- * work.
+ * Whether a failed dry-run takeover of the canary Lease proves that the webhook does not work. If the dry run could not even be made, the
+ * webhook may still work.
  */
 export function provesWebhookIsNotWorking({ cause }: CanaryCheckFailure): boolean {
   return cause !== 'unreachable' && cause !== 'notPossible';

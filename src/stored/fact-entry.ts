@@ -1,6 +1,6 @@
 /**
- * Encodes and parses the facts about one lock as a line of text: `lease/team/election [1,[...],null]`. The text comes from a ConfigMap, so
- * it is validated as untrusted input, and every part has a size limit.
+ * Encodes and parses the line of text in which replicas share which pods held a lock and who deleted it: `lease/team/election
+ * [1,[...],null]`. The text comes from a ConfigMap, so it is validated as untrusted input, and every part has a size limit.
  */
 import { z } from 'zod';
 import { compareVersions, parseVersion, type ResourceVersion } from '../core/resource-version.ts';
@@ -12,28 +12,37 @@ import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../core/s
 import { serverMs } from '../core/time.ts';
 import { readClientWrittenTime } from '../core/locks/recorded-time.ts';
 
-/** LIMIT: a line has room for four facts about holders' pods and one deletion, with the longest values that occur together in practice. */
+/**
+ * LIMIT: a lock's line in the shared ConfigMap has at most this many characters. That fits four records of holder pods and one deletion,
+ * with the longest values that occur together in practice.
+ */
 const lineMax = 4_096;
-/** LIMIT: a restarted replica needs the current holder, the writers it has superseded, and the previous holder. */
+/**
+ * LIMIT: the shared ConfigMap keeps at most this many records per lock of which pod wrote which holder identity. A restarted replica needs
+ * the current holder's pod, the pods that it replaced, and the previous holder.
+ */
 export const storedHolderPodFactsMax = 4;
 
 const text = (max: number): z.ZodString => z.string().min(1).max(max);
 const count = z.int().positive();
-/** A resource version. One that is too long for a JSON number is written as text. */
+/** The schema of a stored resource version: a JSON number, or a string if the version is too large for a number. */
 const versionEntry = count.or(z.string().transform(parseVersion).pipe(z.bigint()));
 const holder = text(holderIdentityLengthMax);
-/** LIMIT: Go's longest RFC 3339 time has 35 characters. */
+/** LIMIT: a stored acquire or renew time has at most 64 characters. Go's longest RFC 3339 time has 35. */
 const time = text(64);
-/** LIMIT: a UUID has 36 characters. */
+/** LIMIT: a stored uid has at most 64 characters. A UUID has 36. */
 const uid = text(64);
-/** LIMIT: a name is a DNS subdomain. */
+/** LIMIT: a stored namespace or object name has at most 253 characters, the length of a DNS subdomain. */
 const name = text(253);
 
-/** The namespace and the name of a lock. */
+/** The schema that validates a lock's namespace and name at the start of a stored line. */
 const namesEntry = z.tuple([name, name]);
-/** A pod, as `[namespace, name, uid]`. An empty namespace is that of the lock. */
+/** The schema of a stored pod: `[namespace, name, uid]`. An empty namespace means the lock's namespace. */
 const podEntry = z.tuple([name.or(z.literal('')), name, uid]).nullable();
-/** A fact about a holder's pod, as `[version, uid, holder, pod, acquireTime, transitions]`. An empty uid is that of the fact before. */
+/**
+ * The schema of a stored record of which pod wrote a holder identity: `[version, uid, holder, pod, acquireTime, transitions]`. The uid is
+ * the lock's, and is empty if it equals that of the previous record.
+ */
 const assertionEntry = z.tuple([
   versionEntry,
   uid.or(z.literal('')),
@@ -43,7 +52,8 @@ const assertionEntry = z.tuple([
   z.number().nullable(),
 ]);
 /**
- * A deletion, as `[version, uid, attribution, pod, holder, leaseDurationMs, renewTime, stampedAt, spentBy]`. Times are Unix milliseconds.
+ * The schema of a lock's stored deletion: `[resource version, uid, who deleted, holder's pod, holder, lease duration, renew time,
+ * managedFields time, latest expiry]`. The last two are Unix milliseconds.
  */
 const deletionEntry = z.tuple([
   versionEntry,
@@ -56,7 +66,10 @@ const deletionEntry = z.tuple([
   count.nullable(),
   count,
 ]);
-/** The versions of the line format. The second has resource versions as text; replicas that know only the first leave such lines alone. */
+/**
+ * The versions of the format in which a lock's line is stored. Version 2 has resource versions as strings; older replicas that know only
+ * version 1 leave such lines unchanged.
+ */
 const layouts = { numbers: 1, texts: 2 };
 const factsEntry = z.tuple([
   z.literal(Object.values(layouts)),
@@ -65,16 +78,22 @@ const factsEntry = z.tuple([
 ]);
 
 /**
- * The prefix of the lock's uid in a fact whose pod was only looked up by its name. Releases that do not know such pods take it for a fact
- * about an earlier object of that name: they keep it, and tie no holder to its pod.
+ * The prefix on the lock's uid that marks a stored record whose pod was only looked up by name, and never seen writing. Older lockwarden
+ * releases take such a record for one about an earlier object of the same name, so they keep it, but do not treat its pod as the holder's.
  */
 const foundMark = 'found:';
 
-/** A parsed line. `foreign`: written by a newer lockwarden, and left unchanged. `broken`: invalid. */
+/**
+ * The result of parsing one lock's line in the ConfigMap that replicas share. `foreign`: a newer lockwarden release wrote the line, which
+ * must be left unchanged. `broken`: the line is invalid.
+ */
 export type ParsedLockFactsLine =
   { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
 
-/** The facts that fit the line format, and the number of those that do not. */
+/**
+ * Filters a lock's records of holder pods and of its deletion down to those that fit the size limits of the stored line, and counts the
+ * records that do not fit.
+ */
 export function lockFactsThatFitLineFormat({ asserted, deleted }: SharedLockFacts): {
   readonly facts: SharedLockFacts;
   readonly dropped: number;
@@ -87,7 +106,7 @@ export function lockFactsThatFitLineFormat({ asserted, deleted }: SharedLockFact
   };
 }
 
-/** Encodes the facts about a lock as one line; null if it would be too long. */
+/** Encodes a lock's holder pods and last deletion as one line for the ConfigMap that replicas share. Null if the line would be too long. */
 export function encodeLockFactsLine(lock: LockRef, { asserted, deleted }: SharedLockFacts): string | null {
   const kept = asserted
     .slice(-storedHolderPodFactsMax)
@@ -126,7 +145,7 @@ function withoutMark(each: HolderPodFact): HolderPodFact {
   return { ...each, uid: each.uid.slice(foundMark.length), pod: { ...each.pod, isFound: true } };
 }
 
-/** Parses the key of a line, which is the text before the first space. */
+/** Parses the lock reference `kind/namespace/name` with which a stored line begins. Null if the reference is invalid. */
 function lockOf(key: string): LockRef | null {
   const [kindText, namespace, lockName, ...more] = key.split('/');
   const kind = lockKinds.find((each) => each.toLowerCase() === kindText);
@@ -154,7 +173,8 @@ function entryOfDeletion(
 ): z.input<typeof deletionEntry> | null {
   if (deleted === null) return null;
   const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
-  // A pod that was only looked up by its name is omitted, because the fact about the holder names it already.
+  // A deletion is stored without the holder's pod if that pod was only looked up by name, because the record about the holder already names
+  // the pod.
   const pod = entryOfPod(podIfSeenWritingLock(deleted.holderPod), namespace);
   const promise = [deleted.holder, leaseDurationMs, renewTime.raw, stampedAt, spentBy] as const;
   return [entryOfVersion(version), deleted.uid, attribution, pod, ...promise];

@@ -1,7 +1,8 @@
 /**
- * The ConfigMaps that hold the facts about locks: 64 of them, each with one line for each of its locks. Pure.
+ * The format of the 64 ConfigMaps in which webhook replicas share which pod holds each lock, and who deleted it. Each lock has one line in
+ * one of the ConfigMaps. The code does no I/O.
  *
- * All facts in one object would not fit: the API server takes 1 MiB.
+ * A single ConfigMap would be too small, because the API server accepts only 1 MiB per object.
  */
 import type { ConfigMap, ObjectMeta } from '../api-server/objects.ts';
 import type { WatchedResource } from '../api-server/resource.ts';
@@ -13,24 +14,33 @@ import { storedHolderPodFactsMax, encodeLockFactsLine, parseLockFactsLine } from
 import { replicasConfigMapName } from './presence.ts';
 import { summaryConfigMapName } from './summary.ts';
 
-/** LIMIT: a change rewrites its ConfigMap. 10,000 locks make 160 lines in each, some 50 KiB. */
+/**
+ * LIMIT: the locks' shared records are spread over this many ConfigMaps, because each change rewrites a whole ConfigMap. 10,000 locks make
+ * 160 lines in each, some 50 KiB.
+ */
 const shardsMax = 64;
-/** LIMIT: the API server takes an object of 1 MiB, etcd a request of 1.5 MiB; half of the smaller leaves room for the rest. */
+/**
+ * LIMIT: each shared ConfigMap holds at most this many bytes of lines. The API server accepts an object of 1 MiB, and etcd a request of 1.5
+ * MiB; half of the smaller limit leaves room for the rest of the object.
+ */
 const bytesMax = 512 * 1024;
-/** LIMIT: a lock and its facts arrive through different watches, which may be a minute apart after an outage. */
+/**
+ * LIMIT: a ConfigMap line about a lock that this replica has not seen is kept for at least this long. The lock and the line arrive through
+ * different watches, which may be a minute apart after an outage.
+ */
 const unknownLockGraceMs = 60_000;
 
 const namePrefix = 'lockwarden-facts-';
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'facts' };
 
-/** Earlier releases find the ConfigMaps with this selector. */
+/** The label selector by which earlier lockwarden releases find the ConfigMaps that replicas share (`lockwarden-facts-NN`). */
 export const factsConfigMapLabelSelector = Object.entries(labels)
   .map((each) => each.join('='))
   .join(',');
 
 /**
- * The ConfigMaps of facts, which are recognised by their names, because a mutating webhook may replace their labels. A selector cannot
- * list names, so it only leaves out lockwarden's other ConfigMaps that are large or often written.
+ * Describes the watch on the ConfigMaps `lockwarden-facts-NN`. They are recognised by name, because a mutating webhook may replace their
+ * labels. A field selector cannot list names, so it only excludes lockwarden's other ConfigMaps that are large or often written.
  */
 export function factsConfigMapsToWatch(namespace: string): WatchedResource<ConfigMap> {
   return {
@@ -41,22 +51,25 @@ export function factsConfigMapsToWatch(namespace: string): WatchedResource<Confi
   };
 }
 
-/** A lock and its shared facts. */
+/** A lock, with what webhook replicas share about it: which pods held it, and who deleted it. */
 export interface LockWithSharedFacts {
   readonly lock: LockRef;
   readonly facts: SharedLockFacts;
 }
 
-/** A line of a ConfigMap, and when this replica first saw it. */
+/** One lock's line in a ConfigMap that replicas share, and when this replica first saw that text. */
 interface ShardLine {
   readonly line: string;
   readonly seenAt: MonotonicMs;
 }
 
-/** The lines of one ConfigMap, by the lock that they are about. */
+/** The lines of one ConfigMap that replicas share, keyed by the lock that each line describes (`lease/namespace/name`). */
 export type FactLinesByLock = ReadonlyMap<string, ShardLine>;
 
-/** The name of the ConfigMap for a lock: the FNV-1a hash of its key. It must be the same in every version of lockwarden. */
+/**
+ * The name of the shared ConfigMap that holds a lock's line, chosen by the FNV-1a hash of the lock's kind, namespace and name. Every
+ * version of lockwarden must compute the same name.
+ */
 export function factsConfigMapNameOf(lock: LockRef): string {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(describeLock(lock))) hash = Math.imul(hash ^ byte, 0x01000193);
@@ -71,7 +84,10 @@ function shardName(index: number): string {
   return `${namePrefix}${String(index).padStart(2, '0')}`;
 }
 
-/** Parses a ConfigMap. Returns its lines, the facts from lines that differ from `known`, and the number of invalid lines. */
+/**
+ * Parses one of the ConfigMaps that replicas share. Returns all valid lines, the parsed content of the lines that changed since the
+ * previous read (`known`), and the number of invalid lines.
+ */
 export function parseFactsConfigMap(
   name: string,
   object: ConfigMap,
@@ -92,7 +108,8 @@ export function parseFactsConfigMap(
       lines.set(keyOf(before.line), before);
       continue;
     }
-    // A piece of a string keeps the whole string in memory. Without a copy, each line would keep another version of the ConfigMap.
+    // The line is copied, because in V8 a substring keeps its whole source string in memory. Otherwise each line would retain another
+    // version of the ConfigMap.
     const line = Buffer.from(piece).toString();
     const read = parseLockFactsLine(line);
     if (read === 'broken' || (read !== 'foreign' && factsConfigMapNameOf(read.lock) !== name)) {
@@ -105,18 +122,21 @@ export function parseFactsConfigMap(
   return { lines, changed, broken };
 }
 
-/** The facts about one lock in a ConfigMap. Null if it has no readable line for the lock. */
+/**
+ * Reads one lock's holder pods and last deletion from a ConfigMap that replicas share. Null if the ConfigMap has no readable line for the
+ * lock.
+ */
 export function lockFactsInConfigMap(object: ConfigMap | null, lock: LockRef): SharedLockFacts | null {
   const key = describeLock(lock);
   const line = factsConfigMapTextOf(object)
     .split('\n')
     .findLast((each) => keyOf(each) === key);
-  // Without a copy, the facts would keep the whole ConfigMap in memory.
+  // The line is copied before parsing, because in V8 its substrings would keep the whole ConfigMap's text in memory.
   const read = parseLockFactsLine(Buffer.from(line ?? '').toString());
   return typeof read === 'string' ? null : read.facts;
 }
 
-/** All lines of a ConfigMap. */
+/** The text of a ConfigMap that replicas share, with one line per lock. Empty if the ConfigMap does not exist. */
 export function factsConfigMapTextOf(object: ConfigMap | null): string {
   return object?.data?.['facts'] ?? '';
 }
@@ -125,7 +145,10 @@ function keyOf(line: string): string {
   return line.slice(0, line.indexOf(' '));
 }
 
-/** Merges new facts into the lines, and moves changed lines to the end. `dropped` counts the locks whose facts did not fit. */
+/**
+ * Merges new records about locks into the lines of a shared ConfigMap. Changed lines move to the end, so that the oldest lines are dropped
+ * first if the ConfigMap is full. `dropped` counts the locks whose records did not fit.
+ */
 export function mergeFactsIntoLines(
   lines: FactLinesByLock,
   added: Iterable<LockWithSharedFacts>,
@@ -136,7 +159,7 @@ export function mergeFactsIntoLines(
   for (const { lock, facts } of added) {
     const key = describeLock(lock);
     const before = parseLockFactsLine(next.get(key)?.line ?? '');
-    // A line from a newer lockwarden is left unchanged, because this version cannot parse it.
+    // A ConfigMap line that a newer lockwarden release wrote is left unchanged, because this release cannot parse it.
     const known = before === 'broken' ? noSharedLockFacts : before === 'foreign' ? null : before.facts;
     const line = known && encodeLockFactsLine(lock, mergeFacts(known, facts, storedHolderPodFactsMax));
     if (line === null) dropped += 1;
@@ -157,7 +180,7 @@ export function mergeFactsIntoLines(
 }
 
 /**
- * The lines that are still needed: those about locks that exist, and those about deletions that may still matter.
+ * Removes a shared ConfigMap's lines about locks that are gone, unless the deleted lock's lease may still be live.
  *
  * @param serverMs a lower bound on the API server's time
  */
@@ -175,7 +198,10 @@ export function withoutObsoleteLines(
   return new Map([...lines].filter(([key, entry]) => isNeeded(key, entry)));
 }
 
-/** The ConfigMap with these lines. A resource version makes the write a compare-and-swap. */
+/**
+ * Builds the shared ConfigMap object that holds the given lines about locks. With a resource version, writing the object is a
+ * compare-and-swap.
+ */
 export function buildFactsConfigMap(
   name: string,
   namespace: string,
@@ -197,7 +223,10 @@ export function buildFactsConfigMap(
   };
 }
 
-/** The labels and annotations of a stored ConfigMap. Writes keep them, because an admission rule may demand them. */
+/**
+ * The labels and annotations of a stored ConfigMap. lockwarden keeps them when it rewrites the ConfigMap, because an admission policy in
+ * the cluster may require them.
+ */
 export type LabelsAndAnnotations = Pick<ObjectMeta, 'labels' | 'annotations'>;
 
 export function labelsAndAnnotationsOf({ metadata }: ConfigMap): LabelsAndAnnotations {

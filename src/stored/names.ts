@@ -1,13 +1,16 @@
 /** Names by which replicas and commands find lockwarden's own objects. */
 
-/** Name of the election, and of its Lease in lockwarden's namespace. */
+/** The name of the leader election among lockwarden's own replicas, and of its Lease in lockwarden's namespace. */
 export const ownElectionLeaseName = 'lockwarden';
 
-/** The labels that all lockwarden manifests put on their pods. */
+/** The label selector for lockwarden's webhook pods. All lockwarden manifests put these labels on their pods. */
 export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=webhook';
 
-/** The base path of the read API. */
+/** The base path of the read-only HTTP API from which the CLI fetches a replica's recent rejections and other records. */
 export const readApiRoot = '/apis/review/v1';
 
-/** The audience of tokens for the read API. Tokens for the API server or other services are invalid there, and the reverse. */
+/**
+ * The audience of the tokens for lockwarden's read-only HTTP API. Tokens for the API server or other services are invalid at that API, and
+ * its tokens are invalid elsewhere.
+ */
 export const readApiAudience = 'lockwarden-review';

@@ -1,4 +1,7 @@
-/** The objects that replicas keep, and what the outcome of a request says about keeping one. Pure. */
+/**
+ * Maps a replica's API requests for lockwarden's own objects to the background tasks that make them, and decides from each response whether
+ * the task works or fails. The code does no I/O.
+ */
 import type { KubeRequest } from '../api-server/client.ts';
 import { isPermanentRejection, type KubeError } from '../api-server/errors.ts';
 import { configurationName } from '../enforcement/cel/webhook-configuration.ts';
@@ -14,14 +17,15 @@ import { replicasConfigMapName } from './presence.ts';
 import { summaryConfigMapName } from './summary.ts';
 
 /**
- * LIMIT: a failure ends if it is not repeated in this time, because another replica may have taken over the work. Urgent writes time out
- * after ten seconds, and are retried within five. Other requests are retried within a minute.
+ * LIMIT: a task's failure stops being reported if it does not recur within this time, because another replica may have taken over the work.
+ * Urgent writes time out after ten seconds, and are retried within five. Other requests are retried within a minute.
  */
 const [urgentMs, patientMs] = [20_000, 70_000];
 
 /**
- * The task that each of lockwarden's own objects belongs to, by `resource/name` or by resource alone. Shared facts report their failures
- * themselves, and fences in their conditions.
+ * Maps each of lockwarden's own objects, by `resource/name` or by resource alone, to the background task that maintains it. The ConfigMaps
+ * `lockwarden-facts-NN` and fences are not listed: the writer of those ConfigMaps reports its own failures, and fences report theirs in
+ * status conditions.
  */
 const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
   ['secrets', ['Certificates', urgentMs]],
@@ -40,12 +44,18 @@ const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
 
 export interface OwnObjectRequest {
   readonly task: ReplicaTask;
-  /** Names the object and the kind of request, so that a read that works does not hide a write that fails. */
+  /**
+   * The object and the kind of request, such as `leases/lockwarden write`. Failures are tracked separately for each, so that a read that
+   * works does not hide a write that fails.
+   */
   readonly part: string;
   readonly lastsMs: number;
 }
 
-/** The task that a request belongs to. Null unless the request is about one of lockwarden's own objects. */
+/**
+ * Finds which of the replica's background tasks an API request belongs to. Null unless the request is about one of lockwarden's own
+ * objects.
+ */
 export function classifyOwnObjectRequest(
   { method, path, query = {}, body }: KubeRequest,
   ownNamespace: string,
@@ -65,25 +75,28 @@ export function classifyOwnObjectRequest(
 
 const byOwnWebhook = /^[^"]*webhook "[^"]*\.lockwarden\.dev"/u;
 
-/** Whether an admission rule or a webhook of somebody else has stopped a request. */
+/** Whether an API error message says that an admission policy, or a webhook other than lockwarden's, has blocked the request. */
 export function isRejectedByOtherAdmission(message: string): boolean {
   return /denied (?:the )?request|failed calling webhook/u.test(message) && !byOwnWebhook.test(message);
 }
 
 /**
- * Whether a request shows that its task works or fails. `error` is null after a success. The result is null if the error says nothing about
- * the object, as after a lost race.
+ * Whether the response to an API request shows that the background task which sent it works or fails. `error` is null after a success. The
+ * result is null if the error shows neither, as with a conflict.
  */
 export function requestOutcomeOf(
   { method, path, query = {} }: KubeRequest,
   error: KubeError | null,
 ): 'worked' | 'failed' | null {
-  // The canary's prober reports the answers of lockwarden's own webhook, and failed calls of it, so they are no failure here.
+  // A rejection by lockwarden's own webhook, or a failed call of it, does not count as a failure of the task. The dry runs that test the
+  // webhook report those separately.
   if (error === null || byOwnWebhook.test(error.message)) return 'worked';
-  // The stand-in answers the question about its heartbeat by rejecting the dry run.
+  // This rejection is expected: a replica asks in a dry run which version of lockwarden's heartbeat Lease the stand-in sees, and the
+  // stand-in answers in a rejection message.
   if (heartbeatRenewTimeInRejection(error.message) !== null) return 'worked';
   if (error.kind === 'not-found' && method !== 'POST') return method === 'GET' ? 'worked' : null;
-  // Replicas lack the permission to create admission rules on purpose: an administrator deletes them to turn lockwarden off.
+  // Replicas deliberately lack the permission to create webhook configurations and admission policies, so that an administrator can turn
+  // lockwarden off by deleting those. A forbidden creation is therefore no failure.
   if (error.missing?.verb === 'create' && !path.includes('/namespaces/')) return null;
   if (isPermanentRejection(error) || isRejectedByOtherAdmission(error.message)) return 'failed';
   const isWrite = method !== 'GET' && !('dryRun' in query);

@@ -1,8 +1,9 @@
 /**
- * The replicas' reports to each other, in one ConfigMap with a line for each.
+ * The format of the ConfigMap in which each webhook replica regularly reports that it is alive, which certificate it serves, and which of
+ * its tasks fail.
  *
- * The leader removes an old authority only when no living replica needs it. This needs no connection from pod to
- * pod, and no permissions on pods.
+ * The leader removes an old CA from the bundle only when no living replica reports that it needs that CA. Reporting through a ConfigMap
+ * needs no connection from pod to pod, and no permissions on pods.
  */
 import { z } from 'zod';
 import type { ConfigMap } from '../api-server/objects.ts';
@@ -10,7 +11,7 @@ import type { RotationPlan } from '../certificates/plan.ts';
 import { parseJson } from '../core/locks/json.ts';
 import { replicaTaskFailureSchema } from './failures.ts';
 
-/** Name of the ConfigMap in lockwarden's namespace. */
+/** The name of the ConfigMap in lockwarden's namespace in which each webhook replica reports its state. */
 export const replicasConfigMapName = 'lockwarden-replicas';
 export const replicasConfigMapLabels = {
   'app.kubernetes.io/managed-by': 'lockwarden',
@@ -24,28 +25,48 @@ const planSchema = z.object({
   next: z.object({ what: text, atMs: time, why: z.string().catch('') }),
 });
 
-/** One replica's report. The keys are stored, so they must keep their names. An invalid value counts as absent. */
+/**
+ * The schema of the status that one replica reports in the ConfigMap `lockwarden-replicas`. The field names are stored in clusters, so they
+ * must not be renamed. An invalid value counts as absent.
+ */
 const lineSchema = z.object({
-  /** The time of the report, in Unix milliseconds of the API server. */
+  /** When the replica wrote this status report, in Unix milliseconds on the API server's clock. */
   saidAtMs: z.number(),
   /** SHA-256 of the certificate that the replica serves, in hexadecimal; null: none. */
   servesLeaf: text.nullable().catch(null),
-  /** The earliest expiry in that certificate's chain. Earlier releases report the expiry of the leaf itself. */
+  /**
+   * The earliest expiry in the chain of the certificate that the replica serves. Earlier lockwarden releases report the expiry of the leaf
+   * certificate itself.
+   */
   leafNotAfterMs: time,
-  /** The certificate that expires first: `the certificate`, or `the authority` with its name. */
+  /**
+   * Says which certificate in the replica's serving chain expires first, and when its validity began. `what` is the text `the certificate`
+   * for the leaf, or `the authority` with the CA's name.
+   */
   endsWith: z.object({ what: text, notBeforeMs: z.number() }).optional().catch(undefined),
-  /** SHA-256 of each CA that the replica needs in the bundle; absent if that is not known. */
+  /** The SHA-256 of each CA that must stay in the webhook's `caBundle` for this replica to be trusted. Absent if that is not known. */
   needs: z.array(text).optional().catch(undefined),
-  /** The problem with the replica's certificate, or why it serves none, as a clause; null: no problem. */
+  /**
+   * A phrase that says what is wrong with the replica's serving certificate, or why the replica serves none. Null if there is no problem.
+   */
   hesitates: text.nullable().catch(null),
   version: z.string().catch(''),
-  /** The source of an external certificate, such as `secret/NAME`; absent if lockwarden issues its own. */
+  /**
+   * Where the replica's externally provided certificate comes from, such as `secret/NAME`. Absent if lockwarden issues its own
+   * certificates.
+   */
   brought: text.optional().catch(undefined),
-  /** The rotation plan. Only the leader reports it, because the lifetimes come from the leader's flags. */
+  /**
+   * The phase and the next step of the certificate rotation. Only the leader reports them, because the certificate lifetimes come from the
+   * leader's flags.
+   */
   plan: planSchema.optional().catch(undefined),
-  /** The replica's failing tasks, and those of replicas that cannot write their lines; absent if there are none. */
+  /**
+   * The replica's failing background tasks, plus those of other replicas that cannot write to this ConfigMap themselves. Absent if there
+   * are none.
+   */
   failures: z.array(replicaTaskFailureSchema).optional().catch(undefined),
-  /** The replica is shutting down, and answers only the remaining calls. */
+  /** Set if the replica is shutting down, and only answers the admission requests that still reach it. */
   leaves: z.literal(true).optional().catch(undefined),
 });
 
@@ -53,12 +74,18 @@ export type ReportedCertRotationPlan = z.infer<typeof planSchema>;
 export type ReplicaReport = z.infer<typeof lineSchema> & { readonly name: string };
 export type ReplicaState = Omit<ReplicaReport, 'name' | 'saidAtMs'>;
 
-/** LIMIT: more than three reports, so a late replica does not count as dead. About as long as the leader's lease. */
+/**
+ * LIMIT: a replica counts as alive for this long after its last status report. That is more than three report intervals, so that a late
+ * replica does not count as dead, and about as long as the lease of lockwarden's leader.
+ */
 const livesMs = 16_000;
-/** LIMIT: far more lines than thirty replicas need. More than this cannot come from lockwarden. */
+/**
+ * LIMIT: at most this many replica reports are read from the ConfigMap. That is far more than thirty replicas need, so further entries
+ * cannot come from lockwarden.
+ */
 const replicasMax = 1_000;
 
-/** The replicas in a ConfigMap's object; lines that cannot be read are left out. */
+/** Parses the replicas' status reports from the ConfigMap `lockwarden-replicas`. Reports that cannot be parsed are left out. */
 export function readReplicaReports(configMap: ConfigMap | null): readonly ReplicaReport[] {
   return Object.entries(configMap?.data ?? {})
     .slice(0, replicasMax)
@@ -68,7 +95,7 @@ export function readReplicaReports(configMap: ConfigMap | null): readonly Replic
     });
 }
 
-/** The replicas that have reported recently, and so may be serving. `nowMs`: the API server's time. */
+/** The replicas that have written a status report recently, and so may still be serving. `nowMs` is the API server's time. */
 export function recentlyReportingReplicas(
   replicas: readonly ReplicaReport[],
   nowMs: number,
@@ -76,14 +103,17 @@ export function recentlyReportingReplicas(
   return replicas.filter(({ saidAtMs }) => nowMs - saidAtMs < livesMs);
 }
 
-/** This replica's own reports, by the API server's clock. */
+/** When this replica last stored its status report, and when it last failed to report for a while, on the API server's clock. */
 export interface OwnReportTimes {
   readonly lastMs: number;
-  /** The latest period in which this replica could not report. */
+  /** The latest period in which this replica could not store its status report, as during an outage of the API server. */
   readonly gap: { readonly fromMs: number; readonly toMs: number } | null;
 }
 
-/** LIMIT: after this time, two reports in a row are missing. */
+/**
+ * LIMIT: a replica counts as having been unable to report if this much time passes between two of its status reports. Two reports in a row
+ * are then missing.
+ */
 const gapMs = 11_000;
 
 export function nextOwnReportTimes(before: OwnReportTimes | null, nowMs: number): OwnReportTimes {
@@ -95,9 +125,9 @@ export function nextOwnReportTimes(before: OwnReportTimes | null, nowMs: number)
 }
 
 /**
- * The time against which the age of other replicas' reports is measured. While this replica could not report, the others probably could not
- * either, as in an outage of the API server. So those that were alive before it count as alive until they have had the time to report
- * again.
+ * The time against which the age of other replicas' status reports is measured, to decide whether those replicas are alive. If this replica
+ * could not report for a while, as in an outage of the API server, the others probably could not either. So the start of the outage is used
+ * until they have had time to report again.
  */
 export function replicaLivenessReferenceTimeMs(own: OwnReportTimes | null, nowMs: number): number {
   if (own === null) return nowMs;
@@ -106,12 +136,15 @@ export function replicaLivenessReferenceTimeMs(own: OwnReportTimes | null, nowMs
 }
 
 /**
- * LIMIT: due times count as equal within two report intervals. They are based on an estimate of the API server's time, so they drift by
- * milliseconds each second.
+ * LIMIT: the due time of a certificate rotation step counts as unchanged if it moves by less than this, which is two report intervals. Due
+ * times are based on an estimate of the API server's clock, so they drift by milliseconds each second.
  */
 const sameMs = 10_000;
 
-/** The plan to report after `before`. An overdue step keeps its first due time, so that operators see how late it is. */
+/**
+ * The certificate rotation plan that the leader reports next, given the plan that it reported last. An overdue step keeps its first due
+ * time, so that operators see how late the step is.
+ */
 export function certRotationPlanToReport(
   before: ReportedCertRotationPlan | null,
   { phase, next }: RotationPlan,

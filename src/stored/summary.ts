@@ -1,8 +1,10 @@
 /**
- * The summary: what replicas have seen, in one ConfigMap that outlives their pods and logs. All replicas add to it, and commands read it
- * where logs end. Times are Unix milliseconds of the API server.
+ * The format of the ConfigMap `lockwarden-summary`, which keeps the violations and leader changes that replicas have seen beyond the life
+ * of their pods and logs. All replicas add to it, and CLI commands read it for periods that the logs do not cover. Times are Unix
+ * milliseconds on the API server's clock.
  *
- * The keys are stored, so they must keep their names. Unknown keys are kept, because releases run side by side.
+ * The field names are stored in clusters, so they must not be renamed. Unknown fields are kept, because different lockwarden releases run
+ * side by side.
  */
 import { z } from 'zod';
 import type { ConfigMap } from '../api-server/objects.ts';
@@ -18,37 +20,54 @@ export function summaryConfigMapRef(namespace: string): ObjectApiLocation<Config
   return { ...configMaps, namespace, name: summaryConfigMapName };
 }
 
-/** LIMIT: a replica with nothing new writes this often. Each write moves the end of the time that is known to be watched. */
+/**
+ * LIMIT: a replica updates the summary ConfigMap this often even if it has nothing new. Each update extends the period for which lockwarden
+ * is known to have checked writes.
+ */
 export const idleSummarySaveIntervalMs = 300_000;
 
-/** LIMIT: up to the year 9999, so that every time can be printed. */
+/** LIMIT: times in the summary ConfigMap are valid only up to the year 9999, so that every time can be printed as a date. */
 const ms = z.number().min(0).max(253_402_300_799_000);
 const period = { fromMs: ms, toMs: ms };
 
-/** Counts over time, oldest first: the first time, the last time and the number of writes between them. */
+/** The schema of a count of writes over time: a list of `[first time, last time, number of writes]` buckets, oldest first. */
 const tally = z.array(z.tuple([ms, ms, z.int().min(1)])).min(1);
 
-/** One process of a replica. */
+/**
+ * The schema of the record about one process of a webhook replica, from its start to its exit. The record shows for which period the
+ * summary ConfigMap has that process's data.
+ */
 const run = z.looseObject({
-  /** Empty for a process that only other replicas have seen: it is of an older release, or could not save. */
+  /**
+   * The id of the replica's process. Empty if only other replicas have recorded the process, because it is of an older release or could not
+   * write the summary ConfigMap.
+   */
   id: z.string(),
   replica: z.string(),
-  /** The summary has everything that this process reviewed between these two times. */
+  /** The summary ConfigMap has the results of all admission requests that this replica process handled between `fromMs` and `savedMs`. */
   fromMs: ms,
   savedMs: ms,
-  /** The number of the process's last saved batch, so that a repeated write adds nothing. */
+  /**
+   * The sequence number of the last batch of records that this replica process saved, so that a retried write does not count the batch
+   * twice.
+   */
   batch: z.int(),
-  /** The last time at which the process is known to have run. */
+  /** The last time at which this replica process is known to have been running. */
   aliveMs: ms,
-  /** Whether the process saved everything when it stopped. */
+  /** Whether this replica process has shut down in order, and saved all its records to the summary ConfigMap. */
   hasEnded: z.boolean(),
-  /** Whether the API server called the process at `savedMs`. */
+  /** Whether this replica process was ready and was being called by the API server when it last saved to the summary ConfigMap. */
   isWatching: z.boolean(),
-  /** Whether the process logs all violations, so that its log can tell what happened after `savedMs`. */
+  /**
+   * Whether this replica process's log level includes all violations, so that its log covers the time after its last save to the summary
+   * ConfigMap.
+   */
   isLogging: z.boolean(),
 });
 
-/** The fields of a violation record that tell rows apart. */
+/**
+ * The fields by which violations are grouped in the summary ConfigMap. Violations that agree in all of these fields are counted in one row.
+ */
 const violationIdentity = z.looseObject({
   lockKind: z.string(),
   namespace: z.string(),
@@ -61,16 +80,19 @@ const violationIdentity = z.looseObject({
 });
 
 const summarySchema = z.looseObject({
-  /** When at least one replica was ready, and the API server called it. */
+  /** The periods in which lockwarden was checking writes: at least one replica was ready, and the API server called it. */
   watched: z.array(z.object(period)),
-  /** When a replica saw a suspension. It only explains gaps in `watched`. */
+  /** The periods in which a replica saw that lockwarden was suspended. They only serve to explain why no writes were checked then. */
   suspended: z.array(z.object(period)).optional(),
   runs: z.array(run),
-  /** The violations with their counts. `record` is the first write of each. */
+  /** The rule violations, grouped into rows with a count over time. `record` describes the first violating write of each row. */
   violations: z.array(z.looseObject({ record: violationIdentity, tally })),
-  /** Changes of holder that were judged and allowed. */
+  /** The number of changes of holder that the webhook checked and allowed, per namespace and over time. */
   changes: z.array(z.looseObject({ namespace: z.string(), tally })),
-  /** The incidents. `observed` has the same form as in an incident's log line. */
+  /**
+   * The occasions on which a lock lost its leader or changed leaders. `observed` is the evidence for the cause, in the same form as in the
+   * replica's log line.
+   */
   incidents: z.array(
     z.looseObject({
       lock: z.string(),
@@ -81,7 +103,10 @@ const summarySchema = z.looseObject({
       observed: z.looseObject({ facts: z.array(z.unknown()) }),
     }),
   ),
-  /** The times of rows that had no room, and of writes that bypassed the replicas. An empty namespace stands for any. */
+  /**
+   * The periods for which the summary ConfigMap is incomplete, because rows were dropped for lack of room, or writes bypassed the webhook.
+   * An empty namespace stands for any namespace.
+   */
   dropped: z.array(z.looseObject({ of: z.string(), namespace: z.string(), ...period })),
 });
 
@@ -98,14 +123,17 @@ export function emptySummary(): ReplicaActivitySummary {
   return { watched: [], runs: [], violations: [], changes: [], incidents: [], dropped: [] };
 }
 
-/** Parses the summary. Null if any part is damaged, because a summary that has lost its violations must not claim that there were none. */
+/**
+ * Parses the ConfigMap `lockwarden-summary`. Null if any part is damaged, because a summary that has lost its violations must not suggest
+ * that there were none.
+ */
 export function parseSummary(configMap: ConfigMap): ReplicaActivitySummary | null {
   return summarySchema.safeParse(parseJson(configMap.data?.[summaryConfigMapDataKey] ?? '')).data ?? null;
 }
 
 /**
- * The key of a violation's row in the summary. Writes share a row if the same writer broke the same rules on the same lock, with the same
- * outcome.
+ * The key by which violations are grouped into rows of the summary ConfigMap. Writes share a row if the same writer broke the same rules on
+ * the same lock, with the same outcome.
  */
 export function violationKey(record: JsonObject): string {
   const keys = [...Object.keys(violationIdentity.shape), 'neverRefusedFor'];
