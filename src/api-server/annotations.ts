@@ -1,7 +1,7 @@
-/** Changes the annotations of an object. Pure. */
+/** Copies a Kubernetes object with changed annotations, without sending a request. */
 import type { KubeObject } from './objects.ts';
 
-/** A copy of `object` with these annotations. Null removes one. */
+/** Returns a copy of `object` with the annotations in `changes` applied. A null value removes that annotation. */
 export function withAnnotations<T extends KubeObject>(
   object: T,
   changes: Readonly<Record<string, string | null>>,

@@ -1,9 +1,8 @@
 /**
- * Requests to the API server as raw JSON.
+ * lockwarden's HTTP client for the API server, which sends and receives raw JSON over node:https with its own keep-alive agent.
  *
- * client-node provides the types of objects, and the kubeconfig with its credentials, which are applied to each request. Its generated
- * clients are not used: they build a dispatcher for each request and keep no connection alive, so every renewal would cost a TLS
- * handshake. The transport is node:https with our own agent.
+ * The library @kubernetes/client-node provides only the types of objects, and the kubeconfig whose credentials are applied to each request.
+ * The library's generated clients are not used: they keep no connection alive, so every renewal of a Lease would cost a TLS handshake.
  */
 import * as http from 'node:http';
 import * as https from 'node:https';
@@ -18,67 +17,76 @@ import { parseJson } from '../core/locks/json.ts';
 import { hostAndPortOfUrl } from './proxy.ts';
 import { retryThrottled } from './throttling.ts';
 
-/** A request. `path` starts with a slash and is percent-encoded; `body` is sent as JSON. */
+/** An HTTP request to the API server. `path` starts with a slash and is percent-encoded; `body` is sent as JSON. */
 export interface KubeRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
-  /** Default: `application/json`. */
+  /** The request's Accept header. Default: `application/json`. */
   readonly accept?: string;
   readonly body?: unknown;
-  /** Default: `application/json`; a PATCH needs one of the patch types. */
+  /** The request's Content-Type header. Default: `application/json`; a PATCH needs one of the patch types. */
   readonly contentType?: string;
   readonly signal?: AbortSignal | undefined;
-  /** The timeout for the whole response, or only for the headers of a stream. Default: `timeoutMsDefault`. */
+  /**
+   * The timeout for receiving the whole response. For a stream, such as a watch, it covers only the response headers. Default:
+   * `defaultRequestTimeoutMs`.
+   */
   readonly timeoutMs?: number;
-  /** Largest answer that is read, in bytes. Default: `answerBytesMax`. */
+  /** The largest response body that the client reads, in bytes. A larger body fails the request. Default: `responseBytesMax`. */
   readonly bytesMax?: number;
-  /** Whether the request is sent again after a 429. Default: true. */
+  /** Whether the client retries the request after a 429 (Too Many Requests). Default: true. */
   readonly isRepeated?: boolean;
 }
 
-/** An answer with a 2xx status. */
+/** A successful (2xx) response of the API server, with its parsed JSON body. */
 export interface KubeResponse {
   readonly status: number;
   readonly body: unknown;
-  /** The `Date` header in milliseconds since the Unix epoch (whole seconds), or null. */
+  /** The response's `Date` header in Unix milliseconds, accurate to whole seconds. Null if the header is missing or invalid. */
   readonly dateMs: number | null;
-  /** The texts of the `Warning` headers, which kubectl prints. */
+  /** The texts of the response's `Warning` headers, which kubectl would print. */
   readonly warnings: readonly string[];
 }
 
 /** A streaming response, such as a watch. */
 export interface KubeStream {
-  /** The body's bytes as they arrive; throws a KubeError when the connection breaks. */
+  /** The bytes of the streaming response's body as they arrive. Iterating throws a KubeError when the connection breaks. */
   readonly chunks: AsyncIterable<Buffer>;
-  /** Ends the exchange; `chunks` then throws `aborted`. Safe to repeat. */
+  /** Closes the streaming response; reading its body then throws a KubeError of the kind `aborted`. Safe to call more than once. */
   close(): void;
 }
 
-/** The API server client. Its methods reject only with a KubeError. */
+/** The HTTP client for the API server. Every failure of its methods is a KubeError. */
 export interface KubeClient {
-  /** The URL of the API server, for messages. */
+  /** The URL of the API server, for use in error messages. */
   readonly server: string;
   request(request: KubeRequest): Promise<KubeResponse>;
   stream(request: KubeRequest): Promise<KubeStream>;
-  /** Closes the idle connections; requests under way are ended by their own signals. */
+  /** Closes the client's connections. To cancel a single request, use that request's abort signal instead. */
   close(): void;
   /**
-   * A client with the same credentials and connections of its own, so a load balancer chooses an API server anew. Requests that follow each
-   * other share one connection, until it breaks or a request times out. With `address`, `HOST:PORT`, it connects to that API server.
+   * Creates a second client with the same credentials but separate connections, so that a load balancer may choose a different API server.
+   * Consecutive requests of the new client share one connection, until it breaks or a request times out. If `address` (`HOST:PORT`) is
+   * given, the new client connects directly to that API server.
    */
   another?(address?: string): KubeClient;
-  /** The number of connections that the client has opened. While that stays the same, so does the API server. */
+  /**
+   * The number of connections that the client has opened. While the number is unchanged, the client is still talking to the same API server
+   * behind a load balancer.
+   */
   opened?(): number;
-  /** Ends all streams with `why`. Later requests and streams get new connections. */
+  /** Aborts all of the client's open streams, such as watches, with the error `why`. Later requests and streams use new connections. */
   reconnect?(why: KubeError): void;
 }
 
-/** LIMIT: less than client-go's 32 s for a request, and well above the one second that a slow answer usually takes. */
+/**
+ * LIMIT: the default timeout of a request is less than client-go's 32 s, and well above the one second that a slow response usually takes.
+ */
 export const defaultRequestTimeoutMs = 10_000;
 /**
- * LIMIT: etcd accepts 1.5 MiB per object, and JSON needs at most six characters per byte (`\u003c`). So any single object stays below 10
- * MiB.
+ * LIMIT: the default size limit of a response fits any single object. etcd accepts 1.5 MiB per object, and JSON needs at most six
+ * characters per byte (`\u003c`), which stays below 10 MiB.
  * SOURCE: https://etcd.io/docs/v3.6/dev-guide/limit/
  */
 export const responseBytesMax = 10 * 1024 * 1024;
@@ -94,33 +102,43 @@ export interface Impersonation {
   readonly extra?: Readonly<Record<string, string | readonly string[]>>;
 }
 
-/** The part of client-node's KubeConfig that a client needs, the same in its versions 1 and 2. */
+/**
+ * The methods of @kubernetes/client-node's KubeConfig that lockwarden's client needs. They are the same in versions 1 and 2 of that
+ * library.
+ */
 export interface KubeConnectionConfig {
   getCurrentCluster(): { readonly server: string; readonly proxyUrl?: string | undefined } | null;
   getCurrentUser(): { readonly name: string } | null;
   applyToHTTPSOptions(options: https.RequestOptions): Promise<void>;
-  /** Set if `applyToHTTPSOptions` may wait for a login: the longest wait, which does not count against a request's timeout. */
+  /**
+   * The longest time to wait for an interactive login while obtaining credentials; that wait does not count against a request's timeout.
+   * Undefined if the credentials need no interactive login.
+   */
   readonly loginMs?: number | undefined;
-  /** Called after a 401 for a request sent at `sentMs`. Returns true if a retry may get new credentials. */
+  /**
+   * Called when the API server answers 401 to a request that was sent at `sentMs`. Returns true if the client should retry, because it may
+   * get new credentials.
+   */
   renewCredentials?(sentMs: number): boolean;
 }
 
 export interface KubeClientOptions {
   readonly userAgent?: string;
-  /** The user to impersonate. The context's user needs permission for that. */
+  /** The user that the client impersonates in every request. The kubeconfig's user needs the permission to impersonate. */
   readonly impersonate?: Impersonation;
 }
 
-/** A client for the current context of `config`, with connections of its own. */
+/** Creates an API server client for the kubeconfig's current context. The client shares no connections with other clients. */
 export function createKubeClient(config: KubeConnectionConfig, options: KubeClientOptions = {}): KubeClient {
   return withRetryAfter(createTransport(config, options), {
     clock: { monotonicMs: () => monotonicMs(performance.now()) },
-    // Unlike `timerSleep`, this timer keeps a command alive while it waits.
+    // The wait before a retry uses a timer that keeps Node's event loop alive, unlike `timerSleep`, so that a CLI command does not exit
+    // while waiting.
     sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
   });
 }
 
-/** Makes a client repeat requests after a 429, as `Retry-After` says and as far as their timeout allows. */
+/** Wraps a client so that it retries a request after a 429, waiting as long as `Retry-After` says, while the request's timeout allows. */
 export function withRetryAfter(
   client: KubeClient,
   time: { readonly clock: MonotonicClock; readonly sleep: Sleep },
@@ -152,7 +170,7 @@ function createTransport(
   const connections = new ConnectionPool(base, address);
   const asKubeError = (error: unknown) => kubeErrorFromNetworkError(error, server, proxyUrl);
 
-  /** Resolves with a successful response as soon as its headers have arrived. */
+  /** Sends a request, and resolves as soon as the headers of a 2xx response have arrived. Any other status throws a KubeError. */
   async function open(
     request: KubeRequest,
     deadline: RequestDeadline,
@@ -164,7 +182,7 @@ function createTransport(
     const body = request.body === undefined ? undefined : JSON.stringify(request.body);
     const requestOptions = {
       ...credentials,
-      // A proxy in the kubeconfig needs client-node's agent, which keeps no connection alive.
+      // If the kubeconfig names a proxy, the request must use the HTTP agent of @kubernetes/client-node, which keeps no connection alive.
       agent: proxyUrl === undefined ? connections.agent : credentials.agent,
       port: hostAndPortOfUrl(base).port,
       method: request.method,
@@ -241,8 +259,8 @@ async function* chunksOf(
 }
 
 /**
- * Gets the user's current headers and TLS options, because tokens and certificates rotate. Then sets the timeout for the response. The time
- * spent here counts against it, unless it may have been a login.
+ * Gets the user's current auth headers and TLS options for one request, because tokens and certificates rotate, and then starts the
+ * response timeout. The time spent on credentials counts against that timeout, unless an interactive login is possible.
  */
 async function credentialsOf(
   config: KubeConnectionConfig,
@@ -284,7 +302,10 @@ function headersOf(
   };
 }
 
-/** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/authentication/#user-impersonation */
+/**
+ * Builds the `Impersonate-*` request headers.
+ * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/authentication/#user-impersonation
+ */
 export function impersonationHeaders(impersonation: Impersonation): http.OutgoingHttpHeaders {
   const { user, uid = '', groups, extra = {} } = impersonation;
   const headers: http.OutgoingHttpHeaders = { 'impersonate-user': user, 'impersonate-group': [...groups] };
@@ -317,15 +338,15 @@ function send(
     signal.throwIfAborted();
     const request = transportOf(server).request(server.origin, options);
     let response: http.IncomingMessage | null = null;
-    // Once there is a response, destroying the request would end its body without an error.
+    // After the response has begun, abort the response instead of the request: destroying the request would end the body without an error.
     signal.addEventListener('abort', () => (response ?? request).destroy(signal.reason as KubeError));
     request.once('response', (incoming) => {
-      // Without a listener, an error between two reads would crash the process.
+      // The response needs an error listener, or a connection error between two reads of its body would crash the process.
       response = incoming.on('error', () => undefined);
       resolve(response);
     });
     request.on('error', (error) => {
-      // The server may have closed a kept-alive connection. Only a GET is safe to repeat on a new one.
+      // The server may have closed the kept-alive connection that this request reused. Only a GET is safe to retry on a new connection.
       const isStale =
         request.reusedSocket && ['ECONNRESET', 'EPIPE'].includes(systemErrorCodeOf(error) ?? '');
       if (isStale && response === null && options.method === 'GET')
@@ -368,8 +389,8 @@ function retryAfterMsOf({ headers }: http.IncomingMessage): number {
 }
 
 /**
- * Parses `299 - "text"`, in which quotes and backslashes are escaped. A proxy may add a date, and join several warnings with commas. Node
- * decodes headers as Latin-1, but this one is UTF-8.
+ * Extracts the texts from an HTTP `Warning` header of the form `299 - "text"`, in which quotes and backslashes are escaped. A proxy may add
+ * a date, and join several warnings with commas. Node decodes headers as Latin-1, but the API server sends warnings in UTF-8.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/net/http.go (ParseWarningHeaders)
  */
 function warningsIn(header: string): readonly string[] {

@@ -7,9 +7,12 @@ import { nullOnErrorKind } from './errors.ts';
 import { listWithoutPaging } from './list.ts';
 import { namespaces } from './resources.ts';
 
-/** The uid of `kube-system`. Null if the namespace does not exist yet, or listing it is forbidden. @throws KubeError */
+/**
+ * Reads the uid of the `kube-system` namespace, which identifies the cluster. Null if the namespace does not exist yet, or listing it is
+ * forbidden. @throws KubeError
+ */
 export async function readClusterUid(client: KubeClient, signal: AbortSignal): Promise<string | null> {
-  // A list instead of a get, because watching namespaces needs that permission anyway.
+  // The namespace is read with a list instead of a get, because lockwarden needs the `list` permission for its namespace watch anyway.
   const resource = { ...namespaces, fieldSelector: 'metadata.name=kube-system' };
   const found = await listWithoutPaging(client, resource, { signal }).catch(nullOnErrorKind('forbidden'));
   return found?.[0]?.metadata?.uid ?? null;

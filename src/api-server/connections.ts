@@ -1,4 +1,7 @@
-/** The connections of one client. A load balancer keeps each with its API server, so only a new connection can reach another. */
+/**
+ * The connection pool of one API server client. A load balancer pins each connection to one API server, so only a new connection can reach
+ * a different API server.
+ */
 import * as http from 'node:http';
 import * as https from 'node:https';
 import { connect } from 'node:net';
@@ -6,24 +9,30 @@ import type { RequestDeadline } from './deadline.ts';
 import type { KubeError } from './errors.ts';
 import { hostAndPortOfUrl } from './proxy.ts';
 
-/** LIMIT: shorter than the API server's idle timeout of 90 seconds, so a kept connection is not closed under a request. */
+/**
+ * LIMIT: the client closes idle connections before the API server's idle timeout of 90 seconds, so that the server does not close a
+ * connection just as a request reuses it.
+ */
 const idleConnectionMs = 60_000;
 /**
- * LIMIT: as client-go: below the 60 s after which some load balancers forget a silent connection. Node then sends ten probes, one a second,
- * so a peer that is gone is noticed after 40 s.
+ * LIMIT: TCP keep-alive starts after 30 s, as in client-go, because some load balancers drop a connection that is silent for 60 s. Node
+ * then sends ten keep-alive packets, one a second, so a dead peer is noticed after 40 s.
  * SOURCE: https://nodejs.org/api/net.html#socketsetkeepaliveenable-initialdelay
  */
 const tcpKeepAliveMs = 30_000;
 
 export class ConnectionPool {
-  /** The number of connections so far. */
+  /** The number of connections that this pool has opened since its creation. */
   opened = 0;
   readonly #server: URL;
   readonly #address: string | undefined;
   readonly #streams = new Set<RequestDeadline>();
   #agent: http.Agent;
 
-  /** @param address `HOST:PORT` to connect to. The certificate must still be valid for `server`. */
+  /**
+   * @param address the `HOST:PORT` to connect to instead of the host in the URL `server`. The TLS certificate must still be valid for the
+   * host in that URL.
+   */
   constructor(server: URL, address?: string) {
     this.#server = server;
     this.#address = address;
@@ -34,14 +43,20 @@ export class ConnectionPool {
     return this.#agent;
   }
 
-  /** Lets `replace` end a stream, until its deadline is disposed of. */
+  /**
+   * Registers an open stream, such as a watch, so that the pool can abort the stream when it replaces its connections. Disposing of
+   * `deadline` unregisters the stream.
+   */
   trackStream(deadline: RequestDeadline): RequestDeadline {
     this.#streams.add(deadline);
     deadline.onDispose = () => this.#streams.delete(deadline);
     return deadline;
   }
 
-  /** Ends all streams. Requests under way may finish, because a write that is broken off has an unknown result. */
+  /**
+   * Replaces the pool's connections with new ones, and aborts all open streams. Other requests in flight may finish, because the result of
+   * an aborted write would be unknown.
+   */
   replace(why: KubeError): void {
     const old = this.#agent;
     this.#agent = this.#createAgent();

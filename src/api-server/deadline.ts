@@ -1,12 +1,15 @@
 import { KubeError } from './errors.ts';
 
-/** Aborts one request with a KubeError, on a timeout or if the caller's signal aborts. `dispose` must be called afterwards. */
+/**
+ * An AbortController that aborts one request with a KubeError, on a timeout or when the caller's signal aborts. Call `dispose` when the
+ * request is over.
+ */
 export class RequestDeadline extends AbortController {
   readonly #caller: AbortSignal | undefined;
   readonly #onAbort = (): void => this.abort(new KubeError('aborted', 'the request was given up'));
   #timer: NodeJS.Timeout | undefined;
 
-  /** Called by `dispose`. */
+  /** A cleanup callback that runs when the request is over and its deadline is disposed of. */
   onDispose: () => void = () => undefined;
 
   constructor(caller?: AbortSignal) {
@@ -16,7 +19,10 @@ export class RequestDeadline extends AbortController {
     if (caller?.aborted === true) this.#onAbort();
   }
 
-  /** Replaces the timeout, of which `spentMs` have passed already. `failure` is the start of the error message. */
+  /**
+   * Sets the request's timeout, replacing any earlier one. `spentMs` of the timeout have passed already. `failure` starts the error
+   * message, as in "the API server did not answer".
+   */
   setTimeout(failure: string, timeoutMs: number, spentMs = 0): void {
     this.clearTimeout();
     const expire = (): void => this.abort(new KubeError('timeout', `${failure} within ${timeoutMs} ms`));
@@ -27,7 +33,7 @@ export class RequestDeadline extends AbortController {
     clearTimeout(this.#timer);
   }
 
-  /** Waits for work that cannot be aborted, but not beyond the deadline. */
+  /** Waits for a promise that cannot be aborted, but rejects as soon as the request times out or is aborted. */
   race<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       work.then(resolve, reject);

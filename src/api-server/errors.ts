@@ -3,8 +3,8 @@ import { LockwardenError, messageOf, systemErrorCodeOf } from '../runtime/errors
 import { stringFieldsOf, asUnchecked } from '../core/locks/json.ts';
 
 /**
- * How a request failed. `gone`: the resource version is too old to watch or list from. `malformed`: the answer is not
- * what an API server sends. `too-large`: it exceeds the bound that the caller set.
+ * The ways in which a request to the API server can fail. `gone`: the resource version is too old to watch or list from. `malformed`: the
+ * response is not what an API server sends. `too-large`: the response exceeds the caller's size limit.
  */
 export type KubeErrorKind =
   | 'unreachable'
@@ -22,7 +22,10 @@ export type KubeErrorKind =
   | 'too-large'
   | 'malformed';
 
-/** A permission that RBAC does not grant. `resource` includes a subresource; `namespace` is null for the whole cluster. */
+/**
+ * A permission that RBAC does not grant. `resource` may include a subresource, as in `pods/log`; `namespace` is null for a cluster-wide
+ * permission.
+ */
 export interface MissingPermission {
   readonly user: string;
   readonly verb: string;
@@ -35,19 +38,19 @@ type KubeErrorDetails = Partial<
   Pick<KubeError, 'status' | 'reason' | 'missing' | 'retryAfterMs' | 'warnings' | 'cause'>
 >;
 
-/** A request that did not succeed. The message is one line: lower case, no full stop. */
+/** The error of a failed request to the API server. Its message is one line, in lower case and without a full stop. */
 export class KubeError extends Error {
   override readonly name = 'KubeError';
   readonly kind: KubeErrorKind;
-  /** The HTTP status, or null when there was no answer. */
+  /** The HTTP status code of the error response, or null if no response arrived. */
   readonly status: number | null;
-  /** `reason` of the API server's Status (`NotFound`, `Expired`...), or empty. */
+  /** The `reason` in the API server's Status response, such as `NotFound` or `Expired`; empty if there is none. */
   readonly reason: string;
   /** The missing RBAC permission, if the API server named one. */
   readonly missing: MissingPermission | null;
-  /** How long the API server asks to wait; 0 when it does not say. */
+  /** The delay that the API server asks for before a retry (`Retry-After`); 0 if it names none. */
   readonly retryAfterMs: number;
-  /** The texts of the answer's `Warning` headers. */
+  /** The texts of the error response's `Warning` headers. */
   readonly warnings: readonly string[];
 
   constructor(kind: KubeErrorKind, message: string, details: KubeErrorDetails = {}) {
@@ -65,7 +68,7 @@ export function isKubeErrorOfKind(error: unknown, kind: KubeErrorKind): error is
   return error instanceof KubeError && error.kind === kind;
 }
 
-/** For `catch`: returns null for a KubeError of this kind, and rethrows any other error. */
+/** Makes a handler for `Promise.catch` that returns null for a KubeError of the given kind, and rethrows any other error. */
 export function nullOnErrorKind(kind: KubeErrorKind): (error: unknown) => null {
   return (error) => {
     if (isKubeErrorOfKind(error, kind)) return null;
@@ -73,17 +76,22 @@ export function nullOnErrorKind(kind: KubeErrorKind): (error: unknown) => null {
   };
 }
 
-/** The messages for a path that is not served. They come with the same status and reason as a missing object. */
+/**
+ * The API server's error messages for a URL path that it does not serve, such as that of a missing CRD. Only the message tells these errors
+ * from a missing object, because the status code and reason are the same.
+ */
 const unservedMessages = [
-  // SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/api/errors/errors.go (NewGenericServerResponse)
+  // SOURCE: apimachinery's generic message for a 404, https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/api/errors/errors.go
+  // (NewGenericServerResponse)
   'the server could not find the requested resource',
-  // SOURCE: https://github.com/kubernetes/apiserver/blob/v0.38.0-rc.0/pkg/util/notfoundhandler/not_found_handler.go
+  // SOURCE: the API server's message for an unknown path,
+  // https://github.com/kubernetes/apiserver/blob/v0.38.0-rc.0/pkg/util/notfoundhandler/not_found_handler.go
   '404 page not found',
 ];
 
 /**
- * Whether the API server does not serve the path at all, as opposed to a missing object. It answers with a Status that names no object.
- * Before Kubernetes 1.38, it answers in plain text for an unknown group or version, as a proxy may.
+ * Whether a 404 means that the API server does not serve the URL path at all, rather than that an object is missing. Such a 404 has a
+ * Status that names no object, or is plain text: from a proxy, or for an unknown group or version before Kubernetes 1.38.
  */
 export function isPathNotServedError(error: unknown): boolean {
   return (
@@ -113,7 +121,7 @@ export function kubeErrorFromStatus(
   return new KubeError(kind, message, { status, reason, missing, retryAfterMs, warnings });
 }
 
-/** Converts a transport error to a KubeError. A KubeError is returned unchanged. `proxy` is the proxy's URL, if one is used. */
+/** Converts a network or TLS error to a KubeError. A KubeError is returned unchanged. `proxy` is the proxy's URL, if one is used. */
 export function kubeErrorFromNetworkError(error: unknown, server: string, proxy?: string): KubeError {
   if (error instanceof KubeError) return error;
   const route = proxy === undefined ? '' : ` through the proxy \`${redactUrlCredentials(proxy)}\``;
@@ -127,7 +135,7 @@ export function redactUrlCredentials(url: string): string {
   return url.replace(/^(\w+:\/\/)?.*@/s, '$1…@');
 }
 
-/** Converts the Status of a watch's `ERROR` event. */
+/** Converts the Status in a watch's `ERROR` event to a KubeError. */
 export function kubeErrorFromWatchEvent(status: unknown): KubeError {
   const { code, details } = asUnchecked<{ code: number; details: { retryAfterSeconds: number } }>(status);
   const retryAfterSeconds = details?.retryAfterSeconds;
@@ -135,7 +143,7 @@ export function kubeErrorFromWatchEvent(status: unknown): KubeError {
   return kubeErrorFromStatus(typeof code === 'number' ? code : 500, status, retryAfterMs);
 }
 
-/** Converts the error so that a command prints it as one sentence, without a stack trace. */
+/** Converts a KubeError to a LockwardenError, which a CLI command prints as one sentence without a stack trace. */
 export function asLockwardenError(error: KubeError): LockwardenError {
   const denied = error.kind === 'forbidden' || error.kind === 'unauthorized';
   return new LockwardenError(denied ? 'PermissionMissing' : 'ClusterUnreachable', error.message, {
@@ -177,8 +185,8 @@ function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string):
 }
 
 /**
- * The advice for a missing permission. `secret` names the Secret that was asked for, because advice without it would open all Secrets of
- * the namespace.
+ * Builds the message that tells the user which RBAC permission to grant. If a Secret was requested, `secret` is its name, so that the
+ * advice grants access to that Secret only and not to all Secrets of the namespace.
  */
 export function describeMissingPermission(missing: MissingPermission, secret?: string): string {
   const { user, verb, resource, apiGroup, namespace } = missing;
@@ -187,11 +195,12 @@ export function describeMissingPermission(missing: MissingPermission, secret?: s
   const rejection = `\`${user}\` may not ${verb} ${resource} ${where}`;
   if (secret === undefined)
     return `${rejection}; grant it the verb \`${verb}\` on \`${resource}\` of ${group}`;
-  // A single Secret is only listed to start a watch.
+  // lockwarden lists a single Secret only to start a watch, so the advice for a missing `list` permission includes `watch`.
   const verbs = verb === 'list' ? '`list` and `watch`' : `\`${verb}\``;
   return `${rejection}; grant it ${verbs} on \`secrets\` with \`resourceNames: [${secret}]\``;
 }
 
+// Matches the API server's message for a request that RBAC forbids.
 // SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/endpoints/handlers/responsewriters/errors.go (forbiddenMessage)
 const forbiddenForm =
   /User "(?<user>.*?)" cannot (?<verb>\S+) resource "(?<resource>[^"]+)" in API group "(?<group>[^"]*)"(?: in the namespace "(?<namespace>[^"]*)")?/u;
@@ -200,7 +209,8 @@ function parseForbidden(message: string, impersonated?: string): MissingPermissi
   const groups = forbiddenForm.exec(message)?.groups;
   if (groups === undefined) return null;
   const { user = '', verb = '', resource = '', group = '', namespace } = groups;
-  // Newer API servers name a verb of constrained impersonation, such as `impersonate-on:serviceaccount:patch`. It is not enough by itself.
+  // When impersonation is forbidden, newer API servers name a verb of constrained impersonation, such as
+  // `impersonate-on:serviceaccount:patch`. Granting only that verb is not enough, so the advice names the plain verb `impersonate`.
   if (impersonated === undefined || !/^impersonate[-:]/u.test(verb))
     return { user, verb, resource, apiGroup: group, namespace: namespace ?? null };
   const [, home = null] = /^system:serviceaccount:([^:]+):/u.exec(impersonated) ?? [];
@@ -226,19 +236,19 @@ const transportSentences: Readonly<Partial<Record<string, string>>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another host name',
 };
 
-/** Whether a request got no definite answer. A write may have been stored all the same. */
+/** Whether a request failed with a network error, a timeout or a 5xx status. A write that failed in this way may still have been stored. */
 export function isOutcomeUnknownError(error: unknown): error is KubeError {
   return error instanceof KubeError && ['unreachable', 'timeout', 'server-error'].includes(error.kind);
 }
 
-/** Whether the API server turns a request down until somebody changes a role, a quota, an admission rule or a namespace. */
+/** Whether the API server will keep rejecting a request until somebody changes a role, a quota, an admission rule or a namespace. */
 export function isPermanentRejection(error: unknown): boolean {
   return (
     error instanceof KubeError && ['forbidden', 'unauthorized', 'invalid', 'not-found'].includes(error.kind)
   );
 }
 
-/** Whether the same request may succeed later. */
+/** Whether an error is temporary (a network error, a timeout, a 5xx or a 429), so that the same request may succeed later. */
 export function isTransientError(error: unknown): error is KubeError {
   return isOutcomeUnknownError(error) || isKubeErrorOfKind(error, 'throttled');
 }

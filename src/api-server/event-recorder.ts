@@ -22,21 +22,30 @@ import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
 export interface EventRecorderOptions {
   readonly instance: string;
   readonly clock: MonotonicClock;
-  /** Unix milliseconds; the API server's time if it is known. */
+  /** Returns the time for Event timestamps, in Unix milliseconds. It should be the API server's time, if that is known. */
   readonly nowMs: () => number;
   readonly logger: Logger;
-  /** Called for each dropped event: the queue was full or closed, or the write failed. */
+  /** Called for each Event that the recorder drops, because its queue was full or closed, or because the write failed. */
   readonly onDrop?: (why: 'noRoom' | 'notWritten') => void;
   readonly sleep: Sleep;
 }
 
-/** LIMIT: an entry takes about 1 KiB. Elections and rotations come one at a time, so only an event storm needs more. */
+/**
+ * LIMIT: the queue holds this many distinct Events, of about 1 KiB each. Elections and certificate rotations come one at a time, so only an
+ * event storm needs more.
+ */
 const seriesMax = 256;
-/** SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/events/event_broadcaster.go (finishTime, which ends a series) */
+/**
+ * An Event that repeats within this time continues its series, as in client-go; a later repeat creates a new Event.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/events/event_broadcaster.go (finishTime)
+ */
 const seriesWindowMs = 360_000;
-/** LIMIT: a count that is half a minute old is good enough, and a storm then costs two requests a minute per series. */
+/**
+ * LIMIT: the count of a repeating Event is updated at most every half minute. That is fresh enough, and an event storm then costs two
+ * requests a minute per Event series.
+ */
 const recountMs = 30_000;
-/** LIMIT: retries last a few seconds. Other components report longer outages of the API server. */
+/** LIMIT: a failed write of an Event is retried for only a few seconds. Other components report longer outages of the API server. */
 const attemptsMax = 4;
 const timeoutMs = 5_000;
 /** LIMIT: flushing the last Events must not delay shutdown noticeably. */
@@ -45,9 +54,9 @@ const flushMs = 1_000;
 interface QueuedSeries extends EventSeries {
   count: number;
   lastMs: number;
-  /** The part of `count` that was written or dropped. 0 if the Event has not been created yet. */
+  /** How many of the Event's occurrences have been written to the API server or dropped. 0 if the Event object has not been created yet. */
   handled: number;
-  /** When the event last occurred and when its next write is due, on the monotonic clock. */
+  /** When the Event last occurred, and when its next write to the API server is due, both on the monotonic clock. */
   seenAt: number;
   dueAt: number;
 }
@@ -56,13 +65,13 @@ export class EventRecorder {
   readonly #client: KubeClient;
   readonly #options: EventRecorderOptions;
   readonly #sleep: Sleep;
-  /** The Events and their counts, in the order in which they were last seen. */
+  /** The queued and recently written Event series by their key, ordered from the least to the most recently seen. */
   readonly #queue = new Map<string, QueuedSeries>();
   readonly #loop: Loop;
-  /** Resolves when the queue is empty after `stop`. */
+  /** Resolves when the recorder has been stopped and has no Events left to write. */
   readonly #flushed = Promise.withResolvers<undefined>();
   #closed = false;
-  /** Whether the current failure has been logged already. */
+  /** Whether a failure to write Events has been logged since the last successful write, so that an outage is logged only once. */
   #isFailing = false;
 
   constructor(client: KubeClient, options: EventRecorderOptions) {
@@ -76,7 +85,7 @@ export class EventRecorder {
     });
   }
 
-  /** Queues an event that occurred `times` times. */
+  /** Queues a Kubernetes Event for writing in the background. `times` is the number of occurrences to add to its count. */
   record(content: EventContent, times = 1): void {
     const [now, nowMs] = [this.#options.clock.monotonicMs(), this.#options.nowMs()];
     const key = eventSeriesKey(content);
@@ -107,7 +116,7 @@ export class EventRecorder {
     this.#loop.wake();
   }
 
-  /** Stops accepting events and flushes the queue, for at most `flushMs`. */
+  /** Stops accepting Events, and waits up to `flushMs` for the queued Events to be written. */
   async stop(): Promise<void> {
     this.#closed = true;
     this.#loop.start();
@@ -118,7 +127,10 @@ export class EventRecorder {
     await this.#loop.stop();
   }
 
-  /** Evicts fully written series: the ended ones, and the oldest if the map is full. Returns false if it is still full. */
+  /**
+   * Makes room in the Event queue by evicting series with nothing left to write: those that have not repeated recently, and the oldest if
+   * the queue is full. Returns false if the queue is still full.
+   */
   #makeRoom(now: number): boolean {
     for (const [key, { seenAt, handled, count }] of this.#queue) {
       const isFull = this.#queue.size >= seriesMax;
@@ -128,7 +140,7 @@ export class EventRecorder {
     return this.#queue.size < seriesMax;
   }
 
-  /** Writes the next series if it is due. Resolves to the delay before the next check. */
+  /** Writes the queued Event series that is due first, if its time has come. Resolves to the milliseconds to wait before the next call. */
   async #writeNext(signal: AbortSignal): Promise<number> {
     const { clock } = this.#options;
     const pending = [...this.#queue.values()].filter(({ handled, count }) => handled < count);
@@ -140,7 +152,7 @@ export class EventRecorder {
     const waitMs = this.#closed ? 0 : series.dueAt - clock.monotonicMs();
     if (waitMs > 0) return waitMs;
 
-    // A copy, because the event may repeat during the write.
+    // The write uses a copy of the series, because the count may grow while the request is in flight.
     const sent = { ...series };
     const isWritten = await this.#writeWithRetries(sent, signal);
     if (!isWritten) this.#drop('notWritten', sent.count - sent.handled);
@@ -151,7 +163,7 @@ export class EventRecorder {
     return 0;
   }
 
-  /** Resolves to whether the write succeeded. */
+  /** Writes an Event series, and retries after transient errors. Resolves to whether the write succeeded. */
   async #writeWithRetries(series: QueuedSeries, signal: AbortSignal): Promise<boolean> {
     const backoff = new Backoff();
     for (let attempt = 1; ; attempt += 1) {
@@ -181,12 +193,13 @@ export class EventRecorder {
         buildEventSeriesPatch(series),
         common,
       );
-      // Events are kept for an hour, and may be deleted before.
+      // The Event to patch may be gone, because the API server keeps Events for an hour and anybody may delete them sooner. The Event is
+      // then created again.
       const patched = await repeated.catch(nullOnErrorKind('not-found'));
       if (patched !== null) return;
     }
     const body = buildEventObject(series, this.#options.instance);
-    // An earlier attempt may have been stored although it got no answer.
+    // AlreadyExists counts as success, because an earlier attempt to create the Event may have been stored although no response arrived.
     await create(this.#client, events, body, common).catch(nullOnErrorKind('already-exists'));
   }
 

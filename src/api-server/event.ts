@@ -1,5 +1,5 @@
 /**
- * Builds Kubernetes Event objects. Pure.
+ * Builds Kubernetes Event objects, without sending requests.
  * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/events/v1/types.go (Event)
  */
 import type { EventsApiEvent } from './objects.ts';
@@ -7,9 +7,9 @@ import type { ResourceCollection } from './paths.ts';
 import { events } from './resources.ts';
 import { formatMicroTime } from '../core/locks/recorded-time.ts';
 
-/** The content of an Event. Callers must escape untrusted text first. */
+/** The caller-supplied content of a Kubernetes Event. Callers must escape untrusted text first. */
 export interface EventContent {
-  /** The object that it is about. `namespace` is empty for a cluster-scoped object; `uid` may be left out. */
+  /** The object that the Event is about. `namespace` is empty for a cluster-scoped object; `uid` is optional. */
   readonly regarding: {
     readonly apiVersion: string;
     readonly kind: string;
@@ -18,18 +18,21 @@ export interface EventContent {
     readonly uid?: string;
   };
   readonly type: 'Normal' | 'Warning';
-  /** Why, in CamelCase: `LeaderElected`. */
+  /** The Event's `reason`, in CamelCase, such as `LeaderElected`. */
   readonly reason: string;
-  /** What was done, in CamelCase: `Elect`. */
+  /** The Event's `action`, which says what was done, in CamelCase, such as `Elect`. */
   readonly action: string;
-  /** A sentence for people. */
+  /** The Event's human-readable message. */
   readonly note: string;
-  /** Sixteen characters that make its name unique; by default random ones. Of several Events with one name, only the first is stored. */
+  /**
+   * The sixteen-character suffix of the Event's name; random by default. A fixed suffix prevents duplicates, because the API server stores
+   * only the first Event with a given name.
+   */
   readonly id?: string;
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
-/** An event that occurred `count` times. `firstMs` and `lastMs` are Unix milliseconds. */
+/** A Kubernetes Event that occurred `count` times. `firstMs` and `lastMs` are its first and last occurrence, in Unix milliseconds. */
 export interface EventSeries {
   readonly content: EventContent;
   /** The name of the Event object. */
@@ -39,26 +42,36 @@ export interface EventSeries {
   readonly lastMs: number;
 }
 
-/** SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/apis/core/validation/events.go (NoteLengthLimit; reason, action, instance) */
+/**
+ * The API server's length limits for an Event's note, and for its reason, action and reporting instance.
+ * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/apis/core/validation/events.go (NoteLengthLimit)
+ */
 const noteBytesMax = 1024;
 const wordLengthMax = 128;
-/** LIMIT: a name of an object has 253 characters; the suffix and its dot take seventeen. */
+/**
+ * LIMIT: an Event's name may have 253 characters. The unique suffix and its dot take seventeen, which leaves this many for the name of the
+ * object that the Event is about.
+ */
 const nameLengthMax = 236;
 
-/** Events with the same key are merged into one series. */
+/** Builds a key from an Event's content. Events with the same key are merged into one series with a count. */
 export function eventSeriesKey({ regarding, type, reason, action, note, id = '' }: EventContent): string {
   const { apiVersion, kind, namespace, name, uid = '' } = regarding;
   return JSON.stringify([apiVersion, kind, namespace, name, uid, type, reason, action, note, id]);
 }
 
-/** The collection that the Event goes into: that of the object's namespace, or of `default` for a cluster-scoped object. */
+/**
+ * The API collection in which an Event is created: the Events in the namespace of the object that it is about, or in `default` for a
+ * cluster-scoped object.
+ */
 export function eventCollectionFor({ regarding }: EventContent): ResourceCollection<EventsApiEvent> {
   return { ...events, namespace: namespaceOf(regarding.namespace) };
 }
 
-/** The name of an Event about an object. `suffix` (sixteen characters) makes it unique. */
+/** Builds an Event's name from the name of the object that it is about, and a unique `suffix` of sixteen characters. */
 export function eventName({ regarding: { name } }: EventContent, suffix: string): string {
-  // Names of RBAC objects may contain characters that Event names may not.
+  // An Event's name starts with the name of its object, which is sanitized because the names of RBAC objects may contain characters that
+  // Event names may not.
   const allowed = name
     .toLowerCase()
     .replaceAll(/[^a-z0-9.-]/gu, '-')
@@ -69,7 +82,7 @@ export function eventName({ regarding: { name } }: EventContent, suffix: string)
   return `${about === '' ? 'lockwarden' : about}.${suffix}`;
 }
 
-/** The Event, to be created. `instance` is the replica. */
+/** Builds the Event object to create. `instance` names the reporting replica, and becomes `reportingInstance`. */
 export function buildEventObject(series: EventSeries, instance: string): EventsApiEvent {
   const { name, count, firstMs } = series;
   const { regarding, type, reason, action, note, annotations } = series.content;
@@ -98,12 +111,15 @@ function namespaceOf(namespace: string): string {
   return namespace === '' ? 'default' : namespace;
 }
 
-/** Truncates `note` to an Event's byte limit, and marks the truncation with an ellipsis. `end` is appended, and never cut. */
+/**
+ * Truncates `note` to the byte limit of an Event's note, and marks the cut with an ellipsis. The text `end` is appended after the note, and
+ * is never cut.
+ */
 export function truncateEventNote(note: string, end = ''): string {
   const bytes = Buffer.from(note, 'utf8');
   if (bytes.length + Buffer.byteLength(end) <= noteBytesMax) return note + end;
   const ellipsis = `…${end}`;
   const start = bytes.subarray(0, Math.max(0, noteBytesMax - Buffer.byteLength(ellipsis)));
-  // In stream mode, the decoder leaves out an incomplete last character.
+  // In stream mode, TextDecoder drops a UTF-8 character that the truncation has cut in half.
   return new TextDecoder().decode(start, { stream: true }) + ellipsis;
 }

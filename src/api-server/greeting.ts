@@ -1,4 +1,4 @@
-/** Asks which API server is at the end of a connection, and what its clock shows. */
+/** Finds out which of a cluster's API servers a connection reaches, and what time that server's clock shows. */
 import { fieldsOf } from '../core/locks/json.ts';
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
@@ -7,17 +7,23 @@ import type { MonotonicClock } from '../runtime/ports.ts';
 import type { ServerTimeSample } from './server-time.ts';
 
 export interface ApiServerAddressAndTime extends ServerTimeSample {
-  /** The address that the server advertises. It may be out of reach, and some providers give all their servers the same. */
+  /**
+   * The address that the API server advertises, used as its name. The address may be unreachable from here, and some cloud providers give
+   * all their API servers the same address.
+   */
   readonly name: string;
 }
 
-/** LIMIT: the answer comes from memory. A slower one says little about the clock. */
+/**
+ * LIMIT: the request for `/api` has a short timeout. The API server answers it from memory, and a slower response would be too imprecise as
+ * a sample of the server's clock.
+ */
 const timeoutMs = 2_000;
-/** LIMIT: a host name and a port. */
+/** LIMIT: an API server's advertised address is cut to this length, which is enough for a host name and a port. */
 const nameMax = 260;
 
 /**
- * Every user may read `/api`, and it does not involve etcd.
+ * Reads an API server's advertised address and its `Date` header from `/api`, which every user may read and which does not involve etcd.
  * SOURCE: test/integration/api-servers.test.ts shows that each API server names itself there.
  *
  * @throws KubeError

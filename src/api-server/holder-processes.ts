@@ -1,7 +1,7 @@
 /**
- * Looks up whether a lock holder's process still runs. This request to the API server is on the
- * admission path, so the caller gets an answer within a deadline, "unknown" at worst. A later answer is still useful, because a theft takes
- * more than one write.
+ * Checks whether a lock holder's process still runs, by reading its pod from the API server. An admission request waits for the check, so
+ * the caller gets an answer within a deadline, "unknown" at worst. A later answer is still useful, because a thief who first releases or
+ * deletes the lock needs a second write to take it.
  */
 import type { HolderProcessLookup } from '../core/facts.ts';
 import {
@@ -18,28 +18,43 @@ import { getOrThrow } from './requests.ts';
 import { pods } from './resources.ts';
 import { abortAfter, timerSleep, type Sleep } from '../runtime/ports.ts';
 
-/** `soon` is the state known by the review's deadline, and `late` the final state. Neither rejects. */
+/**
+ * The result of checking whether a lock holder's process still runs. `soon` resolves in time to answer the admission request, if need be
+ * with "unknown"; `late` resolves when the check has finished. Neither promise rejects.
+ */
 export interface HolderProcessLookupResult {
   readonly soon: Promise<HolderProcessState>;
   readonly late: Promise<HolderProcessState>;
 }
 
-/** LIMIT: the API server waits two seconds, of which a decision may take one (`requestLimits`). Only handovers wait for this. */
+/**
+ * LIMIT: an admission request waits this long for a read from the API server, such as that of the holder's pod. The API server gives the
+ * webhook two seconds, of which a decision may take one (`requestLimits`). Only writes that pass a lock to a new holder need such a read.
+ */
 export const admissionLookupDeadlineMs = 800;
-/** LIMIT: an answer after five seconds is too late to stop the next step of a theft. */
+/**
+ * LIMIT: reading the holder's pod times out after five seconds. A later answer would be too late to stop a thief who has released or
+ * deleted the lock from taking it.
+ */
 const lateMs = 5_000;
-/** LIMIT: the API server replays past watch events immediately, so waiting longer gains nothing. */
+/**
+ * LIMIT: the watch that looks for a pod's past deletion ends after one second. The API server replays past watch events immediately, so
+ * waiting longer gains nothing.
+ */
 const replayMs = 1_000;
-/** LIMIT: only handovers cause lookups. It takes many restarting electors and a slow API server to reach 64 at once. */
+/**
+ * LIMIT: at most 64 reads of holders' pods run at once. Only changes of holder cause them, so it takes many restarting controllers and a
+ * slow API server to reach that number.
+ */
 const inFlightMax = 64;
 
 export class HolderProcessChecker {
   readonly #client: KubeClient;
   readonly #deadlineMs: number;
   readonly #sleep: Sleep;
-  /** Keyed by pod uid. Concurrent lookups of one pod share a request, even for different locks. */
+  /** The pod reads in flight, by pod uid. Concurrent checks of one pod share a request, even for different locks. */
   readonly #inFlight = new Map<string, Promise<PodProcessStatus | null>>();
-  /** The uids of pods that are gone, and whose deletion the replay has not shown so far. */
+  /** The uids of pods that no longer exist, while a watch from an earlier resource version is still looking for their deletion event. */
   readonly #replaying = new Set<string>();
 
   constructor(client: KubeClient, deadlineMs = admissionLookupDeadlineMs, sleep = timerSleep) {
@@ -56,10 +71,13 @@ export class HolderProcessChecker {
     return { soon, late };
   }
 
-  /** The state of the holder's pod, or its last one. Null if it is not known. Never rejects. */
+  /**
+   * Reads the state of the lock holder's pod, or its last state if the pod was deleted. Resolves to null if the state cannot be found out,
+   * and never rejects.
+   */
   report(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
     const { namespace, name, uid } = question.pod;
-    // An empty name would address the list of pods.
+    // With an empty pod name, the GET would list all pods of the namespace.
     if (namespace === '' || name === '' || uid === '') return Promise.resolve(null);
     const shared = this.#inFlight.get(uid);
     if (shared !== undefined) return shared;
@@ -72,8 +90,9 @@ export class HolderProcessChecker {
   }
 
   /**
-   * The answer if the lookup takes too long. A watch from the last renewal shows a later deletion at once, so if it stays empty, the pod
-   * was gone before that renewal.
+   * The state of the holder's process to assume when the check misses its deadline, usually "unknown". A watch from the lock's last renewal
+   * would show a later deletion of the pod at once. So if the pod is gone and that watch stays empty, the pod was gone before the renewal,
+   * and another pod may have renewed under the same identity ("outlived").
    */
   #stateWhenOverdue({ pod, mayBeCarriedOn }: HolderProcessLookup): HolderProcessState {
     return mayBeCarriedOn === true && this.#replaying.has(pod.uid) ? 'outlived' : 'unknown';
@@ -95,8 +114,8 @@ export class HolderProcessChecker {
   }
 
   /**
-   * Finds the last state of a deleted pod by watching from the version of the lock's last renewal, which is early enough. The API server
-   * keeps its watch history for a minute or more.
+   * Finds the last state of the holder's deleted pod, by watching the pod from the resource version of the lock's last renewal. That
+   * version precedes the deletion, and the API server keeps its watch history for a minute or more.
    */
   async #findDeleted(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
     if (question.version === null) return null;

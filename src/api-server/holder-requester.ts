@@ -1,11 +1,11 @@
-/** Finds out as whom the holder of a lock writes, from its pod. */
+/** Derives the user name and groups with which a lock's holder authenticates, from the ServiceAccount of the holder's pod. */
 import type { PodRef } from '../core/facts.ts';
 import type { Requester } from '../core/lock.ts';
 import type { KubeClient } from './client.ts';
 import type { Pod } from './objects.ts';
 import { readPodByName } from './pod-reports.ts';
 
-/** The user and groups of a pod's ServiceAccount. Null if the pod does not exist. @throws KubeError */
+/** Reads a pod, and returns the user name and groups of its ServiceAccount. Null if the pod does not exist. @throws KubeError */
 export async function fetchServiceAccountUserOfPod(
   client: KubeClient,
   pod: PodRef,
@@ -14,7 +14,9 @@ export async function fetchServiceAccountUserOfPod(
   return serviceAccountUserOfPod(await readPodByName(client, pod, signal), pod);
 }
 
-/** The user and groups of the ServiceAccount of a pod that has been read. */
+/**
+ * The user name and groups of the ServiceAccount that the given Pod object runs as. Null if there is no pod, or it names no ServiceAccount.
+ */
 export function serviceAccountUserOfPod(found: Pod | null, { namespace, name }: PodRef): Requester | null {
   const account = found?.spec?.serviceAccountName ?? '';
   if (account === '') return null;

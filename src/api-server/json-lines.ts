@@ -1,4 +1,4 @@
-/** The framing of a watch: one JSON object a line. */
+/** Parses the body of a watch response, which has one JSON object on each line. */
 import { KubeError } from './errors.ts';
 
 const lineFeed = 0x0a;
@@ -17,7 +17,10 @@ export async function* parseJsonLineStream(
   for await (const chunk of chunks) yield* lines.endedBy(chunk);
 }
 
-/** `jsonLines` for a caller that cannot afford a promise for each value. */
+/**
+ * Parses a stream with one JSON value on each line, synchronously and chunk by chunk. Unlike an async generator, the parser creates no
+ * promise for each value, which matters on busy watches.
+ */
 export class JsonLinesParser {
   readonly #lineBytesMax: number;
   readonly #pending: Buffer[] = [];
@@ -27,7 +30,10 @@ export class JsonLinesParser {
     this.#lineBytesMax = lineBytesMax;
   }
 
-  /** The values whose lines end in `chunk`. Each is parsed when it is taken, and all must be taken before the next chunk. */
+  /**
+   * Yields the JSON values whose lines end in this chunk of the stream. Values are parsed lazily, so the caller must consume them all
+   * before passing the next chunk.
+   */
   *endedBy(chunk: Buffer): Generator<unknown, void, void> {
     let start = 0;
     for (let end = chunk.indexOf(lineFeed); end !== -1; end = chunk.indexOf(lineFeed, start)) {

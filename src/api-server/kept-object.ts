@@ -1,8 +1,9 @@
 /**
- * Keeps one object of the cluster in its desired state.
+ * Reconciles one Kubernetes object with its desired state.
  *
- * The object is read, compared, and replaced only if its version is unchanged. The owner calls `keep` in its control loop, and `invalidate` when
- * the object may have changed. If neither the object nor the desired state has changed, no request is sent.
+ * The reconciler reads the object, compares it, and updates it with a resourceVersion precondition. The caller runs `keep` in its control
+ * loop, and calls `invalidate` when the object may have changed. If neither the object nor the desired state has changed, no request is
+ * sent.
  */
 import type { ObjectApiLocation } from './paths.ts';
 import { create, getOrThrow, remove, update, type RequestOptions } from './requests.ts';
@@ -17,42 +18,62 @@ export interface ObjectReconcilerOptions<T> {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly place: ObjectApiLocation<T>;
-  /** The paths at which the stored object differs from the desired one; empty: it need not be written. */
+  /** Returns the field paths at which the stored object differs from the desired object. An empty list means that no update is needed. */
   readonly drift: (stored: T, desired: T) => readonly string[];
-  /** Delays between repairs of an object that somebody else keeps changing. */
+  /** The back-off between updates that restore the desired state, for an object that somebody else keeps changing. */
   readonly backoff?: BackoffOptions;
 }
 
 export interface ReconcileWriteOptions {
-  /** Aborts reads only. A write is always awaited, because it may be stored once it was sent. */
+  /**
+   * Aborts the reconciler's reads. A write that has been sent is always awaited, because the API server may store it even after an abort.
+   */
   readonly signal: AbortSignal;
-  /** Called right before each write. Returns its timeout, or throws if this process may no longer write. */
+  /**
+   * Called right before each write of the object. Returns the write's timeout, or throws if this process may not write any more, such as
+   * after losing leadership.
+   */
   readonly writeTimeoutMs: () => number;
-  /** Whether to create the object if it does not exist. */
+  /** Whether the reconciler may create the object if it does not exist. */
   readonly mayCreate: boolean;
 }
 
 export type ObjectReconcileResult =
-  /** The object is as desired. `changed`: the paths that were written; `wasEdited`: somebody else had changed or deleted it. */
+  /**
+   * The object is in its desired state. `changed` lists the field paths that had to be written; `wasEdited` says that somebody else had
+   * changed or deleted the object.
+   */
   | { readonly kind: 'kept'; readonly changed: readonly string[]; readonly wasEdited: boolean }
-  /** Somebody else keeps changing the object, so the next repair has to wait. */
+  /** Somebody else keeps changing the object, so the reconciler backs off for `waitMs` before restoring it again. */
   | { readonly kind: 'contested'; readonly waitMs: number }
-  /** The object does not exist, and may not be created. `rejection`: what the API server said, if it was asked. */
+  /**
+   * The object does not exist, and this process may not create it. `rejection` is the API server's Forbidden error, or null if the caller
+   * ruled out creating the object.
+   */
   | { readonly kind: 'missing'; readonly rejection: KubeError | null };
 
-/** LIMIT: two lockwardens that disagree about an object each write it about once in half a minute. */
+/**
+ * LIMIT: the back-off between updates of a contested object grows to half a minute. Two lockwarden installations that fight over the object
+ * then each write it only that often.
+ */
 const repairCapMs = 30_000;
-/** LIMIT: if an object needs no repair for twice that long, the conflict is over. */
+/**
+ * LIMIT: the back-off starts over once nobody else has changed the object for twice the longest back-off delay, because the fight over the
+ * object has then ended.
+ */
 const quietMs = 2 * repairCapMs;
-/** LIMIT: a newly granted create permission is used within ten seconds. One rejected request in that time is cheap. */
+/**
+ * LIMIT: after RBAC has forbidden creating the object, the reconciler tries again in ten seconds. A newly granted permission is then used
+ * soon, and one rejected request in that time is cheap.
+ */
 const createRejectedMs = 10_000;
 
 export class ObjectReconciler<T extends KubeObject> {
   readonly #options: ObjectReconcilerOptions<T>;
   readonly #repairs: Backoff;
-  /** The state that the API server is known to have stored; null: none yet. */
+  /** The desired state that the reconciler last wrote or found already stored; null before its first success. */
   #applied: T | null = null;
-  /** The uid of the object that this process created last. */
+  /** The uid of the object that this reconciler created most recently; null if it has created none. */
   #createdUid: string | null = null;
   #mayHaveChanged = true;
   #lastRepairAt = -Infinity;
@@ -64,25 +85,30 @@ export class ObjectReconciler<T extends KubeObject> {
     this.#repairs = new Backoff({ capMs: repairCapMs, ...options.backoff });
   }
 
-  /** The state that was stored last; null: none was. */
+  /** The desired state that the reconciler last wrote or found already stored; null before its first success. */
   get applied(): T | null {
     return this.#applied;
   }
 
-  /** Whether this process created the object, rather than somebody else with the same name. */
+  /**
+   * Whether this process created the stored object. The check compares uids, because somebody else may have created an object of the same
+   * name.
+   */
   isCreator(stored: T): boolean {
     return (stored.metadata?.uid ?? '') === this.#createdUid;
   }
 
-  /** The object may have changed in the cluster: the next `keep` reads it. */
+  /** Tells the reconciler that the object may have changed in the cluster, so that the next reconciliation reads it again. */
   invalidate(): void {
     this.#mayHaveChanged = true;
   }
 
-  /** Writes `desired` if the stored object differs from it. @throws KubeError, or what `writeTimeoutMs` throws */
+  /**
+   * Reconciles the object once: writes `desired` if the stored object differs from it. @throws KubeError, or what `writeTimeoutMs` throws
+   */
   async keep(desired: T, conditions: ReconcileWriteOptions): Promise<ObjectReconcileResult> {
     const isApplied = desired === this.#applied || JSON.stringify(desired) === JSON.stringify(this.#applied);
-    // An equal object takes the place of the applied one, so that passing it again costs no comparison.
+    // Remember the caller's instance of an unchanged desired state, so that the next call can compare by reference instead of by JSON.
     if (isApplied) this.#applied = desired;
     if (isApplied && !this.#mayHaveChanged) return { kind: 'kept', changed: [], wasEdited: false };
     try {
@@ -93,7 +119,9 @@ export class ObjectReconciler<T extends KubeObject> {
     }
   }
 
-  /** Deletes the object if it exists and `isOurs`. Resolves to whether it did. @throws KubeError */
+  /**
+   * Deletes the object if it exists and the predicate `isOurs` accepts it. Resolves to whether the object was deleted. @throws KubeError
+   */
   remove(isOurs: (stored: T) => boolean, signal: AbortSignal): Promise<boolean> {
     const { client, place } = this.#options;
     return retryOnConflict(async () => {
@@ -112,7 +140,7 @@ export class ObjectReconciler<T extends KubeObject> {
     conditions: ReconcileWriteOptions,
   ): Promise<ObjectReconcileResult> {
     const { drift } = this.#options;
-    // INVARIANT: reset before the read, so that a change during the read causes another one.
+    // INVARIANT: the "may have changed" flag is cleared before the object is read, so that a change during the read causes another read.
     this.#mayHaveChanged = false;
     const stored = await this.read(conditions.signal);
     const wanted = stored === null ? desired : withManagerOf(stored, desired);
@@ -125,7 +153,7 @@ export class ObjectReconciler<T extends KubeObject> {
       }
       if (stored === null) {
         const missing = await this.#create(desired, conditions);
-        // An object that is missing must not count as kept at the next call.
+        // If the object could not be created, the next reconciliation must read it again instead of assuming that it is up to date.
         this.#mayHaveChanged ||= missing !== null;
         if (missing !== null) return missing;
       } else await this.#replace(stored, wanted, conditions);
@@ -136,7 +164,7 @@ export class ObjectReconciler<T extends KubeObject> {
     return { kind: 'kept', changed, wasEdited: isApplied && changed.length > 0 };
   }
 
-  /** The stored object; null: it does not exist. @throws KubeError */
+  /** Reads the object from the API server. Null if it does not exist. @throws KubeError */
   async read(signal: AbortSignal): Promise<T | null> {
     try {
       return await getOrThrow(this.#options.client, this.#options.place, { signal });
@@ -146,7 +174,10 @@ export class ObjectReconciler<T extends KubeObject> {
     }
   }
 
-  /** Preserves the stored metadata. Its resource version makes the write a compare-and-swap. */
+  /**
+   * Updates the object to its desired state, and keeps the stored metadata apart from the desired labels. The stored resourceVersion makes
+   * the update a compare-and-swap.
+   */
   async #replace(stored: T, desired: T, conditions: ReconcileWriteOptions): Promise<void> {
     const { client, place } = this.#options;
     const labels = { ...stored.metadata?.labels, ...desired.metadata?.labels };
@@ -158,7 +189,7 @@ export class ObjectReconciler<T extends KubeObject> {
     );
   }
 
-  /** Resolves to null if the object was created. */
+  /** Creates the missing object. Resolves to null on success, and to a `missing` result if the caller or RBAC forbids creating it. */
   async #create(desired: T, conditions: ReconcileWriteOptions): Promise<ObjectReconcileResult | null> {
     const { client, clock, place } = this.#options;
     if (!conditions.mayCreate) return { kind: 'missing', rejection: null };
@@ -169,7 +200,8 @@ export class ObjectReconciler<T extends KubeObject> {
         this.#createdUid = created.metadata?.uid ?? '';
         return null;
       } catch (error) {
-        // Other errors may be transient. A missing create permission is the administrator's decision.
+        // A missing `create` permission is the administrator's decision, so it is reported as a result. Other errors may be transient, and
+        // are rethrown.
         if (!(error instanceof KubeError) || error.missing?.verb !== 'create') throw error;
         this.#rejected = { rejection: error, at };
       }
@@ -177,7 +209,10 @@ export class ObjectReconciler<T extends KubeObject> {
     return { kind: 'missing', rejection: this.#rejected.rejection };
   }
 
-  /** The first repair comes at once. When the object is changed again soon, the next one waits, longer each time. */
+  /**
+   * Backs off after restoring an object that somebody else has changed. The first change is undone at once; if more changes follow soon,
+   * each restore waits longer.
+   */
   #delayNextRepair(): void {
     const now = this.#options.clock.monotonicMs();
     if (now - this.#lastRepairAt > quietMs) this.#repairs.reset();
@@ -187,8 +222,9 @@ export class ObjectReconciler<T extends KubeObject> {
 }
 
 /**
- * The options of a write, with the time that is left for it. Call it right before the write. @throws KubeError, or what `writeTimeoutMs`
- * throws
+ * Builds the request options for a write, with the timeout that the caller still allows. Call this function right before the write.
+ *
+ * @throws KubeError, or what `writeTimeoutMs` throws
  */
 function writeOptions(conditions: ReconcileWriteOptions): RequestOptions {
   if (conditions.signal.aborted) throw new KubeError('aborted', 'the object is not kept any more');
@@ -199,8 +235,9 @@ function writeOptions(conditions: ReconcileWriteOptions): RequestOptions {
 const managerLabel = 'app.kubernetes.io/managed-by';
 
 /**
- * `desired`, with the label of the tool that installed the object. That tool applies the label again, and Helm 4 fails with a conflict if
- * it was changed. Earlier releases did change it, so an object of a Helm release gets Helm's value back.
+ * Returns `desired` with the stored object's `app.kubernetes.io/managed-by` label. The tool that installed the object applies that label
+ * again on upgrades, and Helm 4 fails with a conflict if it was changed. An object of a Helm release always gets the value `Helm`, because
+ * older lockwarden versions overwrite the label.
  */
 function withManagerOf<T extends KubeObject>({ metadata }: T, desired: T): T {
   const isHelms = (metadata?.annotations?.['meta.helm.sh/release-name'] ?? '') !== '';
@@ -210,7 +247,7 @@ function withManagerOf<T extends KubeObject>({ metadata }: T, desired: T): T {
   return { ...desired, metadata: { ...desired.metadata, labels } };
 }
 
-/** Whether somebody else has written between the read and the write. */
+/** Whether an error means that somebody else changed, created or deleted the object between the reconciler's read and its write. */
 function isConflict(error: unknown): boolean {
   return (
     isKubeErrorOfKind(error, 'conflict') ||

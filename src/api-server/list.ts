@@ -1,4 +1,4 @@
-/** Listing a collection page by page, so that no more than a page of it is ever in memory. */
+/** Lists a collection of Kubernetes objects page by page, so that only one page at a time needs to be in memory. */
 import { defaultRequestTimeoutMs, type KubeClient } from './client.ts';
 import { KubeError, nullOnErrorKind } from './errors.ts';
 import type { RequestOptions } from './requests.ts';
@@ -12,19 +12,25 @@ import {
   type WatchedResource,
 } from './resource.ts';
 
-/** LIMIT: client-go's page size. A lease is 1 to 2 KiB, so a page is about 1 MiB. */
+/** LIMIT: a page of a list has 500 objects, as in client-go. A Lease is 1 to 2 KiB, so a page is about 1 MiB. */
 const pageObjects = 500;
 /**
- * LIMIT: a page of leases whose writers planted stamps in every one could reach 500 times 10 MiB. A page beyond 64 MiB
- * is asked for again in smaller pieces, down to a single object.
+ * LIMIT: a page of a list may have 64 MiB. Writers can inflate Leases with forged managedFields entries, up to 500 times 10 MiB for a page.
+ * A larger page is requested again with fewer objects, down to a single object.
  */
 const pageBytesMax = 64 * 1024 * 1024;
-/** LIMIT: five million objects; an API server that continues a list beyond that is broken. */
+/**
+ * LIMIT: a list may have this many pages, which is five million objects at the default page size. An API server that continues a list
+ * beyond that is broken.
+ */
 const pagesMax = 10_000;
-/** LIMIT: the API server's own timeout for a request that is not a watch. */
+/** LIMIT: a page of a list may take 60 seconds, which is the API server's own timeout for requests other than watches. */
 const listTimeoutMs = 60_000;
 
-/** The version that a list would have now: that of etcd, not of a cache that lags behind. */
+/**
+ * Reads the current resource version of a collection with a list of one object. The version comes from etcd, not from a watch cache that
+ * may lag behind.
+ */
 export async function readCurrentResourceVersion<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
@@ -34,10 +40,10 @@ export async function readCurrentResourceVersion<T>(
 }
 
 /**
- * Lists `resource` from the API server's present state and hands over each page as it arrives, with the resource version of the list.
+ * Lists the most recent state of `resource`, and passes each page to `onPage` as it arrives, with the list's resource version.
  *
- * @param isSmall whether a page must arrive within the usual timeout of a request
- * @throws KubeError; `gone` if the list takes longer than etcd keeps its history, and the caller must start again
+ * @param isSmall whether the pages are small, so that the default request timeout applies instead of the longer timeout for lists
+ * @throws KubeError; of the kind `gone` if the continue token has expired, and the caller must start again
  */
 export async function listPages<T>(
   client: KubeClient,
@@ -62,7 +68,9 @@ export async function listPages<T>(
   throw new KubeError('malformed', `the list of \`${collectionPath(resource)}\` has no end`);
 }
 
-/** All objects of a collection that is small enough to be in memory at once. @throws KubeError */
+/**
+ * Lists all objects of a collection into one array. Use it only for collections that are small enough to fit into memory. @throws KubeError
+ */
 export async function list<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
@@ -73,7 +81,7 @@ export async function list<T>(
   return objects;
 }
 
-/** The few objects that a selector leaves, in one request without pages. @throws KubeError */
+/** Lists objects in a single request without paging, for selectors that match only a few objects. @throws KubeError */
 export async function listWithoutPaging<T>(
   client: Pick<KubeClient, 'request'>,
   resource: WatchedResource<T>,
@@ -102,10 +110,11 @@ async function getPage<T>(
     method: 'GET',
     path: collectionPath(resource),
     accept: acceptHeaderFor(resource, 'list'),
-    // No resourceVersion: the most recent state, never an older one from a cache that lags behind.
+    // The list request sets no resourceVersion, so the API server returns the most recent state and never a stale one from its cache.
     query: { limit: String(limit), ...(next !== '' && { continue: next }), ...selectorQueryParams(resource) },
     bytesMax: pageBytesMax,
-    // A watch waits for this request, so a lost one must not cost a minute if the answer is a single object.
+    // A small list gets the shorter timeout, because a watch cannot start before its list, and a lost request should not delay the watch by
+    // a minute.
     timeoutMs: isSmall ? defaultRequestTimeoutMs : listTimeoutMs,
     signal,
   });

@@ -1,4 +1,7 @@
-/** Finds the local address that connects to the API server. It is the best guess for how the API server can reach this machine. */
+/**
+ * Finds the local IP address from which this machine connects to the API server. That address is the best guess for how the API server can
+ * reach a webhook on this machine.
+ */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { KubeConfig } from '@kubernetes/client-node';
@@ -6,10 +9,17 @@ import { usageError } from '../runtime/errors.ts';
 import { kubeErrorFromNetworkError, KubeError, redactUrlCredentials } from './errors.ts';
 import { hostAndPortOfUrl } from './proxy.ts';
 
-/** LIMIT: a connection within a data centre takes milliseconds; a packet that is dropped on the way never answers. */
+/**
+ * LIMIT: the test connection to the API server times out after five seconds. Connecting within a data centre takes milliseconds, but a
+ * firewall that drops packets never answers.
+ */
 const timeoutMs = 5_000;
 
-/** @throws LockwardenError `UsageInvalid` if the cluster is behind a proxy; KubeError if it is unreachable */
+/**
+ * Opens a TCP connection to the API server, and returns the local IP address of that connection.
+ *
+ * @throws LockwardenError `UsageInvalid` if the cluster is behind a proxy; KubeError if it is unreachable
+ */
 export async function localAddressTowardApiServer(config: KubeConfig): Promise<string> {
   const { server = '', proxyUrl } = config.getCurrentCluster() ?? {};
   if (proxyUrl !== undefined) {

@@ -1,4 +1,4 @@
-/** Asks the API server whether the object of a lock exists, for a review that cannot rely on the watch. */
+/** Asks the API server directly whether a lock's object exists, for admission requests in which the watch cache may be out of date. */
 import type { LockRef } from '../core/lock.ts';
 import type { KubeClient } from './client.ts';
 import { admissionLookupDeadlineMs } from './holder-processes.ts';
@@ -6,7 +6,7 @@ import { lockApiLocation, lockResources, type LockObject } from './lock-resource
 import { listWithoutPaging } from './list.ts';
 import { getOrThrow } from './requests.ts';
 
-/** Whether the lock's object exists. Also false if there is no answer in time. */
+/** Whether the lock's Lease, ConfigMap or Endpoints object exists. Also false if the request fails or times out. */
 export async function lockExists(client: KubeClient, lock: LockRef): Promise<boolean> {
   const read = { timeoutMs: admissionLookupDeadlineMs, isRepeated: false };
   try {
@@ -14,7 +14,7 @@ export async function lockExists(client: KubeClient, lock: LockRef): Promise<boo
       await getOrThrow(client, lockApiLocation(lock), read);
       return true;
     }
-    // Replicas may list ConfigMaps and Endpoints, but not get them.
+    // lockwarden's RBAC role allows `list` but not `get` on ConfigMaps and Endpoints, so these locks are read with a field selector.
     const { kind, namespace, name } = lock;
     const named = { ...lockResources[kind], namespace, fieldSelector: `metadata.name=${name}` };
     return (await listWithoutPaging<LockObject>(client, named, read)).length > 0;

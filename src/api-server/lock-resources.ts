@@ -1,4 +1,4 @@
-/** The resource of each kind of lock. */
+/** Maps each kind of lock (Lease, ConfigMap, Endpoints) to its API resource. */
 import type { LockKind, LockRef } from '../core/lock.ts';
 import { hasLeaderAnnotation } from '../core/locks/annotation.ts';
 import type { ConfigMap, Endpoints, Lease } from './objects.ts';
@@ -14,14 +14,17 @@ export type LockObject<Kind extends LockKind = LockKind> = {
 
 type LockResource<T> = Resource<T> & ListWatchFilter<T>;
 
-/** Lists and watches show only the metadata of the kinds that keep their record in an annotation. */
+/**
+ * The API resource to list and watch for each kind of lock. ConfigMaps and Endpoints are fetched as metadata only, because their leader
+ * election record is in an annotation.
+ */
 export const lockResources: { readonly [Kind in LockKind]: LockResource<LockObject<Kind>> } = {
   Lease: leases,
   ConfigMap: { ...configMaps, metadataOnly: true, passes: hasLeaderAnnotation },
   Endpoints: { ...endpoints, metadataOnly: true, passes: hasLeaderAnnotation },
 };
 
-/** The place of a lock's whole object. */
+/** The API version, resource, namespace and name with which to get or write a lock's object in full, rather than only its metadata. */
 export function lockApiLocation<Kind extends LockKind>(
   lock: LockRef & { readonly kind: Kind },
 ): ObjectApiLocation<LockObject<Kind>> {

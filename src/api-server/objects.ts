@@ -1,9 +1,12 @@
-/** The types of Kubernetes objects. They come from client-node, and load nothing at run time. */
+/**
+ * The TypeScript types of Kubernetes objects. They are type-only imports from @kubernetes/client-node, so this file loads no code at run
+ * time.
+ */
 import type * as k8s from '@kubernetes/client-node';
 
 /**
- * An object as the API server sends it. Times stay text, so that no microsecond is lost, and an unset time is null. Every field is
- * optional, because a patch or an answer with only metadata leaves out even the required ones.
+ * The type of a Kubernetes object in the JSON that the API server sends. Timestamps stay strings, so that no microsecond is lost, and an
+ * unset timestamp is null. Every field is optional, because patches and metadata-only responses omit even required fields.
  */
 export type Wire<T> = T extends Date
   ? string | null
@@ -23,10 +26,10 @@ export type MergePatch<T> = T extends readonly unknown[]
 export type ObjectMeta = Wire<k8s.V1ObjectMeta>;
 export type DeleteOptions = Wire<k8s.V1DeleteOptions>;
 
-/** The fields that objects of every kind have. */
+/** The fields that every Kubernetes object has: `apiVersion`, `kind` and `metadata`. */
 export type KubeObject = Wire<k8s.KubernetesObject>;
 
-/** The answers for `/api` and `/version`. */
+/** The bodies of the API server's responses for `/api` and `/version`. */
 export type ApiVersions = Wire<k8s.V1APIVersions>;
 export type VersionInfo = Wire<k8s.VersionInfo>;
 

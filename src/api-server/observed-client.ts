@@ -1,8 +1,11 @@
-/** Lets a listener see the outcome of every request of a client. */
+/** Wraps an API server client so that a listener is told of the success or failure of every request. */
 import type { KubeClient, KubeRequest } from './client.ts';
 import { KubeError } from './errors.ts';
 
-/** `error` is null after a success. A stream has succeeded once it is open. */
+/**
+ * A callback for the outcome of a request to the API server. `error` is null after a success. A stream, such as a watch, counts as a
+ * success once it is open.
+ */
 export type RequestOutcomeListener = (request: KubeRequest, error: KubeError | null) => void;
 
 export function withRequestOutcomeListener(client: KubeClient, listener: RequestOutcomeListener): KubeClient {

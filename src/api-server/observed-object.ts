@@ -1,4 +1,4 @@
-/** The latest state of one object of the cluster, by a watch. */
+/** Watches a single Kubernetes object and caches its latest state, like an informer for one object. */
 import type { KubeClient, KubeRequest } from './client.ts';
 import type { KubeError } from './errors.ts';
 import { listAt, textAt } from '../core/locks/json.ts';
@@ -18,11 +18,11 @@ export interface SingleObjectWatchOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly logger: Logger;
-  /** The object's description for the log: `webhook configuration`. */
+  /** How log messages name the watched object, such as `webhook configuration`. */
   readonly what: string;
-  /** Called after each change, and once when it is known whether the object exists. */
+  /** Called after each change of the watched object, and once after the initial list has shown whether the object exists. */
   readonly onChange: () => void;
-  /** Called when the watch is lost, besides a line in the log. */
+  /** Called each time that the object's watch fails. The failure is logged in any case. */
   readonly onLost?: (reason: string, retryInMs: number, kind: KubeError['kind']) => void;
   readonly sleep: Sleep;
 }
@@ -35,9 +35,12 @@ export class SingleObjectWatch<T> {
   readonly #onChange: () => void;
   #latest: WatchedObject<T> | null = null;
   #known = false;
-  /** Counts the updates from the watch and from direct responses. */
+  /**
+   * Counts the updates of the cached object. A direct read or write compares the count before and after its request, to notice that a newer
+   * state has arrived meanwhile.
+   */
   #changes = 0;
-  /** The version of the last poll. A watch that lags may still bring events from before it. */
+  /** The resource version of the last direct list of the object. Older events from a lagging watch are ignored. */
   #polledVersion = '';
 
   constructor(place: ObjectApiLocation<T>, options: SingleObjectWatchOptions) {
@@ -61,13 +64,14 @@ export class SingleObjectWatch<T> {
       added: update,
       modified: update,
       deleted: (event) => update(event, null),
-      // No `onChange` yet: the list may still show a new object of the same name, and `synced` reports both changes.
+      // The object is missing from a new list, but the change callback waits for the end of that list, which may still contain a new object
+      // of the same name.
       deletedUnseen: () => {
         this.#latest = null;
       },
       connected: () => undefined,
       disconnected: ({ message: reason, kind }, retryInMs) => {
-        // etcd may come back from a backup, with lower versions.
+        // Forget the last polled resource version when the watch breaks, because etcd may come back from a backup with lower versions.
         this.#polledVersion = '';
         logger.warn({ object: what, reason, retryInMs }, 'watch of an object interrupted');
         onLost?.(reason, retryInMs, kind);
@@ -76,17 +80,20 @@ export class SingleObjectWatch<T> {
     this.#watch = new Watch(client, this.#resource, sink, { clock, logger, sleep });
   }
 
-  /** Whether it is known if the object exists. It stays known when the watch is lost: what was last seen counts. */
+  /**
+   * Whether a list or a direct read has shown if the object exists. The value stays true when the watch fails, and the last seen state then
+   * stays in use.
+   */
   get known(): boolean {
     return this.#known;
   }
 
-  /** The object as last seen; null: it does not exist, or nothing is known yet. */
+  /** The watched object as last seen. Null if it does not exist, or has not been read yet. */
   get object(): T | null {
     return this.#latest?.object ?? null;
   }
 
-  /** The version of the object as last seen; empty if there is none. */
+  /** The resource version of the watched object as last seen; empty if no object is cached. */
   get resourceVersion(): string {
     return this.#latest?.resourceVersion ?? '';
   }
@@ -99,12 +106,15 @@ export class SingleObjectWatch<T> {
     await this.#watch.stop();
   }
 
-  /** Reads the object directly, for callers that cannot accept the watch's delay. @throws KubeError */
+  /** Updates the cached object with a direct GET, for callers that cannot accept the watch's delay. @throws KubeError */
   async refresh(): Promise<void> {
     await this.#updateFrom(get(this.#client, this.#place));
   }
 
-  /** Corrects a watch that hangs. It needs only the permission to list, and `onChange` is called only for a change. @throws KubeError */
+  /**
+   * Updates the cached object with a direct list, in case the watch hangs. The request needs only the `list` permission, and `onChange` is
+   * called only if the object has changed. @throws KubeError
+   */
   async poll(limits: Pick<KubeRequest, 'timeoutMs' | 'signal'>): Promise<void> {
     const before = this.#changes;
     const [path, query] = [collectionPath(this.#place), selectorQueryParams(this.#resource)];
@@ -115,7 +125,7 @@ export class SingleObjectWatch<T> {
     if ((stored?.resourceVersion ?? '') !== this.resourceVersion) this.#update(stored);
   }
 
-  /** Writes the object. What was stored is known at once, and not only when the watch shows it. @throws KubeError */
+  /** Writes the watched object, and caches the API server's response at once instead of waiting for the watch event. @throws KubeError */
   async write(request: ObjectRequest<T>): Promise<void> {
     await this.#updateFrom(
       sendObjectRequest(this.#client, this.#place, request).then(({ object }) => object),
@@ -125,7 +135,8 @@ export class SingleObjectWatch<T> {
   async #updateFrom(response: Promise<T | null>): Promise<void> {
     const before = this.#changes;
     const stored = parseWatchedObject<T>(await response);
-    // INVARIANT: a response must not overwrite a later version, or a deletion, that the watch has shown in the meantime.
+    // INVARIANT: the response to a direct read or write must not overwrite a newer version, or a deletion, that the watch has delivered in
+    // the meantime.
     if (this.#changes !== before) return;
     this.#known = true;
     this.#update(stored);

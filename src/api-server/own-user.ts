@@ -9,14 +9,18 @@ export interface User {
   readonly groups: readonly string[];
 }
 
-/** @throws KubeError, also if the API server is older than 1.28 and lacks this API */
+/**
+ * Asks the API server for this process's user name and groups, with a SelfSubjectReview.
+ *
+ * @throws KubeError, also if the API server is older than 1.28 and lacks this API
+ */
 export async function readOwnUserInfo(client: KubeClient, signal?: AbortSignal): Promise<User> {
   const review = { apiVersion: selfSubjectReviews.apiVersion, kind: 'SelfSubjectReview' };
   const { status } = await create(client, selfSubjectReviews, review, { signal });
   return { name: status?.userInfo?.username ?? '', groups: status?.userInfo?.groups ?? [] };
 }
 
-/** The name alone, which is never empty. @throws KubeError */
+/** Asks the API server for the user name that this process is authenticated as. The result is never empty. @throws KubeError */
 export async function readOwnUsername(client: KubeClient, signal?: AbortSignal): Promise<string> {
   const { name } = await readOwnUserInfo(client, signal);
   if (name === '') throw new KubeError('malformed', 'the API server does not say who this is');

@@ -1,4 +1,4 @@
-/** Changes single keys of a ConfigMap that several replicas write. */
+/** Patches individual keys of a ConfigMap, so that several replicas can write to it without overwriting each other's keys. */
 import type { KubeClient } from './client.ts';
 import { isKubeErrorOfKind } from './errors.ts';
 import type { ConfigMap } from './objects.ts';
@@ -9,13 +9,13 @@ import { retryOnConflict } from './retry-on-conflict.ts';
 export interface ConfigMapRef {
   readonly namespace: string;
   readonly name: string;
-  /** The labels of a new ConfigMap. */
+  /** The labels to give the ConfigMap if it has to be created. */
   readonly labels?: Readonly<Record<string, string>>;
 }
 
 /**
- * Sets the keys of `data`, and removes those that are null. Creates the ConfigMap if needed. Resolves to its new state, which is empty if
- * it does not exist and there was nothing to set.
+ * Sets the keys of `data` in a ConfigMap, and removes the keys whose value is null. A missing ConfigMap is created, unless `data` removes a
+ * key. Resolves to the ConfigMap's new state, or to an empty object if it still does not exist.
  *
  * @throws KubeError
  */

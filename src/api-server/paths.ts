@@ -1,32 +1,35 @@
 /**
- * Says where objects are in the API, and is the only place that builds their paths. Callers add to a resource by spreading it:
- * `{ ...pods, namespace }` is a collection, and `{ ...pods, namespace, name }` one object.
+ * Builds the URL paths of Kubernetes resources and objects; no other file does. Callers narrow a resource with object spread: `{ ...pods,
+ * namespace }` addresses the pods of a namespace, and `{ ...pods, namespace, name }` one pod.
  */
 
-/** A resource of the API whose objects have the type `T`. */
+/** A Kubernetes API resource, such as `pods`, whose objects have the TypeScript type `T`. */
 export interface Resource<T> {
   /** The group and version, such as `v1` or `coordination.k8s.io/v1`. */
   readonly apiVersion: string;
   readonly plural: string;
-  /** Never set. It carries `T` to the functions that read and write. */
+  /**
+   * A phantom field that is never set. It only lets the compiler infer the object type `T` in the functions that read and write the
+   * resource.
+   */
   readonly objectType?: T;
 }
 
-/** The objects of a resource in one namespace. Without a namespace: those of the whole cluster. */
+/** Addresses all objects of a resource in one namespace, or in the whole cluster if no namespace is given. */
 export interface ResourceCollection<T> extends Resource<T> {
   readonly namespace?: string | null | undefined;
 }
 
 export interface ObjectApiLocation<T> extends ResourceCollection<T> {
   readonly name: string;
-  /** A subresource, such as `status` or `log`. */
+  /** The subresource of the object to address, such as `status` or `log`. */
   readonly subresource?: string;
 }
 
 /** The path at which the API server lists its API groups. */
 export const apiGroupsPath = '/apis';
 
-/** The path of an API version, at which the API server lists its resources. */
+/** The URL path of a group version, such as `/apis/apps/v1`, at which the API server lists that version's resources. */
 export function groupVersionPath(apiVersion: string): string {
   return `/${apiVersion.includes('/') ? 'apis' : 'api'}/${apiVersion}`;
 }

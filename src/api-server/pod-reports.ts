@@ -1,4 +1,4 @@
-/** Reads the state of a pod's processes from Pod objects. */
+/** Reads and watches Pod objects, to find out whether the processes of a lock holder's pod still run. */
 import type { PodRef, HolderProcessLookup } from '../core/facts.ts';
 import { uuidsIn } from '../core/pod-names.ts';
 import { isHolderPod, type ContainerRunStatus, type PodProcessStatus } from '../core/process.ts';
@@ -14,12 +14,15 @@ import { timestampToUnixMs } from './unix-ms.ts';
 import { jsonValueAt, fieldsOf } from '../core/locks/json.ts';
 
 export interface PodWatch {
-  /** @throws KubeError, also after `close` */
+  /** The events of the pod watch. Iterating throws a KubeError when the watch fails or is closed. */
   readonly changes: AsyncIterable<{ readonly object: Pod; readonly isDeleted: boolean }>;
   close(): void;
 }
 
-/** Watches the pods of one name from `version`. Null starts with the current state. @throws KubeError */
+/**
+ * Watches the pod with the given namespace and name, starting at the resource version `version`, or at the current state if that is null.
+ * @throws KubeError
+ */
 export async function watchPod(
   client: KubeClient,
   { namespace, name }: Pick<PodRef, 'namespace' | 'name'>,
@@ -57,8 +60,10 @@ async function* changesIn(chunks: AsyncIterable<Buffer>): PodWatch['changes'] {
 }
 
 /**
- * Watches the holder's pod from `version`, even if it has been deleted since. Null starts with its current state. Ends with the watch, or when the pod
- * is deleted. @throws KubeError, also if `signal` aborts
+ * Watches the lock holder's pod and yields the state of its processes after each change, until the watch ends or the pod is deleted. The
+ * watch starts at the resource version `version`, so it also finds a pod that was deleted since; null starts at the current state.
+ *
+ * @throws KubeError, also if `signal` aborts
  */
 export async function* watchHolderPodStates(
   client: KubeClient,
@@ -78,7 +83,7 @@ export async function* watchHolderPodStates(
   }
 }
 
-/** The present state of a pod. Null if it is gone, or another pod has its name. @throws KubeError */
+/** Reads a pod by name and checks its uid. Null if the pod is gone, or another pod has taken its name. @throws KubeError */
 export async function readPodWithSameUid(
   client: KubeClient,
   pod: PodRef,
@@ -88,7 +93,7 @@ export async function readPodWithSameUid(
   return found?.metadata?.uid === pod.uid ? found : null;
 }
 
-/** The pod that has a name at present, or null. @throws KubeError */
+/** Reads the pod with the given name, whatever its uid. Null if there is none. @throws KubeError */
 export function readPodByName(
   client: KubeClient,
   { namespace, name }: Pick<PodRef, 'namespace' | 'name'>,
@@ -97,10 +102,16 @@ export function readPodByName(
   return get(client, { ...pods, namespace, name }, { signal });
 }
 
-/** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase */
+/**
+ * The terminal phases of a pod.
+ * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
+ */
 const finalPhases: readonly string[] = ['Succeeded', 'Failed'];
 
-/** The state of a pod's processes; null if there is no pod. `isDeleted` means that the object is gone, and this is its last state. */
+/**
+ * Extracts from a Pod object which of its containers run or have ended. Null if there is no pod. `isDeleted` says that the object has been
+ * deleted, and `pod` is its last state.
+ */
 export function summarizePodProcesses(
   pod: Pod | null | undefined,
   isDeleted: boolean,
@@ -115,7 +126,8 @@ export function summarizePodProcesses(
     reportedAt: reportedAt(metadata),
     isDeleted,
     isLast: isEnding || finalPhases.includes(status.phase ?? ''),
-    // A pod that would be restarted can only succeed when it is told to stop.
+    // A terminating pod with `restartPolicy: Always` reaches the phase Succeeded only because it was told to stop, so it does not count as
+    // having completed its work.
     hasCompleted:
       status.phase === 'Succeeded' &&
       (!isEnding || ['Never', 'OnFailure'].includes(spec.restartPolicy ?? '')),
@@ -137,12 +149,15 @@ function reportedAt({ managedFields }: ObjectMeta): number | null {
   return timestampToUnixMs(stamp?.time);
 }
 
-/** Sidecars are the only init containers that keep running. */
+/** The pod's sidecar containers: init containers with `restartPolicy: Always`, the only init containers that keep running. */
 function sidecarsOf({ spec }: Pod): readonly Container[] {
   return spec?.initContainers?.filter((each) => each.restartPolicy === 'Always') ?? [];
 }
 
-/** An ephemeral container (`kubectl debug`) is never restarted, so one that has ended says nothing about the holder. */
+/**
+ * The statuses of the containers that may run the lock's holder: regular containers, sidecars, and ephemeral containers that have not
+ * exited. An exited ephemeral container (`kubectl debug`) is never restarted, so it says nothing about the holder.
+ */
 function statusesOf(pod: Pod): readonly ContainerStatus[] {
   const sidecars = sidecarsOf(pod).map(({ name }) => name);
   return [
@@ -152,7 +167,10 @@ function statusesOf(pod: Pod): readonly ContainerStatus[] {
   ];
 }
 
-/** Whether a container is `terminated`, with whatever exit code. A shell ends with 255 after a failed `ssh`, for example. */
+/**
+ * Whether a container's state is `terminated`, with any exit code. Even the otherwise doubtful code 255 counts, because a debug shell exits
+ * with it after a failed `ssh`, for example.
+ */
 function hasExited({ state }: ContainerStatus): boolean {
   return Object.keys(state?.terminated ?? {}).length > 0;
 }
@@ -168,9 +186,12 @@ function containerReport(status: ContainerStatus): ContainerRunStatus {
 }
 
 /**
- * The time of an end that the runtime has observed. An end that the kubelet only inferred has no container id or time. A runtime that has
- * lost track of a process makes up an end with exit code 255 or -1, while the process may still run: containerd after its own restart, with
- * the reason `Unknown`, and CRI-O after an error of `runc state`. A program that really exits with 255 cannot be told from these.
+ * The time at which a container terminated, or null unless the container runtime really observed the exit. A termination that the kubelet
+ * only inferred has no container id or time.
+ *
+ * Exit codes 255 and -1 are not trusted, because a runtime reports them when it has lost track of a process that may still run: containerd
+ * after its own restart, with the reason `Unknown`, and CRI-O after an error of `runc state`. A program that really exits with 255 looks
+ * the same.
  * SOURCE: https://github.com/containerd/containerd/blob/main/internal/cri/server/helpers.go (unknownExitCode)
  * SOURCE: https://github.com/cri-o/cri-o/issues/5929
  */

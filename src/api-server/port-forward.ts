@@ -1,7 +1,8 @@
-/** A connection to a port of a pod, through the API server, as `kubectl port-forward` makes one. */
+/** Opens a connection to a port of a pod through the API server, like `kubectl port-forward`. */
 import { Duplex, PassThrough, Writable } from 'node:stream';
 import type { KubeConfig } from '@kubernetes/client-node';
-// Imported from its own file, so that other commands need not load a library for WebSockets.
+// PortForward is imported from its own file in @kubernetes/client-node, so that commands without a port-forward need not load a WebSocket
+// library.
 import { PortForward } from '@kubernetes/client-node/dist/portforward.js';
 import { messageOf } from '../runtime/errors.ts';
 import { RequestDeadline } from './deadline.ts';
@@ -14,26 +15,31 @@ export interface ForwardTarget {
   readonly port: number;
 }
 
-/** The parts of client-node's WebSocket that are used. */
+/** The members that this file uses of the WebSocket that @kubernetes/client-node opens for a port-forward. */
 interface Tunnel {
   onclose: (() => void) | null;
   close(): void;
 }
 
-/** LIMIT: an API server asks the kubelet of the pod's node, which is a matter of milliseconds. */
+/**
+ * LIMIT: opening a port-forward times out after ten seconds. The API server only has to reach the kubelet of the pod's node, which takes
+ * milliseconds.
+ */
 const timeoutMs = 10_000;
 
 /**
- * Opens a duplex stream to the pod's port. Closing either side closes both.
+ * Opens a port-forward to a pod's port, and returns it as a duplex stream. Closing either end closes both.
  *
- * @throws KubeError if the API server rejects, or does not answer
+ * @throws KubeError if the API server rejects the request, or does not answer
  */
 export async function openPortForward(config: KubeConfig, target: ForwardTarget): Promise<Duplex> {
   const [toPod, fromPod] = [new PassThrough(), new PassThrough()];
   const socket = Duplex.from({ writable: toPod, readable: fromPod });
-  // An error may occur before the caller listens. The caller then finds the stream destroyed.
+  // An empty error listener prevents a crash if the port-forward fails before the caller has added a listener. The caller then finds the
+  // stream destroyed.
   socket.on('error', () => undefined);
-  // The kubelet reports errors on this channel, such as a closed port. Its first message contains only the port.
+  // The kubelet reports errors, such as a closed port, on the port-forward's error channel. The first message on that channel holds only
+  // the port number, and is no error.
   const errors = new Writable({
     write: (chunk: Buffer, _encoding, done) => {
       const message = chunk.toString().trim();
@@ -58,7 +64,10 @@ export async function openPortForward(config: KubeConfig, target: ForwardTarget)
   }
 }
 
-/** client-node rejects with an event whose message contains only the HTTP status. */
+/**
+ * Converts a failure to open a port-forward into a KubeError. The library @kubernetes/client-node rejects with a WebSocket event whose
+ * message has only the HTTP status, so a 403 gets advice on permissions.
+ */
 function forwardError(pod: string, cause: unknown): KubeError {
   const why = messageOf(objectAt(cause)['message'] ?? cause);
   const advice = why.includes('403') ? '; it needs `get` and `create` on `pods/portforward`' : '';

@@ -1,13 +1,13 @@
 /**
- * The proxy that the environment names for a server.
+ * Chooses the proxy for a server from `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, as Go programs do.
  * SOURCE: https://pkg.go.dev/golang.org/x/net/http/httpproxy#Config
  */
 import { BlockList, isIP, isIPv6 } from 'node:net';
 
-/** Variables by their names, as in `process.env`. */
+/** Environment variables by name, as in `process.env`. */
 export type EnvironmentVariables = Readonly<Partial<Record<string, string>>>;
 
-/** The URL of the proxy for a server; null if it is reached without one. */
+/** The URL of the proxy that the environment variables set for a server. Null if the server is reached directly. */
 export function proxyUrlForServer(server: URL, environment: EnvironmentVariables): string | null {
   const proxy = proxyUrlFromVariable(
     environment,
@@ -23,7 +23,7 @@ export function proxyUrlForServer(server: URL, environment: EnvironmentVariables
   return exceptions.some((each) => isExcepted(each.trim().toLowerCase(), host, port)) ? null : proxy;
 }
 
-/** The URL in the variable `name`, which may omit the scheme. Null if it is not set. */
+/** The proxy URL in the environment variable `name`, with `http://` added if the scheme is missing. Null if the variable is not set. */
 export function proxyUrlFromVariable(
   environment: EnvironmentVariables,
   name: 'HTTPS_PROXY' | 'HTTP_PROXY',
@@ -33,18 +33,24 @@ export function proxyUrlFromVariable(
   return proxy.includes('://') ? proxy : `http://${proxy}`;
 }
 
-/** The host and port to connect to. A URL omits a default port, and has brackets around an IPv6 address. */
+/**
+ * The host and port of a URL, as a socket needs them: with the scheme's default port filled in, and without brackets around an IPv6
+ * address.
+ */
 export function hostAndPortOfUrl({ protocol, hostname, port }: URL): { host: string; port: string } {
   return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: port || (protocol === 'http:' ? '80' : '443') };
 }
 
-/** The value of a variable in upper or lower case, or an empty text. */
+/** The value of an environment variable, under its upper-case or else its lower-case name. An empty string if neither is set. */
 export function environmentVariable(environment: EnvironmentVariables, name: string): string {
   const values = [name, name.toLowerCase()].map((each) => (environment[each] ?? '').trim());
   return values.find((each) => each !== '') ?? '';
 }
 
-/** An exception is `*`, an address, a range like `10.0.0.0/8`, or a domain; `.domain` matches only subdomains. */
+/**
+ * Whether an entry of `NO_PROXY` matches a host and port. An entry is `*`, an IP address, a range like `10.0.0.0/8`, or a domain; `.domain`
+ * matches only subdomains.
+ */
 function isExcepted(exception: string, host: string, port: string): boolean {
   if (exception === '' || exception === '*') return exception === '*';
   const [, name = '', only = port] =

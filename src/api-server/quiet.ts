@@ -1,6 +1,6 @@
 /**
- * Tells a quiet watch from a dead one. An API server sends no bookmarks for a kind that nobody writes, unless etcd reports its progress,
- * which by default it does every ten minutes.
+ * Checks with a list whether a silent watch has missed events, or simply had nothing to report. Bookmarks cannot settle that: an API server
+ * sends none for a resource that nobody writes, unless etcd reports its progress, which by default it does every ten minutes.
  * SOURCE: https://github.com/kubernetes/kubernetes/issues/75474
  */
 import type { KubeClient } from './client.ts';
@@ -8,13 +8,19 @@ import { KubeError } from './errors.ts';
 import { listPages } from './list.ts';
 import { isOlderResourceVersion, type WatchedObject, type WatchedResource } from './resource.ts';
 
-/** How far a watch has come: its version, and the number of objects that pass the resource's filter. */
+/**
+ * The state of a watch to compare with a fresh list: the watch's latest resource version, and the number of its objects that pass the
+ * client-side filter.
+ */
 export interface WatchProgress {
   readonly version: string;
   readonly tracked: number;
 }
 
-/** Whether a list shows that a watch has missed nothing. Null if the list fails. It stops at the first page with a later write. */
+/**
+ * Lists a collection, and returns whether its watch has missed no write or deletion. Null if the list fails. The list stops early at the
+ * first page with an object that is newer than the watch's resource version.
+ */
 export async function isWatchUpToDate<T>(
   client: KubeClient,
   resource: WatchedResource<T>,

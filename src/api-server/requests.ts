@@ -1,6 +1,6 @@
 /**
- * Reads and writes single objects, with their types. The API server has checked the shape of its own objects, so they are not checked
- * again. Each function throws only a KubeError.
+ * Typed functions that get, create, update, patch and delete single Kubernetes objects. Responses are not validated, because the API server
+ * has validated its own objects. Each function throws only a KubeError.
  */
 import { isObject } from '../core/locks/json.ts';
 import type { KubeClient, KubeRequest, KubeResponse } from './client.ts';
@@ -28,7 +28,7 @@ export function get<T>(
   return getOrThrow(client, place, options).catch(nullOnErrorKind('not-found'));
 }
 
-/** Like `get`, but a missing object is an error of the kind `not-found`. */
+/** Gets an object from the API server, and throws a KubeError of the kind `not-found` if the object does not exist. */
 export function getOrThrow<T>(
   client: Client,
   place: ObjectApiLocation<T>,
@@ -49,7 +49,7 @@ export function getApiResources(
   return send(client, { ...options, method: 'GET', path: groupVersionPath(apiVersion) });
 }
 
-/** Creates an object in a collection, or sends it to a subresource. */
+/** POSTs an object: creates it in a collection, or sends it to a subresource such as a ServiceAccount's `token`. */
 export function create<T>(
   client: Client,
   target: ResourceCollection<T> | (ObjectApiLocation<T> & { readonly subresource: string }),
@@ -89,7 +89,7 @@ export async function remove(
   await client.request({ ...options, method: 'DELETE', path: objectPath(place) });
 }
 
-/** A read or a write of one object. A POST goes to the object's collection. */
+/** A GET, POST or PUT of one Kubernetes object. A POST goes to the path of the object's collection. */
 export interface ObjectRequest<T> extends RequestOptions {
   readonly method: 'GET' | 'POST' | 'PUT';
   readonly body?: T;
@@ -100,7 +100,8 @@ export interface ObjectResponse<T> extends Pick<KubeResponse, 'dateMs' | 'warnin
 }
 
 /**
- * Sends one read or write, for a caller that chooses between creating and replacing, or that needs the date or the warnings of the answer.
+ * Sends a GET, POST or PUT for one object, and returns the object with the response's `Date` and `Warning` headers. Use it if you need
+ * those headers, or choose between create and update at run time.
  */
 export async function sendObjectRequest<T>(
   client: Client,

@@ -1,24 +1,26 @@
-/** Collections that can be listed and watched, and the fields that identify their objects. */
+/** Types and helpers for lists and watches: which objects to select, and the metadata that identifies each object. */
 import { parseVersion } from '../core/resource-version.ts';
 import { asText, fieldsOf, isObject, objectAt } from '../core/locks/json.ts';
 import type { ResourceCollection } from './paths.ts';
 
-/** A collection, and which of its objects to list or watch. */
+/** An API resource, optionally in one namespace, with the selectors and filters that say which objects to list or watch. */
 export type WatchedResource<T> = ResourceCollection<T> & ListWatchFilter<T>;
 
 export interface ListWatchFilter<T> {
-  /** Ask for `PartialObjectMetadata`: the rest of each object then never leaves the API server. */
+  /** Whether lists and watches request only `PartialObjectMetadata`, so that the rest of each object never leaves the API server. */
   readonly metadataOnly?: boolean;
   /**
-   * Do not use `metadata.namespace=x` on the collection of all namespaces: kube-apiserver 1.36 then continues a list from
-   * the wrong place. Set `namespace` instead; `metadata.namespace!=x` is fine.
+   * The field selector of the list or watch. Do not use `metadata.namespace=x` across all namespaces, because kube-apiserver 1.36 then
+   * continues a paged list from the wrong place. Set `namespace` instead; `metadata.namespace!=x` is fine.
    */
   readonly fieldSelector?: string;
-  /** `key=value`; an object that loses its label is reported as deleted. */
+  /** The label selector of the list or watch, such as `key=value`. The watch reports an object that loses the label as deleted. */
   readonly labelSelector?: string;
-  /** The objects in one page of a list, if they are large. Nothing else runs while a page is taken in. */
+  /**
+   * The page size for lists of this resource. Set a small number if the objects are large, because processing a page blocks the event loop.
+   */
   readonly pageObjects?: number;
-  /** A client-side filter, applied right after parsing. Default: all objects pass. */
+  /** A client-side filter for listed and watched objects, applied right after parsing. Default: all objects pass. */
   readonly passes?: (object: T) => boolean;
 }
 
@@ -29,7 +31,7 @@ export function labelsOf(object: unknown): Readonly<Record<string, string>> {
   );
 }
 
-/** The part of a query that selects objects. */
+/** The `fieldSelector` and `labelSelector` query parameters for a list or a watch. */
 export function selectorQueryParams({
   fieldSelector,
   labelSelector,
@@ -40,14 +42,14 @@ export function selectorQueryParams({
   };
 }
 
-/** An object as the API server sent it, with its identifying fields extracted. */
+/** An object from a list or a watch, with its namespace, name, uid and resource version extracted. */
 export interface WatchedObject<T> {
-  /** Empty for a cluster-scoped object. */
+  /** The object's namespace; empty for a cluster-scoped object. */
   readonly namespace: string;
   readonly name: string;
   readonly uid: string;
   readonly resourceVersion: string;
-  /** The object itself, raw: times keep every digit that was written. */
+  /** The object's parsed JSON, unconverted, so that timestamps keep their full precision. */
   readonly object: T;
 }
 
@@ -56,10 +58,10 @@ export function isOlderResourceVersion(version: string, than: string): boolean {
   return (parseVersion(version) ?? 0) < (parseVersion(than) ?? 0);
 }
 
-/** A deleted object whose last state was not seen. */
+/** Identifies an object that was deleted while no watch was connected, so that its last state is unknown. */
 export type ObjectDeletedUnseen = Pick<WatchedObject<unknown>, 'namespace' | 'name' | 'uid'>;
 
-/** Extracts the identifying fields of an object. Null if it lacks a name or a version. */
+/** Extracts the namespace, name, uid and resource version from an object's JSON. Null if the object lacks a name or a resource version. */
 export function parseWatchedObject<T>(value: unknown): WatchedObject<T> | null {
   if (!isObject(value)) return null;
   const { namespace, name, uid, resourceVersion } = fieldsOf(value['metadata']);

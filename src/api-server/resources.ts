@@ -1,4 +1,7 @@
-/** The built-in resources that lockwarden uses, each with its place in the API and the type of its objects. */
+/**
+ * The built-in Kubernetes resources that lockwarden uses, each with its group version, its plural name and the TypeScript type of its
+ * objects.
+ */
 import type * as objects from './objects.ts';
 import type { Resource } from './paths.ts';
 
@@ -65,7 +68,7 @@ export const subjectAccessReviews = resource<objects.SubjectAccessReview>(
   'subjectaccessreviews',
 );
 export const tokenReviews = resource<objects.TokenReview>(authentication, 'tokenreviews');
-/** The subresource `token` of a ServiceAccount takes and returns another kind of object. */
+/** The `token` subresource of ServiceAccounts, which takes and returns a TokenRequest. */
 export const serviceAccountTokens = {
   ...resource<objects.TokenRequest>('v1', 'serviceaccounts'),
   subresource: 'token',

@@ -4,14 +4,20 @@ import type { KubeClient, KubeRequest } from './client.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
 
-/** A response's date (whole seconds, rounded down), written between two moments of the monotonic clock. */
+/**
+ * One reading of the API server's clock: the `Date` header of a response, which is rounded down to whole seconds, and the local monotonic
+ * times at which the request was sent and the response arrived.
+ */
 export interface ServerTimeSample {
   readonly sentAt: MonotonicMs;
   readonly receivedAt: MonotonicMs;
   readonly dateMs: number;
 }
 
-/** Bounds on the server's clock minus the monotonic clock. */
+/**
+ * The lower and upper bound, from one sample, of the offset between the API server's clock and the local monotonic clock (server minus
+ * local).
+ */
 export function serverClockOffsetBounds({ sentAt, receivedAt, dateMs }: ServerTimeSample): Interval {
   return { min: dateMs - receivedAt, max: dateMs + serverTimestampResolutionMs - sentAt };
 }
@@ -22,12 +28,20 @@ export interface ServerTimeSamplerOptions {
   readonly sleep: Sleep;
 }
 
-/** LIMIT: clocks that drift apart by 100 ppm move by 1 ms in ten seconds; the cost is six small requests a minute. */
+/**
+ * LIMIT: the API server's clock is sampled every ten seconds. Clocks that drift apart by 100 ppm move by only 1 ms in that time, and the
+ * cost is six small requests a minute.
+ */
 const intervalMs = 10_000;
-/** LIMIT: a sample's uncertainty is its duration; one that took longer than this says little. */
+/**
+ * LIMIT: a request that samples the API server's clock times out early, because the request's duration adds to the sample's uncertainty.
+ */
 const timeoutMs = 2_000;
 
-/** Takes one sample from `/version`, which every user may read. Null if there is no `Date` header. @throws KubeError */
+/**
+ * Reads the API server's clock from the `Date` header of `/version`, which every user may read. Null if the response has no such header.
+ * @throws KubeError
+ */
 export async function sampleServerTime(
   client: KubeClient,
   clock: MonotonicClock,
@@ -38,7 +52,10 @@ export async function sampleServerTime(
   return dateMs === null ? null : { sentAt, receivedAt: clock.monotonicMs(), dateMs };
 }
 
-/** Takes a sample periodically and passes it to `onSample`. It is for commands: a replica gets its samples from its probes. */
+/**
+ * Samples the API server's clock periodically, and passes each sample to `onSample`. Only CLI commands need this loop: a webhook replica
+ * gets its samples from the requests with which it tests that API servers call the webhook.
+ */
 export class ServerTimeSampler extends Loop {
   constructor(client: KubeClient, { clock, onSample, sleep }: ServerTimeSamplerOptions) {
     super({
@@ -47,7 +64,7 @@ export class ServerTimeSampler extends Loop {
         if (sample !== null && !signal.aborted) onSample(sample);
         return intervalMs;
       },
-      // A failed sample is skipped. The earlier samples stay in use.
+      // A failed request for the API server's time is ignored, because the earlier samples of its clock stay in use.
       onError: () => undefined,
       retryMs: intervalMs,
       sleep,

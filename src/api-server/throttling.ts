@@ -1,5 +1,6 @@
 /**
- * Repeats requests that the API server has turned away with 429. It has not begun to work on them, so writes are safe to repeat too.
+ * Retries requests that the API server has rejected with 429 (Too Many Requests). The server has not begun to process such a request, so
+ * writes are safe to retry too.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/rest/with_retry.go
  */
 import { isKubeErrorOfKind, KubeError } from './errors.ts';
@@ -10,12 +11,12 @@ interface Limits {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** LIMIT: as many retries as client-go makes. */
+/** LIMIT: a throttled request is retried as many times as in client-go. */
 const retriesMax = 10;
 
 /**
- * Calls `send` with the time that is left, and again after each `Retry-After`. All attempts together keep to `timeoutMs`, because a leader
- * sets it to what is left of its term.
+ * Calls `send` with the remaining timeout, and retries after each 429 once its `Retry-After` delay has passed. All attempts together stay
+ * within `timeoutMs`, because a leader sets that timeout to the time for which it is still sure to lead.
  */
 export async function retryThrottled<T>(
   send: (timeoutMs: number) => Promise<T>,

@@ -1,10 +1,13 @@
-/** Which objects of a collection are of interest, by key and uid alone. */
+/** Tracks which objects a watch has delivered, and stores only their namespace, name and uid to save memory. */
 import type { ObjectDeletedUnseen, WatchedObject } from './resource.ts';
 
-/** The objects that passed the filter, so that one that stops passing, or is missing from a list, is noticed. */
+/**
+ * Remembers the objects that have passed a watch's client-side filter, so that the watch notices when an object stops passing the filter or
+ * is missing from a new list.
+ */
 export class WatchedObjectUidTracker<T> {
   readonly #passes: (object: T) => boolean;
-  /** The uids by key. */
+  /** The uid of each tracked object, by `namespace/name`. */
   readonly #known = new Map<string, string>();
   #listed: Set<string> | null = null;
 
@@ -16,22 +19,31 @@ export class WatchedObjectUidTracker<T> {
     return this.#known.size;
   }
 
-  /** Records a state. Returns true if the object passes the filter, or has just stopped passing it. */
+  /**
+   * Records an object from a list or a watch event. Returns true if the watch should deliver the object: it passes the client-side filter,
+   * or has just stopped passing it.
+   */
   note(object: WatchedObject<T>): boolean {
     const key = keyOf(object);
     this.#listed?.add(key);
     if (!this.#passes(object.object)) return this.#known.delete(key);
-    // A new entry for each renewal would only add work for the garbage collector.
+    // Write to the map only if the uid is new. Storing a fresh string on every renewal of a Lease would only add work for the garbage
+    // collector.
     if (this.#known.get(key) !== object.uid) this.#known.set(key, object.uid);
     return true;
   }
 
-  /** Records a deletion. Returns true if the object was tracked or passes the filter. */
+  /**
+   * Records a watch's DELETED event. Returns true if the watch should deliver the event: the object was tracked, or passes the client-side
+   * filter.
+   */
   forget(object: WatchedObject<T>): boolean {
     return this.#known.delete(keyOf(object)) || this.#passes(object.object);
   }
 
-  /** The known object that `object` has replaced under the same name, or null. */
+  /**
+   * Returns the tracked object that has the same name as `object` but another uid, and so must have been deleted. Null if there is none.
+   */
   replacedBy(object: WatchedObject<T>): ObjectDeletedUnseen | null {
     const uid = this.#known.get(keyOf(object));
     return uid === undefined || uid === object.uid
@@ -39,12 +51,15 @@ export class WatchedObjectUidTracker<T> {
       : { namespace: object.namespace, name: object.name, uid };
   }
 
-  /** Starts collecting the keys of a list. Discards those of an earlier, unfinished list. */
+  /** Starts recording which objects a new list contains, and discards the record of an earlier, unfinished list. */
   listBegins(): void {
     this.#listed = new Set();
   }
 
-  /** Ends a complete list. Removes and returns the tracked objects that were not in it. */
+  /**
+   * Call this method after the last page of a list. It forgets and returns the tracked objects that the list did not contain, which must
+   * have been deleted.
+   */
   listEnds(): readonly ObjectDeletedUnseen[] {
     const listed = this.#listed ?? new Set();
     this.#listed = null;

@@ -1,4 +1,4 @@
-/** A time that the API server has written, in Unix milliseconds. Null if it is unset. */
+/** Converts a Kubernetes timestamp to Unix milliseconds. Null if the timestamp is unset or invalid. */
 export function timestampToUnixMs(time: string | null | undefined): number | null {
   const ms = Date.parse(time ?? '');
   return Number.isNaN(ms) ? null : ms;

@@ -1,11 +1,12 @@
 /**
- * Keeps a sink in sync with one collection: lists it, then watches from the list's version until it is stopped.
+ * Lists a collection and then watches it from the list's resource version, like client-go's Reflector, and passes the results to a handler.
  *
- * The sink has separate methods for lists and watch events, because they are different evidence. An event is one write. Its stamps come
- * from that write or an earlier one, so they bound the time of the write on both sides. A list shows the result of any number of writes, so
- * its stamps are only upper bounds. An object missing from a list was deleted in an unknown state.
+ * The handler has separate methods for lists and for watch events, because they prove different things. An event is exactly one write, so
+ * the object's managedFields timestamps can bound the time of that write on both sides. A list shows the result of any number of writes, so
+ * its timestamps give only upper bounds. An object that is missing from a list was deleted in an unknown state.
  *
- * Objects that fail the resource's filter are dropped as they are parsed. For the others, only the key and uid are kept.
+ * Objects that fail the client-side filter are dropped as they are parsed. Of the remaining objects, only the namespace, name and uid are
+ * kept.
  */
 import type { MonotonicMs } from '../core/time.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
@@ -30,29 +31,41 @@ import {
 import { WatchedObjectUidTracker } from './tracked.ts';
 
 /**
- * Receives the results of a watch, one call at a time, in resource version order. An object that stops passing the filter is delivered one
- * last time, in its new state.
+ * The handler that receives the lists and events of a watch, one call at a time, in resource version order. An object that stops passing
+ * the client-side filter is delivered one last time, in its new state.
  */
 export interface WatchEventHandler<T> {
-  /** etcd was restored from a backup. Later writes are lost, and versions continue from `version`. A list follows. */
+  /**
+   * Called when a list has a lower resource version than the watch has seen, which means that etcd was restored from a backup. Writes after
+   * the backup are lost, and versions continue from `version`. The list's objects are delivered next.
+   */
   restored?(version: string): void;
-  /** One page of a list. Each state may be the result of several writes that were not seen. */
+  /** Called with each page of a list. A listed object may be the result of several writes that the watch never saw. */
   listed(objects: readonly WatchedObject<T>[]): void;
-  /** The list is complete, and the objects missing from it have been reported. */
+  /** Called when a list is complete, after the objects that are missing from the list have been reported as deleted. */
   synced(): void;
   added(object: WatchedObject<T>): void;
   modified(object: WatchedObject<T>): void;
-  /** A live event; `object` is the state that was deleted. */
+  /** Called for a watch's DELETED event. `object` is the last state of the deleted object. */
   deleted(object: WatchedObject<T>): void;
-  /** A list no longer has the object (or has another of its name): deleted at some time, in an unknown state. */
+  /**
+   * Called when a new list lacks a known object, or has another object of the same name. The known object was deleted at an unknown time
+   * and in an unknown state.
+   */
   deletedUnseen(object: ObjectDeletedUnseen): void;
-  /** The watch is connected or reconnected. After an idle timeout, only an event or a list without news proves that. */
+  /**
+   * Called when the watch has connected or reconnected. After an idle timeout, the call waits for proof that the new connection works: an
+   * event, or a list which shows that nothing was missed.
+   */
   connected(): void;
-  /** The watch or list failed; the next attempt comes in `retryInMs`. Called for each failed attempt. */
+  /** Called after each failed attempt to list or watch. The next attempt follows in `retryInMs`. */
   disconnected(error: KubeError, retryInMs: number): void;
 }
 
-/** A sink for callers that only need to know that something may have changed. */
+/**
+ * Builds a watch handler that calls `onChange` after every event and every complete list, for callers that only need to know that something
+ * may have changed.
+ */
 export function handlerForAnyChange(
   onChange: () => void,
   disconnected: WatchEventHandler<unknown>['disconnected'],
@@ -70,17 +83,21 @@ export function handlerForAnyChange(
   };
 }
 
-/** All options but `clock`, `logger` and `sleep` have defaults. */
+/** The options of a watch. Only `clock`, `logger` and `sleep` are required. */
 export interface WatchOptions {
   readonly clock: MonotonicClock;
   readonly logger: Logger;
   readonly sleep: Sleep;
   readonly backoff?: BackoffOptions;
-  /** Silence after which a connection counts as dead, unless a list shows that there was nothing to send. */
+  /**
+   * The time without events or bookmarks after which the watch's connection counts as dead, unless a list shows that there was nothing to
+   * send.
+   */
   readonly idleMs?: number;
   /**
-   * For a collection that is seldom written: the time between two comparisons with a list, given the number of objects. An API server whose
-   * cache stands still goes on sending bookmarks, so only a list shows that. The resource must have no filter. Default: no comparisons.
+   * Returns how often to compare the watch with a fresh list, given the number of watched objects. The comparison detects an API server
+   * whose watch cache is stuck but still sends bookmarks. Use it only for a collection that is seldom written and has no client-side
+   * filter. Default: no comparisons.
    */
   readonly compareEveryMs?: (tracked: number) => number;
   readonly random?: () => number;
@@ -88,40 +105,55 @@ export interface WatchOptions {
 
 export interface WatchStatus {
   readonly phase: 'idle' | 'listing' | 'watching' | 'waiting' | 'stopped';
-  /** A first list has been delivered in full. */
+  /** Whether the watch has delivered its first list completely, like an informer's HasSynced. */
   readonly synced: boolean;
-  /** When the current connection was opened, or null. */
+  /** When the watch's current connection was opened; null while it is not connected. */
   readonly connectedSince: MonotonicMs | null;
-  /** When the last event or bookmark arrived, or null. */
+  /** When the watch last received an event or a bookmark; null if it has received none. */
   readonly lastEventAt: MonotonicMs | null;
   readonly lists: number;
-  /** Connections made after the first. */
+  /** The number of times that the watch has reconnected. */
   readonly restarts: number;
   readonly tracked: number;
 }
 
 /**
- * LIMIT: client-go's five to ten minutes, drawn at random so that watches do not end together.
+ * LIMIT: each watch request lasts five to ten minutes, as in client-go. The timeout is random, so that watches do not all end together.
  * SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/cache/reflector.go (defaultMinWatchTimeout)
  */
 const watchSecondsMin = 300;
 /**
- * LIMIT: the API server sends a bookmark about every minute, up to a quarter later; two and a half minutes without any
- * means that two in a row were lost. A false alarm costs one reconnection. This is the last resort: TCP notices a dead peer after 40 s
- * (`connections.ts`), and a replica notices missing events sooner (`serve/canary/prober.ts`).
+ * LIMIT: a watch that is silent for two and a half minutes counts as dead. The API server sends a bookmark every 60 to 75 seconds, so two
+ * in a row were lost; a false alarm costs one reconnection. This timeout is the last resort: TCP keep-alive notices a dead peer after 40 s
+ * (`connections.ts`), and a replica's self-test notices missing events sooner (`serve/canary/prober.ts`).
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/storage/cacher/cacher.go (defaultBookmarkFrequency)
  */
 const idleMsDefault = 150_000;
-/** LIMIT: where bookmarks arrive, this part of the idle time never passes. The rest, 15 s by default, is enough for a list of many pages. */
+/**
+ * LIMIT: after this fraction of the idle timeout, a silent watch is checked against a list. A watch that gets bookmarks is never silent for
+ * so long, and the remaining time, 15 s by default, is enough for a list of many pages.
+ */
 const quietShare = 0.9;
-/** LIMIT: a watch that lived for ten seconds was healthy; one that ends sooner without an event is a failing server. */
+/**
+ * LIMIT: a watch connection that lasted ten seconds counts as healthy. A connection that ends sooner without any event points to a failing
+ * API server.
+ */
 const stableMs = 10_000;
-/** LIMIT: the API server starts a watch's timeout shortly before its response arrives here. */
+/**
+ * LIMIT: a watch that ends up to this much before its `timeoutSeconds` has still run its full time, because the API server starts that
+ * timer before its response arrives here.
+ */
 const timeoutSlackMs = 1_000;
-/** LIMIT: the event of a write that a list has shown may still be on its way. */
+/**
+ * LIMIT: when a list shows a write that the watch has not delivered, wait this long before calling the watch stale, because the event may
+ * still be on its way.
+ */
 const eventDelayMs = 2_000;
 
-/** The reason of an error that ends a watch on purpose. Its sender limits the rate, so the back-off does not grow. */
+/**
+ * The `reason` of a KubeError with which lockwarden deliberately aborts its watches to reconnect them. The watches' back-off does not grow
+ * for such an error, because the code that reconnects limits its own rate.
+ */
 export const deliberateReconnectReason = 'Moved';
 
 export class Watch<T> {
@@ -138,17 +170,20 @@ export class Watch<T> {
   readonly #tracked: WatchedObjectUidTracker<T>;
   readonly #stopping = new AbortController();
   #running: Promise<void> | null = null;
-  /** The latest resource version seen; empty before the first list. */
+  /** The latest resource version that the watch has seen, from which it resumes; empty before the first list. */
   #version = '';
   #mustList = true;
-  /** The last watch broke off: the API server may have come back with an etcd that was restored from a backup. */
+  /**
+   * Whether the last watch connection ended early. Before resuming, the watch must then check that etcd has not been restored from a backup
+   * with lower resource versions.
+   */
   #mustCheck = false;
-  /** The last watch hit the idle timeout, and no event has arrived since. */
+  /** Whether the last watch connection hit the idle timeout, and no event has arrived since. */
   #isSilent = false;
-  /** The version was too old, and no watch has lasted since. */
+  /** Whether the API server has answered 410 Gone (resource version too old), and no watch connection has stayed up for long since. */
   #hasExpired = false;
   #events = 0;
-  /** The number of events apart from bookmarks. */
+  /** The number of ADDED, MODIFIED and DELETED events that the watch has received. */
   #writes = 0;
   #hasMissed = false;
   #connections = 0;
@@ -180,19 +215,19 @@ export class Watch<T> {
     this.#tracked = new WatchedObjectUidTracker(resource.passes ?? (() => true));
   }
 
-  /** Starts to list and watch. The API server need not be reachable yet. */
+  /** Starts listing and watching in the background. The API server need not be reachable yet, because failures are retried. */
   start(): void {
     this.#running ??= this.#run(this.#stopping.signal);
   }
 
-  /** Ends; resolves when the sink will not be called any more. */
+  /** Stops the watch. Resolves when its handler will receive no more calls. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;
     this.#update({ phase: 'stopped', connectedSince: null });
   }
 
-  /** Whether the last comparison with a list has found a write that the watch did not show. */
+  /** Whether the last comparison with a fresh list found a write that the watch had not delivered. */
   get hasMissed(): boolean {
     return this.#hasMissed;
   }
@@ -206,7 +241,8 @@ export class Watch<T> {
       const error = await this.#once(signal);
       if (signal.aborted) return;
       if (error === null) continue;
-      // An API server that is back has forgotten its history. Its first 410 ends the outage, and the list must not wait as if it went on.
+      // A restarted API server has lost its watch history and answers 410 Gone. The first 410 therefore shows that the outage is over, so
+      // the back-off is reset and the new list starts without a long wait.
       if ((error.kind === 'gone' && !this.#hasExpired) || error.reason === deliberateReconnectReason)
         this.#backoff.reset();
       this.#hasExpired ||= error.kind === 'gone';
@@ -217,7 +253,10 @@ export class Watch<T> {
     }
   }
 
-  /** Lists if necessary, then watches once. Resolves to null if the server ended the watch normally. */
+  /**
+   * Lists the collection if necessary, then runs one watch request to its end. Resolves to the error that ended the attempt, or to null if
+   * the API server ended the watch normally.
+   */
   async #once(signal: AbortSignal): Promise<KubeError | null> {
     try {
       if (this.#mustList || (this.#mustCheck && (await this.#isRestored(signal)))) await this.#list(signal);
@@ -226,8 +265,8 @@ export class Watch<T> {
       return null;
     } catch (error) {
       const failure = this.#failureOf(error);
-      // After bad data or an error in the sink, it is unclear what was delivered. Only a new list resolves that.
-      // After a 404, the sink may have dropped its objects.
+      // These errors require a new list. After bad data or an exception in the handler, it is unclear which events were delivered. After a
+      // 404, the handler may have dropped its objects.
       this.#mustList ||= ['gone', 'invalid', 'malformed', 'too-large', 'not-found'].includes(failure.kind);
       return failure;
     } finally {
@@ -236,8 +275,9 @@ export class Watch<T> {
   }
 
   /**
-   * Whether the current version is lower than one already seen. The API server would accept a watch from a future version, and send nothing
-   * until it is reached. A lagging API server does not trigger this, because the version is read from etcd.
+   * Detects a restore of etcd from a backup: the collection's current resource version is then lower than one that the watch has seen. The
+   * API server would accept a watch from such a future version, and send nothing until it is reached. A lagging API server causes no false
+   * alarm, because the current version is read from etcd.
    */
   async #isRestored(signal: AbortSignal): Promise<boolean> {
     return isOlderResourceVersion(
@@ -300,7 +340,7 @@ export class Watch<T> {
     if (wanted.length > 0) this.#sink.listed(wanted);
   }
 
-  /** Watches from the latest version. Resolves to true if the watch lasted for its full timeout. */
+  /** Runs one watch request from the latest seen resource version. Resolves to true if the request lasted for its full `timeoutSeconds`. */
   async #watchOnce(signal: AbortSignal): Promise<boolean> {
     const timeoutSeconds = Math.round(watchSecondsMin * (1 + this.#random()));
     const stream = await this.#client.stream({
@@ -317,8 +357,8 @@ export class Watch<T> {
     try {
       await this.#readEvents(stream);
     } finally {
-      // The back-off is reset only after a watch has lasted, or a server that drops each one after a few events would be asked again at
-      // once.
+      // The back-off is reset only after a watch connection has stayed up for a while. Otherwise an API server that drops every watch after
+      // a few events would be retried without delay.
       if (livedMs() >= stableMs) {
         this.#backoff.reset();
         this.#hasExpired = false;
@@ -328,7 +368,10 @@ export class Watch<T> {
     return livedMs() >= timeoutSeconds * 1000 - timeoutSlackMs;
   }
 
-  /** A socket delivers thousands of events at once to a process that is behind. The pauses let it answer reviews meanwhile. */
+  /**
+   * Reads and handles all events of a watch stream, with short pauses. A process that has fallen behind gets thousands of events at once,
+   * and the pauses let it answer admission requests in between.
+   */
   async #takeAll({ chunks }: KubeStream, over: AbortSignal): Promise<void> {
     const lines = new JsonLinesParser(responseBytesMax);
     const pacer = new WorkTimeSlicer({ clock: this.#clock, sleep: this.#sleep }, over, urgentWorkTimeSlices);
@@ -357,18 +400,24 @@ export class Watch<T> {
     }
   }
 
-  /** Closes a stream on which nothing arrives for the idle timeout. Resolves to whether it had to. */
+  /**
+   * Closes the watch stream if nothing arrives on it for the idle timeout. Resolves to true in that case, and to false if the watch ends
+   * first.
+   */
   async #closeWhenSilent(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     if (!(await this.#untilIdle(this.#idleMs, over))) return false;
     stream.close();
     return true;
   }
 
-  /** Closes a stream that had nothing to send, and resolves to true. It is replaced, because it may have died unnoticed. */
+  /**
+   * Closes a watch stream that has long been silent, if a list shows that it has missed nothing, and then resolves to true. The stream is
+   * replaced without reporting an error, in case its connection has died unnoticed.
+   */
   async #closeWhenQuiet(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     const quietMs = this.#idleMs * quietShare;
     while (await this.#untilIdle(quietMs, over)) {
-      // After a pause of this process, the idle timeout may be due as well.
+      // If this process was paused, the full idle timeout may have passed too. That timeout then closes the watch, so no list is needed.
       if (this.#silentMs >= this.#idleMs) return false;
       const progress = { version: this.#version, tracked: this.#tracked.size };
       if ((await isWatchUpToDate(this.#client, this.#resource, progress, over)) === true) {
@@ -376,18 +425,22 @@ export class Watch<T> {
         stream.close();
         return true;
       }
-      // Meanwhile the missed event arrives, or the idle timeout ends the watch.
+      // The list failed or showed a missed write. During this wait, either the missing event arrives, or the idle timeout ends the watch.
       await this.#sleep(quietMs, over);
     }
     return false;
   }
 
-  /** Closes a stream that has not shown a stored write, and resolves to true. */
+  /**
+   * Periodically compares the watch with a fresh list. If the list shows a write that the watch has not delivered, closes the stream and
+   * resolves to true.
+   */
   async #closeWhenBehind(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     const resource = { ...this.#resource, metadataOnly: true };
     const waited = (ms: number): Promise<boolean> => this.#sleep(ms, over).then(() => !over.aborted);
     let comparedAt = this.#clock.monotonicMs();
-    // The interval is looked up again and again, because it changes with the number of objects.
+    // The loop wakes often and recomputes the interval between comparisons with a list, because that interval depends on the current number
+    // of objects.
     while (this.#compareEveryMs !== undefined && (await waited(eventDelayMs))) {
       const [writes, progress] = [this.#writes, { version: this.#version, tracked: this.#tracked.size }];
       if (this.#clock.monotonicMs() - comparedAt < this.#compareEveryMs(progress.tracked)) continue;
@@ -401,7 +454,7 @@ export class Watch<T> {
     return false;
   }
 
-  /** Resolves to true once nothing has arrived for `ms`, and to false if the watch is over before. */
+  /** Resolves to true once the watch has received nothing for `ms` milliseconds, and to false if the watch ends first. */
   async #untilIdle(ms: number, over: AbortSignal): Promise<boolean> {
     while (!over.aborted) {
       const leftMs = ms - this.#silentMs;
@@ -418,13 +471,13 @@ export class Watch<T> {
 
   #take(value: unknown): void {
     const { type, object: payload } = fieldsOf(value);
-    // An error is no sign of life. It must neither reset the back-off nor end a silence.
+    // An ERROR event does not show that the watch is healthy, so it must neither reset the back-off nor restart the idle timer.
     if (type === 'ERROR') throw kubeErrorFromWatchEvent(payload);
     this.#status.lastEventAt = this.#clock.monotonicMs();
     if (this.#isSilent) this.#sink.connected();
     this.#isSilent = false;
     this.#apply(asText(type), payload);
-    // An event that could not be taken in is no progress either.
+    // The event is counted only after it has been handled, so that an event which throws does not make the watch look healthy.
     this.#events += 1;
   }
 
@@ -437,7 +490,8 @@ export class Watch<T> {
     if (object === null) throw new KubeError('malformed', 'a watch event has no object');
     this.#deliver(type, object);
     this.#writes += 1;
-    // INVARIANT: the version advances only after the sink has received the event.
+    // INVARIANT: the watch's resource version advances only after the handler has received the event, so that resuming never skips an
+    // event.
     this.#version = object.resourceVersion;
   }
 

@@ -1,4 +1,7 @@
-/** Makes client-node's KubeConfig behave like kubectl. All workarounds for their differences are here. */
+/**
+ * Makes the KubeConfig of @kubernetes/client-node behave like kubectl. All workarounds for the differences between that library and kubectl
+ * are in this file.
+ */
 import { readFileSync } from 'node:fs';
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { RequestOptions } from 'node:https';
@@ -26,16 +29,16 @@ import {
   type UserEntry,
 } from './kubeconfig-fields.ts';
 
-/** A context of a kubeconfig with its cluster and its user, as they are written there, but with absolute paths. */
+/** The selected kubeconfig context with its cluster and user entries, as written in the kubeconfig except that file paths are absolute. */
 export interface SelectedKubeconfigContext {
   readonly name: string;
   readonly context: ContextEntry;
   readonly cluster: ClusterEntry;
   readonly user: UserEntry;
-  /** The file that defines the user. */
+  /** The path of the kubeconfig file that defines the context's user. Refreshed OIDC tokens are written back to that file. */
   readonly userFile: string;
   readonly environment: EnvironmentVariables;
-  /** Whether a person may be there to log in. */
+  /** Whether a person may be present for an interactive login: true for CLI commands, false for the webhook server. */
   readonly isAttended: boolean;
 }
 
@@ -48,7 +51,7 @@ export class KubectlCompatibleConfig extends KubeConfig {
   constructor(chosen: SelectedKubeconfigContext) {
     super();
     const { name, context, cluster, user, isAttended } = chosen;
-    // client-node omits the certificate authority if there is no user.
+    // A context without a user gets a dummy user, because @kubernetes/client-node otherwise ignores the cluster's certificate authority.
     const names = { cluster: asText(context.cluster), user: asText(context.user) || 'nobody' };
     const { exec, ...others } = user;
     this.#oidc = oidcLoginOf(chosen);
@@ -72,7 +75,10 @@ export class KubectlCompatibleConfig extends KubeConfig {
     this.#impersonation = impersonationOf(user);
   }
 
-  /** Sets what a request to the API server needs, for port-forwards as well. */
+  /**
+   * Adds the credentials, TLS settings, proxy agent and impersonation headers to the options of a request. Port-forwards use this method
+   * too.
+   */
   override async applyToHTTPSOptions(options: RequestOptions): Promise<void> {
     const user = this.getCurrentUser();
     if (this.#plugin !== null && user !== null) {
@@ -82,14 +88,17 @@ export class KubectlCompatibleConfig extends KubeConfig {
     }
     if (this.#oidc !== null && user !== null)
       this.users = [{ ...user, token: await getOrRefreshIdToken(this.#oidc) }];
-    // client-node keeps its first agent, whose certificates would override those that have been rotated since.
+    // Clear the HTTP agent that @kubernetes/client-node caches, because the agent's old certificates would override rotated certificates.
     (Reflect.get(this, 'agentCache') as Map<string, unknown>).clear();
     await super.applyToHTTPSOptions(options);
     adjustProxyAgent(options, this.getCurrentCluster()?.proxyUrl ?? '');
     options.headers = { ...trimHeaderValues(options.headers), ...this.#impersonation };
   }
 
-  /** Called after a 401. Discards the exec plugin's cached credential. Returns false if there is no plugin. */
+  /**
+   * Discards the exec plugin's cached credential after the API server has answered 401. Returns false if the user has no exec plugin, so
+   * that a retry would not help.
+   */
   renewCredentials(sentMs: number): boolean {
     if (this.#plugin !== null) discardCachedCredential(this.#plugin, sentMs);
     return this.#plugin !== null;
@@ -104,21 +113,25 @@ export function loadInClusterConfig(server?: string): KubeConfig {
   return config;
 }
 
-/** client-node has no settings for the agents that it makes for proxies. */
+/**
+ * Makes the proxy agent of @kubernetes/client-node treat SOCKS and HTTPS proxies as kubectl does. The agent is patched directly, because
+ * the library has no settings for it.
+ */
 function adjustProxyAgent({ agent, ca, rejectUnauthorized }: RequestOptions, proxyUrl: string): void {
   if (typeof agent !== 'object') return;
-  // kubectl lets a SOCKS proxy look up the name, which often only the cluster's network knows.
+  // Like kubectl, let a SOCKS proxy resolve the API server's host name, which often only the cluster's network knows.
   if (proxyUrl.startsWith('socks')) Object.assign(agent, { shouldLookup: false });
   if (!proxyUrl.startsWith('https:')) return;
   const url = new URL(proxyUrl);
   const { host, port } = hostAndPortOfUrl(url);
   const proxyRequestOptions: RequestOptions = {
-    // kubectl checks a proxy's certificate as it checks the cluster's.
+    // Like kubectl, verify an HTTPS proxy's certificate with the cluster's TLS settings.
     ...(ca !== undefined && { ca: [...getCACertificates(), ...[ca].flat()] }),
     ...(rejectUnauthorized === false && { rejectUnauthorized }),
     servername: isIP(host) === 0 ? host : '',
   };
-  // Without a protocol, hpagent still uses TLS, but does not set the host as the server name, which Node rejects for an address.
+  // The proxy is given without a protocol. The library hpagent then still uses TLS, but does not send the host as the TLS server name,
+  // which Node would reject for an IP address.
   const proxy = { hostname: host, port, username: url.username, password: url.password };
   Object.assign(agent, { proxy, proxyRequestOptions });
 }
@@ -127,7 +140,10 @@ function isOidc(user: UserEntry): boolean {
   return user['auth-provider']?.name === 'oidc';
 }
 
-/** The user's OIDC login. Null if the user has no OIDC provider, or has a token, which kubectl prefers. */
+/**
+ * The OIDC login settings of the kubeconfig's user. Null if the user has no `oidc` auth provider, or also has a static token, which kubectl
+ * prefers.
+ */
 function oidcLoginOf({ context, user, userFile, environment }: SelectedKubeconfigContext): OidcLogin | null {
   const hasToken = asText(user.token) !== '' || asText(user.tokenFile) !== '';
   if (!isOidc(user) || hasToken) return null;
@@ -158,14 +174,18 @@ function forClientNode(cluster: ClusterEntry): ClusterEntry {
   const { 'certificate-authority': file, ...others } = cluster;
   return {
     ...others,
-    // If both are set, client-node prefers the file and kubectl the data.
+    // If a cluster has both `certificate-authority` and `certificate-authority-data`, drop the file: kubectl prefers the data, but
+    // @kubernetes/client-node would prefer the file.
     ...(asText(cluster['certificate-authority-data']) === '' && { 'certificate-authority': file }),
-    // Without this flag, client-node rejects http.
+    // The library @kubernetes/client-node rejects an `http:` server unless `insecure-skip-tls-verify` is set.
     ...(asText(cluster.server).startsWith('http:') && { 'insecure-skip-tls-verify': true }),
   };
 }
 
-/** `tokenFile` takes precedence over `token`. client-node rereads the file every minute, but supports it only as an auth provider. */
+/**
+ * Turns a kubeconfig user's `tokenFile` into an auth provider, the only form in which @kubernetes/client-node supports it. The library
+ * rereads the file every minute. As in kubectl, `tokenFile` takes precedence over `token`.
+ */
 function tokenFile(user: UserEntry): UserEntry {
   const file = asText(user.tokenFile);
   return file === ''
@@ -173,7 +193,10 @@ function tokenFile(user: UserEntry): UserEntry {
     : { token: null, 'auth-provider': { name: 'tokenFile', config: { tokenFile: file } } };
 }
 
-/** SOURCE: https://kubernetes.io/docs/reference/config-api/client-authentication.v1/#client-authentication-k8s-io-v1-Cluster */
+/**
+ * Builds the cluster information that an exec plugin receives if `provideClusterInfo` is set.
+ * SOURCE: https://kubernetes.io/docs/reference/config-api/client-authentication.v1/#client-authentication-k8s-io-v1-Cluster
+ */
 function clusterInformation(cluster: ClusterEntry): JsonObject {
   const file = asText(cluster['certificate-authority']);
   const { extensions, ...fields } = cluster;

@@ -11,11 +11,16 @@ import { systemErrorCodeOf } from '../../runtime/errors.ts';
 import { isObject, parseJson, stringFieldsOf, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
 import type { ExecConfig } from './kubeconfig-fields.ts';
 
-/** The `exec` fields of a kubeconfig, and the cluster information to pass to the command, if any. */
+/**
+ * An exec credential plugin: the `exec` fields of a kubeconfig user, and the cluster information to pass to the plugin's command, if any.
+ */
 export interface ExecPlugin {
   readonly exec: ExecConfig;
   readonly cluster: JsonObject | null;
-  /** Whether a person may be there to log in. That needs no terminal: many plugins open a browser, or print a code. */
+  /**
+   * Whether a person may be present for an interactive login. Such a login needs no terminal, because many plugins open a browser or print
+   * a device code.
+   */
   readonly isAttended: boolean;
 }
 
@@ -32,26 +37,42 @@ interface Run {
   readonly credential: Promise<PluginCredential>;
 }
 
-/** LIMIT: kubectl waits for ever, but the codes of a login in a browser usually expire within this time. */
+/**
+ * LIMIT: an interactive login may take 15 minutes. kubectl waits forever, but the codes of a browser login usually expire within this time.
+ */
 export const interactiveLoginTimeoutMs = 15 * 60_000;
-/** LIMIT: all requests of a server wait for the same run, so a plugin that hangs is killed. */
+/**
+ * LIMIT: without a person present, an exec plugin that runs longer than this is killed, because all requests of the process wait for it.
+ */
 const unattendedMs = 60_000;
-/** LIMIT: a person who has cancelled a login is not asked again by the command's next requests. */
+/**
+ * LIMIT: a failed interactive login is cached for this long, so that the command's next requests do not prompt a person who has just
+ * cancelled it.
+ */
 const rejectionMs = 5_000;
-/** LIMIT: the last words of a plugin may arrive just after its end. */
+/**
+ * LIMIT: wait this long for the stderr output of a failed exec plugin, because its error message may arrive just after the process has
+ * exited.
+ */
 const lastWordsMs = 1_000;
 
 const clock = systemClock();
-/** A process-wide cache: a plugin may prompt the user, and a command may load the kubeconfig several times. */
+/**
+ * The credentials from exec plugins, cached for the whole process. A plugin may prompt the user, and must not do so each time that a
+ * command loads the kubeconfig.
+ */
 const runs = new Map<string, Run>();
 
-/** The plugin's credential, cached until it expires. @throws Error with one sentence */
+/**
+ * Runs an exec plugin to get a credential, and caches the credential until it expires. @throws Error whose message is one sentence for the
+ * user
+ */
 export async function getExecPluginCredential(plugin: ExecPlugin): Promise<PluginCredential> {
   const key = JSON.stringify(plugin);
   const cached = runs.get(key);
   if (cached !== undefined) {
     const credential = await cached.credential;
-    // A missing timestamp parses as NaN, so such a credential never expires.
+    // A missing `expirationTimestamp` parses as NaN, so such a credential never expires.
     if (!(Date.parse(credential.expirationTimestamp) <= clock.wallMs())) return credential;
     if (runs.get(key) === cached) runs.delete(key);
   }
@@ -69,7 +90,9 @@ export async function getExecPluginCredential(plugin: ExecPlugin): Promise<Plugi
   }
 }
 
-/** Discards the cached credential, unless the plugin has run since the rejected request was sent. */
+/**
+ * Discards an exec plugin's cached credential after a 401, unless the plugin has run again since the rejected request was sent at `sentMs`.
+ */
 export function discardCachedCredential(plugin: ExecPlugin, sentMs: number): void {
   const key = JSON.stringify(plugin);
   if ((runs.get(key)?.startedMs ?? 0) < sentMs) runs.delete(key);
@@ -101,11 +124,11 @@ async function outputOf(plugin: ExecPlugin, interactive: boolean, information: s
     timeout: isAttended || interactive ? interactiveLoginTimeoutMs : unattendedMs,
     env: { ...process.env, ...Object.fromEntries(env), KUBERNETES_EXEC_INFO: information },
   });
-  // Plugins print login prompts to stderr.
+  // Forward the exec plugin's stderr to the user, because plugins print their login prompts there.
   if (isAttended || process.stderr.isTTY) child.stderr.pipe(process.stderr, { end: false });
   let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (chunk: string) => (stderr += chunk));
-  // A browser that the plugin has opened inherits this pipe, and keeps it open.
+  // A browser that the exec plugin opens inherits the stderr pipe and keeps it open, so the pipe must not keep this process alive.
   if (child.stderr instanceof Socket) child.stderr.unref();
   const { promise: ended, resolve, reject } = Promise.withResolvers<number | null>();
   child.once('error', reject).once('exit', resolve);

@@ -1,6 +1,6 @@
 /**
- * Creates ServiceAccounts, pods that never run, and tokens bound to those pods. The pods exist only so that the API server authenticates a
- * writer with a pod name.
+ * Creates ServiceAccounts, pods that never run, and tokens bound to those pods, for the demo and for policy tests. The pods exist only so
+ * that the API server puts a pod name into the user info of requests with these tokens.
  */
 import { KubeConfig } from '@kubernetes/client-node';
 import {
@@ -32,12 +32,15 @@ export type RbacSubject =
   | { readonly kind: 'ServiceAccount'; readonly namespace: string; readonly name: string }
   | { readonly kind: 'User'; readonly apiGroup: 'rbac.authorization.k8s.io'; readonly name: string };
 
-/** A pod with the uid that its tokens carry. */
+/** A pod to which ServiceAccount tokens can be bound. A bound token carries the pod's name and uid. */
 export interface TokenBoundPod extends NamespacedName {
   readonly uid: string;
 }
 
-/** LIMIT: the API server looks pods up in a cache, which catches up within moments. */
+/**
+ * LIMIT: wait this long for the API server to accept a new pod-bound token. The API server looks the pod up in a cache, which catches up
+ * within moments.
+ */
 const authenticatedMs = 10_000;
 
 export async function createServiceAccount(
@@ -65,7 +68,7 @@ export async function grantRole(
   );
 }
 
-/** Creates a pod of a ServiceAccount. It is never scheduled. */
+/** Creates a pod that runs as the given ServiceAccount but is never scheduled, so that tokens can be bound to it. */
 export async function createUnscheduledPod(
   admin: KubeClient,
   { namespace, name }: NamespacedName,
@@ -80,7 +83,7 @@ export async function createUnscheduledPod(
         serviceAccountName: account,
         schedulerName: 'nobody',
         automountServiceAccountToken: false,
-        // The namespace may enforce the restricted Pod Security Standard.
+        // The pod needs this security context in namespaces that enforce the restricted Pod Security Standard.
         // SOURCE: https://kubernetes.io/docs/concepts/security/pod-security-standards/#restricted
         securityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
         containers: [
@@ -116,7 +119,7 @@ export async function requestToken(
   return request.status?.token ?? '';
 }
 
-/** A config for the same cluster that authenticates with `token`. */
+/** Builds a kubeconfig for the same cluster as `config`, but authenticating with the bearer token `token`. */
 export function kubeConfigWithToken(config: KubeConfig, token: string): KubeConfig {
   const cluster = config.getCurrentCluster();
   const other = new KubeConfig();
@@ -124,7 +127,7 @@ export function kubeConfigWithToken(config: KubeConfig, token: string): KubeConf
   return other;
 }
 
-/** Resolves once the API server accepts the credentials of `client`, which are those of `who`. */
+/** Polls until the API server accepts the credentials of `client`. `who` names the client's user in the timeout message. */
 export async function untilAuthenticated(
   client: KubeClient,
   who: string,
@@ -151,7 +154,10 @@ export async function isAllowedByRbac(client: KubeClient, access: ResourceAccess
   return review.status?.allowed === true;
 }
 
-/** Resolves once the API server accepts the credentials of `client`, which are those of `who`, and RBAC grants it `access`. */
+/**
+ * Polls until the API server accepts the credentials of `client` and RBAC grants it `access`. `who` names the client's user in the timeout
+ * message.
+ */
 export async function waitUntilRbacAllows(
   client: KubeClient,
   access: ResourceAccess,

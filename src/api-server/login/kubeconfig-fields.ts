@@ -1,6 +1,7 @@
 /**
- * The fields of a kubeconfig that lockwarden reads. Contexts, clusters and users stay as they are written, because client-node and exec
- * plugins read their other fields. The settings that only lockwarden reads are checked here.
+ * Types for the kubeconfig fields that lockwarden reads. Contexts, clusters and users are passed on unchanged, because
+ * @kubernetes/client-node and exec plugins read their other fields. Only the `exec` and OIDC settings, which lockwarden handles itself, are
+ * validated here.
  * SOURCE: https://kubernetes.io/docs/reference/config-api/kubeconfig.v1/
  */
 import { asList, stringFieldsOf, type Unchecked } from '../../core/locks/json.ts';
@@ -31,7 +32,7 @@ export type UserEntry = Unchecked<{
   'as-user-extra': Record<string, readonly string[]>;
 }>;
 
-/** The name of an item in the lists of a kubeconfig. */
+/** The `name` of an item in a kubeconfig list, such as `contexts`, `clusters` or `users`. Empty if the item has none. */
 export function kubeconfigEntryName(item: unknown): string {
   return stringFieldsOf(item, ['name']).name;
 }
@@ -65,7 +66,7 @@ const oidcKeys = [
   'idp-certificate-authority-data',
 ] as const;
 
-/** The `config` of the auth provider `oidc`. A setting that is missing is empty. */
+/** The `config` of a kubeconfig's `oidc` auth provider. A missing setting is an empty string. */
 export type OidcSettings = Readonly<Record<(typeof oidcKeys)[number], string>>;
 
 export function parseOidcSettings(config: unknown): OidcSettings {

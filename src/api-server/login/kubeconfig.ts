@@ -1,6 +1,6 @@
 /**
- * Chooses the cluster and the user as kubectl does: an explicit file, else every file of `KUBECONFIG`, else the
- * home directory's, else the ServiceAccount of the pod. Nothing else is guessed, so no cluster is touched by accident.
+ * Loads the kubeconfig in kubectl's order of precedence: the file of `--kubeconfig`, else the files in `KUBECONFIG`, else `~/.kube/config`,
+ * else the pod's ServiceAccount. There is no other fallback, so that no cluster is touched by accident.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -23,25 +23,31 @@ import {
   type UserEntry,
 } from './kubeconfig-fields.ts';
 
-/** Where a kubeconfig is looked for. `environment` and `home` default to those of the process. */
+/**
+ * The options that say where to look for a kubeconfig. `environment` and `home` default to the process's environment variables and home
+ * directory.
+ */
 export interface KubeconfigSource {
-  /** `--kubeconfig`: this file and no other. */
+  /** The value of `--kubeconfig`. If it is set, no other kubeconfig file is read. */
   readonly file?: string | undefined;
-  /** `--context`, else the file's current context. */
+  /** The value of `--context`. Default: the kubeconfig's current context. */
   readonly context?: string | undefined;
-  /** Instead of the server of the context's cluster. */
+  /** An API server URL that overrides the `server` of the context's cluster. */
   readonly server?: string;
-  /** False for a server, which must not wait for a person to log in. Default: true. */
+  /**
+   * Whether a person may be present for an interactive login. False for the webhook server, which must never wait for a login. Default:
+   * true.
+   */
   readonly isAttended?: boolean;
   readonly environment?: EnvironmentVariables;
   readonly home?: string;
 }
 
-// SOURCE: https://kubernetes.io/docs/tasks/run-application/access-api-from-pod/
+// SOURCE: the path of a pod's ServiceAccount token, https://kubernetes.io/docs/tasks/run-application/access-api-from-pod/
 const podTokenFile = '/var/run/secrets/kubernetes.io/serviceaccount/token';
 
 /**
- * Loads the chosen context and validates it, without sending a request. Other contexts may be broken.
+ * Loads the kubeconfig and validates the selected context, without sending a request. Mistakes in other contexts are ignored.
  *
  * @throws LockwardenError `KubeconfigMissing` or `KubeconfigUnsupported`
  */
@@ -73,7 +79,7 @@ function kubeconfigFiles(source: KubeconfigSource, environment: EnvironmentVaria
   return existsSync(inHome) ? [inHome] : [];
 }
 
-/** A file and its content, which is an empty object if the file is empty. */
+/** The path of a kubeconfig file and its parsed content. An empty file gives an empty object. */
 interface Kubeconfig {
   readonly file: string;
   readonly content: KubeconfigFile;
@@ -124,7 +130,8 @@ function chooseContext(
     throw missing(`the context \`${name}\` names the user \`${userName}\`, which the kubeconfig lacks`);
   const url = serverUrl(server, clusterName);
   checkUser(user, userName);
-  // Credentials go over plain http only with `insecure-skip-tls-verify`. kubectl never sends them that way.
+  // Credentials are sent over plain HTTP only if the cluster sets `insecure-skip-tls-verify`. kubectl never sends credentials over plain
+  // HTTP.
   const isSafe = url.protocol === 'https:' || cluster['insecure-skip-tls-verify'] === true;
   const ownProxy = asText(cluster['proxy-url']);
   const proxy = ownProxy === '' ? proxyUrlForServer(url, environment) : ownProxy;
@@ -143,7 +150,7 @@ function chooseContext(
   });
 }
 
-/** The named context, cluster or user, from the first file that defines it. */
+/** Finds a context, cluster or user by name. As in kubectl, the first kubeconfig file that defines the name wins. */
 function findEntry(
   files: readonly Kubeconfig[],
   kind: 'context' | 'cluster' | 'user',
@@ -158,7 +165,10 @@ function findEntry(
 
 const pathKeys = ['certificate-authority', 'client-certificate', 'client-key', 'tokenFile'];
 
-/** Paths are relative to the file that has them. A command without a slash is looked for on the PATH. */
+/**
+ * Makes the file paths in a kubeconfig entry absolute; they are relative to the folder of their kubeconfig file. An exec command without a
+ * slash stays unchanged, because it is looked up on the PATH.
+ */
 function withAbsolutePaths(value: JsonObject, folder: string): JsonObject {
   const absolute = Object.entries(value).map(([key, each]) => {
     const command = key === 'exec' ? asText(asUnchecked<ExecConfig>(each).command) : '';
@@ -169,7 +179,10 @@ function withAbsolutePaths(value: JsonObject, folder: string): JsonObject {
   return Object.fromEntries(absolute) as JsonObject;
 }
 
-/** The cluster's URL. If it has no scheme, kubectl uses https only if the cluster has TLS settings. */
+/**
+ * The API server URL of a kubeconfig cluster. If `server` has no scheme, the URL uses https only if the cluster has TLS settings, as in
+ * kubectl.
+ */
 function serverOf(cluster: ClusterEntry): string {
   const server = asText(cluster.server);
   if (server === '' || server.includes('://')) return server;
@@ -192,16 +205,21 @@ function checkProxy(proxy: string | null, origin: string): void {
   );
 }
 
-/** Rejects unsupported users. With an unknown auth provider, client-node would send requests without credentials. */
+/**
+ * Throws if a kubeconfig user has settings that lockwarden does not support. With an unknown auth provider, @kubernetes/client-node would
+ * silently send requests without credentials.
+ */
 function checkUser(user: UserEntry, userName: string): void {
   const impersonated = [asList(user['as-groups']), Object.keys(fieldsOf(user['as-user-extra']))].flat();
-  // kubectl rejects this too. Otherwise the command would run with the full permissions of a user who wanted fewer.
+  // Like kubectl, reject `as-groups` or `as-user-extra` without `as`. Otherwise the command would impersonate nobody, and run with the
+  // user's full permissions.
   if (impersonated.length > 0 && asText(user.as) === '')
     throw unsupported(
       `the user \`${userName}\` has groups or extra fields to impersonate, but no \`as\`; name a user there`,
     );
   const provider = asText(user['auth-provider']?.name);
-  // The gcp and azure providers left kubectl in 1.26; client-node runs their commands synchronously.
+  // The auth providers gcp and azure are not supported: kubectl removed them in 1.26, and @kubernetes/client-node would block the process
+  // while it runs their commands.
   if (['', 'oidc', 'exec', 'tokenFile'].includes(provider)) return;
   throw unsupported(
     `the user \`${userName}\` authenticates through \`${provider}\`, which is not supported; use an exec plugin, a token or a client certificate`,

@@ -1,6 +1,7 @@
 /**
- * The `oidc` auth provider of a kubeconfig. client-node's cannot refresh a token, and stores nothing. Its library, openid-client, also
- * rejects providers that kubectl accepts, such as those whose metadata names another issuer.
+ * Implements a kubeconfig's `oidc` auth provider, including the token refresh. The implementation in @kubernetes/client-node cannot refresh
+ * a token and stores nothing. Its dependency openid-client also rejects providers that kubectl accepts, such as those whose metadata names
+ * another issuer.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/plugin/pkg/client/auth/oidc/oidc.go
  */
 import * as http from 'node:http';
@@ -20,9 +21,9 @@ import type { OidcSettings } from './kubeconfig-fields.ts';
 
 export interface OidcLogin {
   readonly place: KubeconfigUserLocation;
-  /** The provider's `config`, as it was when the kubeconfig was loaded. */
+  /** The `config` of the `oidc` auth provider, as it was when the kubeconfig was loaded. */
   readonly settings: OidcSettings;
-  /** The certificate authority and the proxy for an address of the provider. */
+  /** Returns the HTTPS options, with the certificate authority and the proxy, for a request to a URL of the OIDC provider. */
   readonly routeTo: (url: URL, settings: OidcSettings) => Promise<https.RequestOptions>;
 }
 
@@ -36,18 +37,24 @@ interface Answer {
 
 type Ask = (url: URL, post?: { form: Record<string, string>; auth?: string }) => Promise<Answer>;
 
-/** LIMIT: a token is refreshed this long before it expires, as by kubectl, so that it does not expire on its way. */
+/** LIMIT: an ID token is refreshed this long before it expires, as in kubectl, so that it does not expire while a request is in flight. */
 const marginMs = 10_000;
-/** LIMIT: a provider that is given up too early may have replaced the refresh token all the same. */
+/**
+ * LIMIT: requests to the OIDC provider have a long timeout. After a timeout, the provider may still have replaced the refresh token, and
+ * the new token would be lost.
+ */
 const answerMs = 60_000;
-/** LIMIT: as many redirects as kubectl follows. */
+/** LIMIT: the request for the OIDC discovery document follows as many redirects as kubectl does. */
 const redirectsMax = 10;
 
 const clock = systemClock();
-/** One refresh at a time for the whole process, because many providers accept a refresh token only once. */
+/**
+ * The refreshed ID token of each kubeconfig user, or the refresh in flight. The whole process shares one refresh, because many OIDC
+ * providers accept a refresh token only once.
+ */
 const tokens = new Map<string, Promise<string>>();
 
-/** An ID token that has not expired. @throws Error with one sentence */
+/** Returns the user's OIDC ID token, after refreshing it if it has expired. @throws Error whose message is one sentence for the user */
 export async function getOrRefreshIdToken(login: OidcLogin): Promise<string> {
   const key = JSON.stringify(login.place);
   const cached = tokens.get(key);
@@ -67,13 +74,13 @@ function isFresh(token: string): boolean {
   try {
     return Number(decodeJwt(token).exp) * 1000 > clock.wallMs() + marginMs;
   } catch {
-    // A missing or damaged token is refreshed like an expired one.
+    // A missing or undecodable ID token counts as expired, so that it is refreshed.
     return false;
   }
 }
 
 async function refresh({ place, routeTo }: OidcLogin): Promise<string> {
-  // kubectl may have used up the refresh token since the kubeconfig was loaded.
+  // Read the tokens from the kubeconfig file again, because kubectl may have used up the refresh token since this process loaded the file.
   const settings = readStoredOidcSettings(place);
   if (isFresh(settings['id-token'])) return settings['id-token'];
   for (const key of ['refresh-token', 'idp-issuer-url', 'client-id'] as const)
@@ -81,7 +88,7 @@ async function refresh({ place, routeTo }: OidcLogin): Promise<string> {
       throw new Error(`its OIDC token has expired, and it has no \`${key}\`; log in again`);
   const ask: Ask = async (url, post) => send(url, await routeTo(url, settings), post);
   const fresh = await exchange(await tokenEndpoint(settings['idp-issuer-url'], ask), settings, ask);
-  // Store a new refresh token even if the answer is of no other use: the old one may be void.
+  // Store a new refresh token even if the OIDC provider sent no ID token, because the old refresh token may have become invalid.
   await storeTokens(place, fresh);
   if (fresh['id-token'] === '')
     throw new Error('the OIDC provider sent no ID token; log in again with the scope `openid`');
@@ -99,7 +106,10 @@ async function tokenEndpoint(issuer: string, ask: Ask): Promise<URL> {
   throw new Error(`\`${issuer}\` names no token endpoint; check \`idp-issuer-url\``);
 }
 
-/** Providers want the client's secret either in a header or in the form. kubectl tries both, in this order. */
+/**
+ * Exchanges the refresh token for new tokens. OIDC providers want the client secret either in the Authorization header or in the form body,
+ * so both are tried in that order, as in kubectl.
+ */
 async function exchange(endpoint: URL, settings: OidcSettings, ask: Ask): Promise<OidcTokens> {
   const [id, secret] = [settings['client-id'], settings['client-secret']];
   const form = { grant_type: 'refresh_token', refresh_token: settings['refresh-token'] };

@@ -13,22 +13,26 @@ import {
 } from './kubeconfig-fields.ts';
 
 export interface KubeconfigUserLocation {
-  /** The first file that defines the user. */
+  /** The path of the first kubeconfig file that defines the user. */
   readonly file: string;
   readonly user: string;
 }
 
-/** An empty token leaves the stored one as it is. */
+/** The OIDC tokens to write to a kubeconfig. An empty string leaves the stored token unchanged. */
 export type OidcTokens = Readonly<Record<'id-token' | 'refresh-token', string>>;
 
-/** LIMIT: kubectl holds its lock for one write. A lock that lasts for two seconds was left by a crash. */
+/**
+ * LIMIT: wait about two seconds for the kubeconfig's lock file. kubectl holds that file for a single write, so a file that lasts longer was
+ * left by a crash.
+ */
 const lockAttempts = 40;
 const lockPauseMs = 50;
 
 /**
- * The provider's current settings. Call this before a refresh, which voids the old token.
+ * Reads a user's current OIDC settings from the kubeconfig file, and checks that the file is writable. Call this function before a token
+ * refresh, because a refresh invalidates the old refresh token.
  *
- * @throws Error if new tokens could not be stored
+ * @throws Error if refreshed tokens could not be written to the file
  */
 export function readStoredOidcSettings(place: KubeconfigUserLocation): OidcSettings {
   try {
@@ -40,7 +44,10 @@ export function readStoredOidcSettings(place: KubeconfigUserLocation): OidcSetti
   }
 }
 
-/** Writes in place, as kubectl does, so that links and permissions stay. Comments stay too. @throws Error */
+/**
+ * Writes refreshed OIDC tokens into the kubeconfig file. Like kubectl, it overwrites the file in place, so that symlinks and file
+ * permissions are kept. YAML comments are kept too. @throws Error
+ */
 export async function storeTokens(place: KubeconfigUserLocation, tokens: OidcTokens): Promise<void> {
   const unlock = await lock(place.file);
   try {
@@ -63,7 +70,7 @@ function open({ file, user }: KubeconfigUserLocation): {
 } {
   const text = decodeText(readFileSync(file));
   const isJson = parseJson(text) !== undefined;
-  // `failsafe` takes every value for a text, so each is written back as it was spelled.
+  // YAML's `failsafe` schema reads every value as a string, so each value is written back exactly as it was spelled.
   const document = parseDocument(text, { schema: isJson ? 'json' : 'failsafe', uniqueKeys: false });
   const content: KubeconfigFile = fieldsOf(document.toJS());
   const index = asList(content.users).findIndex((each) => kubeconfigEntryName(each) === user);
@@ -77,7 +84,8 @@ function unstorable({ file }: KubeconfigUserLocation, cause: unknown): string {
 }
 
 /**
- * Takes kubectl's lock if it can, and resolves to its release. The caller writes in any case, because a lost refresh token logs the user out.
+ * Tries to create the lock file that kubectl uses for a kubeconfig, and resolves to a function that removes it. If locking fails, the
+ * caller writes anyway, because a lost refresh token would log the user out.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/tools/clientcmd/loader.go (lockFile)
  */
 async function lock(file: string): Promise<() => void> {
