@@ -1,13 +1,19 @@
-/** Tells the locks of add-ons in `kube-system` from those of the control plane. The defaults exclude both, so this only shapes advice. */
+/**
+ * Tells the locks of add-ons in `kube-system` from the locks of the control plane. lockwarden excludes both kinds from protection by
+ * default, so the distinction affects only the advice that commands print.
+ */
 import { matchesAnyName } from '../core/known-programs.ts';
 import type { LockRef } from '../core/lock.ts';
 import { unenforcedLockNames } from './built-in.ts';
 
 export const addOnNamespace = 'kube-system';
-/** The command that prints a policy for the locks of add-ons. */
+/** The CLI command that lists the locks in `kube-system`, and prints a ready-made policy that would protect those of add-ons. */
 export const listAddOnLocksCommand = `lockwarden locks -n ${addOnNamespace}`;
 
-/** The elections and heartbeats of Kubernetes itself, and those that distributions and providers name after themselves. */
+/**
+ * Name patterns of the control plane's locks in `kube-system`: the Leases of Kubernetes' own components, and those named after a
+ * distribution or a cloud provider.
+ */
 const controlPlaneNames: readonly string[] = [
   'kube-scheduler',
   'kube-controller-manager',
@@ -31,8 +37,8 @@ export function isControlPlaneLock({ namespace, name }: Named): boolean {
 }
 
 /**
- * Whether a lock in `kube-system` belongs to an add-on. Locks that are taken early by design do not count, because a policy with their
- * names would reject their programs.
+ * Whether a lock in `kube-system` belongs to an add-on and can be recommended for protection. Locks whose programs take them over before
+ * expiry by design do not count, because a policy that named such a lock would break its program.
  */
 export function isAddOnLock(lock: Named): boolean {
   return (
@@ -43,8 +49,8 @@ export function isAddOnLock(lock: Named): boolean {
 }
 
 /**
- * A warning for every policy in `kube-system`. The webhook selects namespaces and not names, so it holds for a policy about a single lock
- * too.
+ * The warning to print with any policy for a lock in `kube-system`. A webhook configuration selects namespaces and not object names, so
+ * even a policy for one lock makes the API server call lockwarden for the whole namespace.
  */
 export const kubeSystemWebhookWarning =
   'A policy for any lock in kube-system adds that whole namespace to the webhook’s selector. Some providers, such as Google for GKE, call that unsafe, so check the rules of yours. Renewals are not sent, and other writes to its locks wait at most 2 s for lockwarden.';

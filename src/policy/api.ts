@@ -1,10 +1,10 @@
 /**
- * The policy API, `lockwarden.dev/v1alpha1`. This is the only source of its TypeScript types, its runtime validation, the CRDs'
- * OpenAPI schemas (crd.ts) and the JSON Schemas for editors. `kubectl explain` shows the descriptions.
+ * Defines the policy API, `lockwarden.dev/v1alpha1`, as zod schemas. They are the only source of the API's TypeScript types, its runtime
+ * validation, the CRDs' OpenAPI schemas (crd.ts) and the JSON Schemas for editors. `kubectl explain` shows the descriptions.
  *
- * An absent field inherits from a less specific policy, and finally from the built-in defaults. So a field has a default only if it
- * is set together with its parent object. Defaults and `x-kubernetes-` keys are copied into the CRDs, and only the API server
- * applies them: code that reads a policy must not rely on them.
+ * An absent field inherits from a less specific policy, and finally from the built-in defaults. So a field has a schema default only if it
+ * is inherited together with its parent object. Only the API server applies the defaults and the `x-kubernetes-` keys, so code that reads a
+ * policy must not rely on them.
  */
 import { z } from 'zod';
 import { lockKinds } from '../core/lock.ts';
@@ -14,21 +14,24 @@ import { durationRegexSource } from './duration.ts';
 export const apiGroup = 'lockwarden.dev';
 export const apiVersion = `${apiGroup}/v1alpha1`;
 
-/** LIMIT: the API server accepts no longer name. */
+/** LIMIT: a name or name pattern in a policy may have 253 characters, the most that the API server accepts for an object name. */
 const nameMaxLength = 253;
-/** LIMIT: lists should stay readable. For more entries, use a pattern or another policy. */
+/** LIMIT: a list in a policy may have this many items, so that it stays readable. For more items, use a pattern or another policy. */
 const listMaxItems = 64;
-/** LIMIT: keeps expressions simple, and bounds their run time. */
+/** LIMIT: a CEL expression in a policy may have this many characters, which keeps it simple and helps to bound its run time. */
 const expressionMaxLength = 1024;
 
-/** Actions for a lock whose holder has died, mildest first. */
+/**
+ * The values of a policy's `deadHolder.action`, which says what to do with a lock whose holder has died, from the least to the most
+ * aggressive.
+ */
 export const deadHolderActions = ['Wait', 'Record', 'Release', 'ReleaseSilent'] as const;
 
 const reasonNames = Object.keys(violationReasonDescriptions) as [ViolationReason, ...ViolationReason[]];
 
 const enforcement = z.enum(enforcementActions);
 
-/** A pattern for names: lower case, digits, `-`, `.`, and `*` for any run of characters. */
+/** The schema of a name pattern in a policy: lower-case letters, digits, `-`, `.`, and `*` as a wildcard for any run of characters. */
 const namePattern = z
   .string()
   .min(1)
@@ -50,12 +53,15 @@ const duration = (description: string): z.ZodOptional<z.ZodString> =>
 const expression = (description: string): z.ZodString =>
   z.string().min(1).max(expressionMaxLength).describe(description);
 
-/** A CEL validation rule for the API server. lockwarden also rejects such values itself, or makes them harmless. */
+/**
+ * Adds a CEL rule to the CRD's `x-kubernetes-validations`. Only the API server evaluates the rule, so lockwarden's own code also rejects
+ * the invalid values, or makes them harmless.
+ */
 function validation(rule: string, message: string): z.GlobalMeta {
   return { 'x-kubernetes-validations': [{ rule, message }] };
 }
 
-/** Marks a list whose entries are unique by `key`. */
+/** Marks a list in the CRD as `x-kubernetes-list-type: map`, so that its items must be unique by the field `key`. */
 function keyedBy(key: string): z.GlobalMeta {
   return { 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': [key] };
 }
@@ -356,7 +362,7 @@ const status = z
   })
   .describe('The state of the policy, as observed by lockwarden.');
 
-/** The names and schemas of a custom resource kind. */
+/** Describes one of lockwarden's custom resource kinds, with the names and schemas from which its CRD is generated. */
 export interface CustomKindDefinition {
   readonly kind: string;
   readonly plural: string;
@@ -392,7 +398,10 @@ export type LockPolicySpec = z.infer<typeof localSpec>;
 export type ClusterLockPolicySpec = z.infer<typeof clusterSpec>;
 export type PolicyStatus = z.infer<typeof status>;
 
-/** An object of one of lockwarden's kinds, as the API server sends it. Its spec is unchecked input until it is parsed. */
+/**
+ * One of lockwarden's custom resources, such as a LockPolicy, as the API server sends it. Its `spec` must be treated as unvalidated input
+ * until it is parsed.
+ */
 export interface CustomResourceObject<Status> {
   readonly apiVersion?: string;
   readonly kind?: string;
@@ -410,7 +419,10 @@ export interface CustomResourceObject<Status> {
   readonly status?: Status;
 }
 
-/** The place of a kind in the API, and the type of its objects. It fits `Resource` of the client, which this folder may not import. */
+/**
+ * The group version and plural name of a custom resource, and the type of its objects. The interface duplicates `Resource` in
+ * api-server/paths.ts, which the policy folder may not import.
+ */
 export interface CustomResourceEndpoint<Status> {
   readonly apiVersion: string;
   readonly plural: string;

@@ -1,6 +1,7 @@
 /**
- * The defaults that apply without a policy: which objects are not election locks, and which clients take live locks on purpose.
- * They depend only on names, never on content that a writer can put into an object.
+ * The defaults that apply to a lock without a policy: which namespaces and Leases are excluded from protection, and which locks only get
+ * warnings because their clients take them over early by design. The defaults depend only on names, never on content that a writer can put
+ * into an object.
  */
 import {
   matchesAnyName,
@@ -21,14 +22,15 @@ import type { Labels } from './selector.ts';
 export const nodeLeaseNamespace = 'kube-node-lease';
 
 /**
- * A label on lockwarden's own namespace that sets the default enforcement. A policy needs its CRD, which the API server serves only
- * seconds after it was applied. A label exists from the start, so an installation with `Audit` never rejects anything.
+ * The label on lockwarden's own namespace that sets the cluster's default enforcement (Deny, Warn or Audit). A policy could not do that
+ * from the first moment, because the API server serves a new CRD only after some seconds. With the label, an installation with `Audit`
+ * never rejects anything.
  */
 export const enforcementLabel = 'lockwarden.dev/enforcement';
 
 /**
- * The default enforcement that a namespace's labels set, or `unlabelled` without the label. An unknown value means `Audit`, because it must
- * not cause rejections.
+ * Reads the default enforcement (Deny, Warn or Audit) from the labels of lockwarden's namespace, and returns `unlabelled` if the label is
+ * missing. An unknown label value counts as `Audit`, so that a typo causes no rejections.
  */
 export function defaultEnforcementFromLabels(labels: Labels, unlabelled: Enforcement = 'Deny'): Enforcement {
   const value = labels[enforcementLabel] ?? unlabelled;
@@ -39,7 +41,10 @@ export function isNodeLease({ kind, namespace }: LockRef): boolean {
   return kind === 'Lease' && namespace === nodeLeaseNamespace;
 }
 
-/** The namespaces that are excluded by default. A wrong rejection there could take down the control plane, the nodes or their volumes. */
+/**
+ * The namespaces whose locks lockwarden does not protect by default. A wrong rejection there could take down the control plane, the nodes
+ * or their volumes.
+ */
 export const excludedNamespaces: readonly string[] = [
   'kube-system',
   'kube-public',
@@ -53,27 +58,42 @@ export const excludedNamespaces: readonly string[] = [
  */
 export const openShiftNamespacePrefix = 'openshift-';
 
-/** Whether the locks of a namespace are judged only if a ClusterLockPolicy gives its full name. */
+/**
+ * Whether a namespace, such as `kube-system`, is excluded by default. lockwarden checks writes to its locks only if a ClusterLockPolicy
+ * lists the namespace by its exact name.
+ */
 export function isExcludedNamespace(namespace: string): boolean {
   return excludedNamespaces.includes(namespace) || namespace.startsWith(openShiftNamespacePrefix);
 }
 
-/** Leases that elect nobody, in any namespace. `namespace` is where they usually are. */
+/**
+ * The names of Leases that known programs use for something other than leader election. lockwarden ignores these names in every namespace
+ * by default; `namespace` is where the program is usually installed.
+ */
 export const nonElectionLeases: readonly { readonly namespace: string; readonly name: string }[] =
   knownProgramsWithBehavior('ElectsNobody').flatMap(({ namespace, locks }) =>
     locks.map((name) => ({ namespace, name })),
   );
 
-/** The Istio locks that candidates take from each other by priority, but that are recognised only in Istio's usual namespace. */
+/**
+ * The name pattern of locks that Istio's candidates deliberately take from a live holder of lower priority. The pattern is recognised only
+ * in Istio's usual namespace.
+ */
 export const istioPreemptibleLocks = {
   namespace: knownRuleBreakingPrograms.Istio.namespace,
   pattern: knownRuleBreakingPrograms.Istio.locksAtHome,
 };
 
-/** The locks that candidates take from each other by priority, in any namespace. */
+/**
+ * The name patterns of locks that candidates deliberately take from a live holder of lower priority. These patterns are recognised in every
+ * namespace.
+ */
 const priorityLocks = knownProgramsWithBehavior('TakesByPriority').flatMap(({ locks }) => locks);
 
-/** Patterns of the lock names whose takeovers are not rejected in any namespace, unless a policy names them. */
+/**
+ * The name patterns of locks whose takeovers lockwarden does not reject in any namespace, unless a policy selects them by name: locks that
+ * are taken by priority, and Leases that are not used for elections.
+ */
 export const unenforcedLockNames: readonly string[] = [
   ...priorityLocks,
   ...nonElectionLeases.map(({ name }) => name),
@@ -96,19 +116,22 @@ const warnOnly: Settings = {
   },
 };
 
-/** The settings of a lock without a policy; null: it is excluded. */
+/** The default settings for a lock that no policy covers. Null if the lock is excluded from protection by default. */
 export function builtInSettings(lock: LockRef, ownNamespace: string): Settings | null {
   if (isExcludedOrOwnNamespace(lock.namespace, ownNamespace)) return null;
   if (nonElectionLeases.some(({ name }) => name === lock.name)) return null;
   return isIstioLock(lock) ? warnOnly : builtInDefaults;
 }
 
-/** Whether a namespace is excluded by default and never waits for lockwarden. */
+/**
+ * Whether a namespace is lockwarden's own or is excluded by default, like `kube-system`. The webhook never fails closed in these
+ * namespaces.
+ */
 export function isExcludedOrOwnNamespace(namespace: string, ownNamespace: string): boolean {
   return namespace === ownNamespace || isExcludedNamespace(namespace);
 }
 
-/** Why a lock without effective settings is excluded, as a clause for messages. */
+/** Explains why lockwarden does not check writes to an excluded lock, as a phrase for use in a message. */
 export function whyExcluded(lock: LockRef, ownNamespace: string): string {
   const { namespace } = lock;
   if (isForeignLockInOwnNamespace(lock, ownNamespace)) return 'it is in lockwarden’s own namespace';

@@ -1,6 +1,7 @@
 /**
- * How the API server calls lockwarden for the locks of a namespace. A webhook configuration selects namespaces, not single locks.
- * So if the policy of one lock asks to inspect renewals or to fail closed, that applies to its whole namespace.
+ * Works out, for each namespace, whether the API server sends renewals to the webhook and whether the webhook fails closed. A webhook
+ * configuration selects namespaces, not single locks. So if the policy of one lock sets `inspectRenewals` or `failurePolicy: Fail`, that
+ * setting applies to the lock's whole namespace.
  */
 import { lockKinds, type LockKind } from '../core/lock.ts';
 import {
@@ -19,16 +20,19 @@ export interface NamespacesWithWebhookSettings extends Pick<EffectivePolicy, 're
   readonly namespaces: readonly string[];
 }
 
-/** How the webhook is called for each namespace. A namespace in none of the lists gets the default: skip renewals and fail open. */
+/**
+ * The namespaces that need other webhook settings than the default. By default, the API server sends no renewals to the webhook, and the
+ * webhook fails open.
+ */
 export interface NamespacesByWebhookSettings {
-  /** Namespaces whose writes are not sent to the webhook, including lockwarden's own. */
+  /** The namespaces for which the API server does not call the webhook at all, including lockwarden's own namespace. */
   readonly unguarded: readonly string[];
   readonly special: readonly NamespacesWithWebhookSettings[];
 }
 
 /**
- * Groups namespaces by how their policies want the webhook to be called for these kinds of lock. The result is sorted, so equal policies
- * give equal classes.
+ * Groups namespaces by the webhook settings (`inspectRenewals` and `failurePolicy`) that their policies require for the given kinds of
+ * lock. The result is sorted, so that the same policies always give the same webhook configuration.
  */
 export function groupNamespacesByWebhookSettings(
   store: PolicyStore,
@@ -43,8 +47,8 @@ export function groupNamespacesByWebhookSettings(
 }
 
 /**
- * Caches the classes, because the leader asks every second. Nothing is computed while the store is unchanged, and a change computes only
- * its own namespace again.
+ * Caches the grouping of namespaces by webhook settings, because the leading replica asks for it every second. Nothing is recomputed while
+ * the policies are unchanged, and a change recomputes only the affected namespace.
  */
 const byStore = new WeakMap<
   PolicyStore,
@@ -79,8 +83,8 @@ function classesOf(
     { renewals: 'skip', failurePolicy: 'Fail', namespaces: byClass['skip Fail'] ?? [] },
     { renewals: 'inspect', failurePolicy: 'Ignore', namespaces: byClass['inspect Ignore'] ?? [] },
   ];
-  // A namespace selector cannot match a prefix. So until a new namespace of OpenShift is listed here, lockwarden is called, and allows
-  // everything there.
+  // A namespace selector cannot match the prefix `openshift-`, so each such namespace is excluded by name. Until a new OpenShift namespace
+  // is in that list, the API server calls the webhook for it, and the webhook allows every write.
   const system = new Set([...excludedNamespaces, ...[...store.namespaces].filter(isExcludedNamespace)]);
   return {
     unguarded: [...[...system].filter((name) => !isNamed(store, name, lockKinds)), ownNamespace].sort(),
@@ -103,9 +107,9 @@ function classOf(store: PolicyStore, namespace: string, kinds: readonly LockKind
 }
 
 /**
- * Whether `inspectRenewals` or `failurePolicy: Fail` applies to some lock of a namespace. A policy must turn it on for that lock, and each
- * policy that would override this must exclude the lock or be stopped by a floor. If these patterns have too many overlaps, the option is
- * on, so that no team escapes a floor by adding patterns.
+ * Whether `inspectRenewals` or `failurePolicy: Fail` applies to at least one possible lock name in a namespace. That is so if a policy
+ * turns the option on for the name, and every overriding policy excludes the name or is overruled by a floor. If the name patterns overlap
+ * in too many ways to check, the option counts as on, so that no team escapes a floor by adding patterns.
  */
 function isOn(
   policies: readonly Policy[],
@@ -121,13 +125,17 @@ function isOn(
     ? policies.flatMap(({ spec }) => (spec.floor && spec.match?.names) ?? [])
     : [];
   const lists = [[...named], ofFloors, ...turningOff.map(({ spec }) => spec.match?.excludeNames ?? [])];
-  // LIMIT: each overlap is resolved with all policies. This adds a sixteenth to the work that limits.ts allows.
+  // LIMIT: only this many overlaps of name patterns are checked, because each overlap is resolved against all policies. The check then adds
+  // a sixteenth to the work that the quotas in limits.ts allow a namespace to cause.
   const limits = { overlaps: Math.min(256, 2_048 / policies.length), steps: 50_000 };
   const { patterns, leftOut } = patternsWithTheirOverlaps(lists, limits);
   return leftOut.length > 0 || patterns.some((pattern) => !named.has(pattern) && isOnFor(pattern));
 }
 
-/** Whether a ClusterLockPolicy for Leases gives the exact name of this namespace, which is excluded by default. */
+/**
+ * Whether a ClusterLockPolicy that covers Leases lists this namespace by its exact name. Only such a policy turns on protection in a
+ * namespace that is excluded by default, like `kube-system`.
+ */
 export function isNamespaceNamedByLeasePolicy(store: PolicyStore, namespace: string): boolean {
   return isNamed(store, namespace, ['Lease']);
 }
@@ -139,7 +147,10 @@ function isNamed(store: PolicyStore, namespace: string, kinds: readonly LockKind
   return naming.some(({ scope }) => scope.kinds.some((kind) => kinds.includes(kind)));
 }
 
-/** The Leases that are known to elect nobody, and that no policy names: in any namespace, or else in their usual one. */
+/**
+ * The well-known Leases that are not used for leader election, and that no policy selects by name. A result without `namespace` holds for
+ * all namespaces. If a policy selects the name somewhere, the result holds only for the Lease's usual namespace.
+ */
 export function nonElectionLeasesWithoutPolicy(
   store: PolicyStore,
 ): readonly { namespace?: string; name: string }[] {

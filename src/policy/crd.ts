@@ -10,7 +10,7 @@ export interface CustomResourceDefinition {
   readonly spec: object;
 }
 
-/** A column of `kubectl get`. */
+/** Builds an item of a CRD's `additionalPrinterColumns`, which is a column in the output of `kubectl get`. */
 export function printerColumn(name: string, jsonPath: string, description: string, type = 'string'): object {
   return { name, type, description, jsonPath };
 }
@@ -37,7 +37,10 @@ const policyColumns: readonly object[] = [
   printerColumn('Age', '.metadata.creationTimestamp', 'How long the policy has existed.', 'date'),
 ];
 
-/** The CRD of a kind, by default with the columns for policies. `kubectl get lockwarden` lists all kinds. */
+/**
+ * Builds the CRD for one of lockwarden's kinds, by default with the printer columns for policies. Every CRD is in the category
+ * `lockwarden`, so `kubectl get lockwarden` lists the objects of all kinds.
+ */
 export function crdOf(apiKind: CustomKindDefinition, columns = policyColumns): CustomResourceDefinition {
   const { kind, plural, shortName, scope } = apiKind;
   return {

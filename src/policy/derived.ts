@@ -1,14 +1,21 @@
 /**
- * A value that the leader derives from all policies. It is computed when it is read after a change, unless changes have used up their
- * share of the leader's time. Then the previous value is kept for a few seconds.
+ * Caches a value that the leading replica computes from all policies, and limits the CPU time spent on it. The value is recomputed on the
+ * first read after a policy has changed. If frequent changes have used up the time budget, the stale value is returned for a few more
+ * seconds.
  */
 import type { PolicyStore } from './store.ts';
 
-/** LIMIT: computing takes a twentieth of the leader's time, however often a tenant changes its policies. */
+/**
+ * LIMIT: recomputing a value from the policies may take a twentieth of the leading replica's time, however often a tenant changes its
+ * policies.
+ */
 const timeFactor = 20;
-/** LIMIT: the first three seconds of computing cause no delay. That is ten changes of the costliest policies that a namespace may have. */
+/**
+ * LIMIT: the rate limit on recomputing allows a burst of three seconds of CPU time. That is enough for ten changes of the costliest
+ * policies that a namespace may have.
+ */
 const burstMs = 3_000 * timeFactor;
-/** LIMIT: the derived value lags behind the policies by at most this time. */
+/** LIMIT: the rate limit may delay recomputing a value after a policy change by at most this time. */
 const restMsMax = 10_000;
 
 export class RateLimitedPolicyComputation<Value> {
@@ -16,7 +23,10 @@ export class RateLimitedPolicyComputation<Value> {
   readonly #clock: { monotonicMs(): number };
   readonly #compute: () => Value;
   #known: { readonly version: number; readonly value: Value } | null = null;
-  /** The state of the rate limit: when the computing so far would have ended at the sustained rate. */
+  /**
+   * The state of the rate limiter: the time at which the CPU time spent on recomputing will have been paid back at the allowed long-term
+   * rate.
+   */
   #caughtUpAt = -Infinity;
 
   constructor(store: Pick<PolicyStore, 'version'>, clock: { monotonicMs(): number }, compute: () => Value) {
@@ -25,7 +35,10 @@ export class RateLimitedPolicyComputation<Value> {
     this.#compute = compute;
   }
 
-  /** The current value. If it is out of date, `dueInMs` says when to read again; otherwise that is Infinity. */
+  /**
+   * Returns the value computed from the policies. If the rate limit has left the value stale, `dueInMs` says when to read again; otherwise
+   * `dueInMs` is Infinity.
+   */
   read(): { readonly value: Value; readonly dueInMs: number } {
     const { version } = this.#store;
     if (this.#known?.version === version) return { value: this.#known.value, dueInMs: Infinity };

@@ -1,8 +1,11 @@
-/** Durations as people write them in policies, test suites and flags, and as Go prints them: `500ms`, `1h30m`, `720h0m0s`. */
+/** Parses durations in Go's notation, as used in policies, policy test files and flags: `500ms`, `1h30m`, `720h0m0s`. */
 
 const unitsMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 
-/** The duration syntax of policies and suites. Valid as a regular expression in both JavaScript and the API server. */
+/**
+ * The regular expression for a duration such as `1m30s` in policies and policy test files. It must be valid both in JavaScript and as a CRD
+ * `pattern` in the API server.
+ */
 export const durationRegexSource = String.raw`(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+`;
 
 /** Parses a duration into milliseconds. Null if the text is not a duration. */

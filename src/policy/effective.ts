@@ -36,7 +36,7 @@ import { describePolicy, isPolicyRefString, type PolicyRef } from './policy-ref.
 
 export type PolicyFieldName = keyof PolicyValues | 'conditions';
 
-/** Policies that are equally specific and disagree. */
+/** A conflict between policies that cover a lock equally specifically, but set different values for one field. */
 export interface PolicyFieldConflict {
   readonly field: PolicyFieldName;
   readonly between: readonly PolicyRef[];
@@ -55,7 +55,7 @@ export interface ReplacedInheritedField {
 export interface ValueOverruledByFloor {
   readonly field: FieldLimitedByFloor | RuleEnforcementFieldName;
   readonly policy: Policy;
-  /** The floor's name, as `floor of clusterlockpolicy/NAME`. */
+  /** The floor that overruled the value, as messages name it: `floor of clusterlockpolicy/NAME`. */
   readonly floor: string;
   readonly cluster: MergedPolicyValues;
 }
@@ -67,9 +67,15 @@ export interface EffectivePolicy {
   readonly deadHolder: DeadHolderSettings;
   /** The policies that cover the lock, from the least to the most specific. */
   readonly policies: readonly PolicyRef[];
-  /** The policy or floor that each value comes from. Absent fields come from the built-in defaults. */
+  /**
+   * For each field of a lock's effective settings, the name of the policy or floor that supplied the value. Fields that are not in the map
+   * come from the built-in defaults.
+   */
   readonly sources: ReadonlyMap<PolicyFieldName, string>;
-  /** For rules that no policy sets by name: the policy whose `enforcement` or `profile` last changed them. Absent if none did. */
+  /**
+   * For each rule (a reason for rejection, such as `PrematureTakeover`) that no policy lists in `rules`: the policy whose `enforcement` or
+   * `profile` last changed how the rule is enforced. Absent if no rule was changed in that way.
+   */
   readonly changedBy?: ReadonlyMap<ViolationReason, string>;
   readonly conflicts: readonly PolicyFieldConflict[];
   readonly replaced?: readonly ReplacedInheritedField[];
@@ -84,7 +90,10 @@ const unordered = (): number => 0;
 
 export type RuleEnforcementFieldName = `rules[${ViolationReason}]`;
 
-/** If equally specific policies disagree, the value with the highest priority wins, then the first policy. */
+/**
+ * Ranks the values of each policy field, to settle conflicts between equally specific policies. The value with the highest rank wins; on a
+ * tie, the first policy wins.
+ */
 const priorities: {
   readonly [F in SingleValuedPolicyField | RuleEnforcementFieldName]: (value: PolicyValues[F]) => number;
 } = {
@@ -101,12 +110,15 @@ const priorities: {
   exempt: unordered,
   message: unordered,
   inspectRenewals: Number,
-  // Here the milder value wins: a conflict must neither block a cluster nor release a lock.
+  // For `failurePolicy` and `deadHolder`, the milder value wins a conflict between policies, because a conflict must neither make the
+  // webhook fail closed nor release a lock early.
   failurePolicy: (policy) => Number(policy === 'Ignore'),
   deadHolder: ({ action }) => -deadHolderActions.indexOf(action),
 };
 
-/** The fields that set the enforcement of all rules at once. */
+/**
+ * The policy fields that set the enforcement (Deny, Warn or Audit) of all rules at once, unlike `rules`, which sets it for single rules.
+ */
 const generalFields = ['profile', 'enforcement'] as const;
 const otherFields = (Object.keys(priorities) as (keyof PolicyValues)[]).filter(
   (field) => !generalFields.some((each) => each === field),
@@ -124,28 +136,33 @@ interface Snapshot {
 }
 
 /**
- * Builds the effective settings of a lock. Apply the groups of equally specific policies from the least to the most specific, then call
- * `build` once.
+ * Merges the policies that cover a lock into the lock's effective settings. Call `applyGroup` for each group of equally specific policies,
+ * from the least to the most specific, then call `build` once.
  */
 export class EffectivePolicyBuilder {
   readonly #base: Settings;
   readonly #values: ValuesSetByOnePolicy = {};
-  /** The values that the last policy to set a field has replaced. */
+  /** For each policy field, the inherited value that the most specific policy to set the field has replaced. */
   readonly #inherited: ValuesSetByOnePolicy = {};
-  /** The values of the ClusterLockPolicies alone, if a LockPolicy follows them. */
+  /**
+   * The merged values of the ClusterLockPolicies, saved before the first LockPolicy is applied. Undefined if no LockPolicy covers the lock.
+   */
   #ofCluster: ValuesSetByOnePolicy | undefined;
   readonly #policies: Policy[] = [];
   readonly #sources = new Map<PolicyFieldName, string>();
   readonly #changedBy = new Map<ViolationReason, string>();
-  /** The policy that has set each field, whatever a floor makes of it. */
+  /** For each field, the most specific policy that has set it, even if a floor later overrules the value. */
   readonly #setters = new Map<PolicyFieldName, Policy>();
   readonly #conflicts: PolicyFieldConflict[] = [];
   readonly #replaced: ReplacedInheritedField[] = [];
   readonly #overruled: ValueOverruledByFloor[] = [];
-  /** The state before the first LockPolicy, if there is a floor. */
+  /**
+   * The merged values of the ClusterLockPolicies and the policies that they come from, saved before the first LockPolicy is applied. Set
+   * only if a ClusterLockPolicy has a floor.
+   */
   #cluster: Snapshot | undefined;
 
-  /** @param ceiling the strictest enforcement, unless a policy sets another */
+  /** @param ceiling the cluster's default enforcement (Deny, Warn or Audit). No rule is enforced more strictly, unless a policy says so */
   constructor(base: Settings, ceiling: Enforcement) {
     this.#base = base;
     if (ceiling !== 'Deny') {
@@ -155,7 +172,7 @@ export class EffectivePolicyBuilder {
         if (enforcementSeverity[base.enforcement[reason]] > enforcementSeverity[ceiling])
           this.#changedBy.set(reason, source);
     }
-    // The built-in settings relax some rules for Istio.
+    // Carry over the rules that the built-in defaults relax for this lock, such as only warning of early takeovers of Istio's locks.
     for (const [reason, field] of rules)
       if (base.enforcement[reason] !== compatibleEnforcementProfile[reason])
         this.#values[field] = milderEnforcement(base.enforcement[reason], ceiling);
@@ -171,7 +188,11 @@ export class EffectivePolicyBuilder {
       this.#pick(group, field, priorities[field] as (value: unknown) => number);
   }
 
-  /** @param isKeptInspected whether a floor keeps renewals inspected in the lock's namespace (`keepsInspection`) */
+  /**
+   * Applies the floors, and returns the lock's effective settings.
+   *
+   * @param isKeptInspected whether a floor overrules a LockPolicy's `inspectRenewals: false` in the lock's namespace
+   */
   build(isKeptInspected: boolean): EffectivePolicy {
     const wanted = this.#snapshot();
     const { origins, floors } = this.#applyFloors(wanted);
@@ -201,8 +222,9 @@ export class EffectivePolicyBuilder {
   }
 
   /**
-   * Whether a policy itself sets `DuplicateIdentity` to `Deny`, or a floor keeps such a rule of the cluster. The built-in value is `Deny`
-   * too, so a floor that only restores that value does not count.
+   * Whether a policy explicitly asks to reject a second pod that uses the holder's identity: it sets the rule `DuplicateIdentity` to
+   * `Deny`, or a floor keeps such a rule of a ClusterLockPolicy. The built-in value is `Deny` too, but does not count, even if a floor
+   * restores it.
    */
   deniesDuplicates(): boolean {
     const field = 'rules[DuplicateIdentity]';
@@ -214,7 +236,10 @@ export class EffectivePolicyBuilder {
     );
   }
 
-  /** The policies that have replaced a longer tolerance, or other exemptions. Values that a floor has restored do not count. */
+  /**
+   * Finds the policies that have shortened the inherited `tolerance` (how early a takeover is allowed) or replaced the inherited
+   * exemptions, each with the value that it replaced. Values that a floor has restored do not count.
+   */
   #tightened({ tolerance, exempt }: MergedPolicyValues): readonly SettingsBeforeStricterPolicy[] {
     const earlier = [this.#inherited, this.#ofCluster];
     const toleranceMs = Math.max(...earlier.map((layer) => layer?.tolerance ?? 0));
@@ -232,7 +257,10 @@ export class EffectivePolicyBuilder {
     ];
   }
 
-  /** Enforcement and profile override the single rules of less specific policies too. */
+  /**
+   * Applies the `enforcement` or `profile` of a group of equally specific policies. Either field also resets the per-rule settings
+   * (`rules`) inherited from less specific policies.
+   */
   #pickForAllRules(group: readonly Policy[], general: (typeof generalFields)[number]): void {
     if (group.every(({ layer }) => layer[general] === undefined)) return;
     const before = this.#enforcement();
@@ -247,7 +275,10 @@ export class EffectivePolicyBuilder {
     }
   }
 
-  /** Sets a field to the group's value, if it has one. */
+  /**
+   * Sets one field from a group of equally specific policies, if any of them sets the field. If they disagree, the value with the highest
+   * priority wins, and the conflict is recorded.
+   */
   #pick<F extends keyof PolicyValues>(
     group: readonly Policy[],
     field: F,
@@ -267,7 +298,10 @@ export class EffectivePolicyBuilder {
       this.#conflicts.push({ field, between: setters.map(({ ref }) => ref), winner: winner.ref });
   }
 
-  /** Floors limit the values of LockPolicies, also those that a lower floor has raised. Values of ClusterLockPolicies stay. */
+  /**
+   * Applies the floors of the ClusterLockPolicies, one after another, to the values that LockPolicies have set. A stricter floor also
+   * raises a value that a milder floor has raised already. Values that ClusterLockPolicies have set are never changed.
+   */
   #applyFloors(wanted: Snapshot): {
     readonly origins: Origins;
     readonly floors: readonly PolicyFloorSettings[];
@@ -297,7 +331,8 @@ export class EffectivePolicyBuilder {
       }
       return clusterValuesToCheckUnderFloor(under, tolerance, ofFloor) ?? [];
     });
-    // A takeover that the floor's check rejects too is blamed on the ClusterLockPolicy. Any other is due to the team's shorter tolerance.
+    // If a LockPolicy has shortened the `tolerance`, rejections of early takeovers name that LockPolicy as their cause. A takeover that is
+    // too early for the cluster's tolerance too is attributed to the ClusterLockPolicy by the floor's separate check.
     const setter = team.tolerance < cluster.tolerance ? this.#setters.get('tolerance') : undefined;
     if (setter !== undefined)
       for (const reason of aboutTolerance) origins[reason] = describePolicy(setter.ref);
@@ -332,7 +367,10 @@ export class EffectivePolicyBuilder {
     }
   }
 
-  /** The LockPolicy that determines the enforcement of a rule, if there is one. */
+  /**
+   * The LockPolicy whose `rules`, `enforcement` or `profile` decides how a rule is enforced for the lock. Undefined if a ClusterLockPolicy
+   * or the defaults decide that.
+   */
   #localSetterOf(reason: ViolationReason): Policy | undefined {
     const own = this.#setters.get(`rules[${reason}]`);
     const general =
@@ -416,12 +454,12 @@ function isSame(a: unknown, b: unknown): boolean {
   return a === b || (isObject(a) && isObject(b) && textOf(a) === textOf(b));
 }
 
-/** Caches the JSON of values, which can be long lists, and are compared again for each set of policies. */
+/** Caches the JSON text of policy values. Values can be long lists, and are compared again for each combination of policies. */
 const texts = new WeakMap<object, string>();
 
 /**
- * A policy's value as text, for comparison. A holder expression counts only by its source text, which is its message, and not by its name
- * or policy.
+ * Serializes the value of a policy field, to compare it with another policy's value. The name and owning policy of a `holderExpression` are
+ * left out, so that two policies with the same expression text count as equal.
  */
 function textOf(value: object): string {
   const text =

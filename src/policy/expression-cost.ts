@@ -1,31 +1,44 @@
 /**
- * Limits the work of CEL expressions while they are checked and run. Tenants write them, and one thread answers the reviews of all tenants. The length of an
- * expression is no limit: `cel.bind` and `+` double a list with a few characters. Steps are counted, not time, so a busy machine decides the same.
+ * Limits the cost of type-checking and evaluating the CEL expressions in policies, because tenants write them and one thread answers the
+ * admission requests of all tenants. Limiting an expression's length is not enough: `cel.bind` and `+` double a list with a few characters.
+ * The cost is counted in steps rather than time, so that the result does not depend on the machine's load.
  */
 import type { ASTNode, Environment } from '@marcbachmann/cel-js';
 
-/** The steps that are left. Several evaluations can share them. */
+/** The number of steps that CEL evaluations may still take. Several evaluations can share one budget. */
 export interface CelStepBudget {
   steps: number;
 }
 
-/** LIMIT: two nested loops over 64 groups take about half of this. */
+/**
+ * LIMIT: the CEL expressions that check one write may take this many steps together. Two nested loops over a user's 64 groups take about
+ * half of the budget.
+ */
 export const celEvaluationStepsMax = 100_000;
 /**
- * LIMIT: the length of a string or list in an expression. `join` and `lastIndexOf` take time in the product of two lengths, and cannot be
- * interrupted.
+ * LIMIT: a string or list in a CEL evaluation may be this long. The run time of `join` and `lastIndexOf` grows with the product of two
+ * lengths, and they cannot be interrupted.
  */
 const lengthMax = 2_048;
-/** LIMIT: the library parses durations in cubic time. */
+/** LIMIT: the string passed to CEL's `duration()` must be short, because the CEL library parses durations in cubic time. */
 const durationLengthMax = 32;
-/** LIMIT: the steps charged for a slow operation, such as an error with its stack trace or a conversion to a time zone. */
+/**
+ * LIMIT: a slow operation in a CEL evaluation, such as creating an error with its stack trace or converting to a time zone, costs this many
+ * steps of the budget.
+ */
 const slowSteps = 500;
-/** LIMIT: a step reads about 16 characters. A search in a long string may compare each pair of them. */
+/**
+ * LIMIT: a string in a CEL evaluation costs one step for every 16 characters, plus a quadratic part, because a search in a long string may
+ * compare each pair of characters.
+ */
 const stepsForText = (length: number): number => length / 16 + (length / 64) ** 2;
 
 const tooCostly = new Error('the expression is too costly');
 
-/** LIMIT: types may be as deep as a map of lists of strings. The CEL library never forgets a type, so their number must be bounded. */
+/**
+ * LIMIT: CEL types may nest only as deeply as a map of lists of strings. The CEL library caches every type forever, so the number of
+ * possible types must be bounded.
+ */
 const typeDepthMax = 2;
 const keyTypes = ['string', 'int', 'uint', 'double', 'bool', 'dyn'];
 
@@ -33,7 +46,7 @@ interface CelType {
   readonly kind: string;
   readonly name: string;
   readonly valueType?: CelType;
-  /** The type without a `dyn()` around it. */
+  /** The CEL type without any `dyn()` wrapper. */
   readonly unwrappedType: CelType;
 }
 
@@ -48,7 +61,7 @@ interface Evaluator {
   run: (node: ASTNode, context: unknown) => unknown;
 }
 
-/** Counts the steps of all expressions of one environment. */
+/** Hooks into the evaluator of a CEL environment to count evaluation steps, and aborts an evaluation that exceeds its budget. */
 export class CelCostMeter {
   #budget: CelStepBudget = { steps: 0 };
 
@@ -65,14 +78,15 @@ export class CelCostMeter {
         this.#spendOn(value);
         return value;
       } catch (error) {
-        // A CEL loop goes on after an error, so each error must cost steps.
+        // A CEL loop such as `exists` continues after an error in one iteration, and errors are slow, so each error must be charged to the
+        // step budget.
         this.#spend(slowSteps);
         throw error;
       }
     };
   }
 
-  /** @throws Error if the evaluation needs more than the budget has left */
+  /** Runs a CEL evaluation, and charges its steps to `budget`. @throws Error if the evaluation needs more steps than the budget has left */
   within<T>(budget: CelStepBudget, evaluate: () => T): T {
     this.#budget = budget;
     return evaluate();
@@ -83,7 +97,7 @@ export class CelCostMeter {
     if (this.#budget.steps < 0) throw tooCostly;
   }
 
-  /** A value costs its size, because the next operator may read all of it. */
+  /** Charges the step budget for the size of an intermediate CEL value, because the next operator may read the whole value. */
   #spendOn(value: unknown, max = lengthMax): void {
     if (typeof value === 'string' || value instanceof Uint8Array)
       this.#spend(value.length > max ? Infinity : stepsForText(value.length));
@@ -95,7 +109,10 @@ export class CelCostMeter {
   }
 }
 
-/** Keeps types small. Otherwise each `.map(x, {x: x})` doubles the size of one. Values that are nested deeper are checked when they are used. */
+/**
+ * Makes the CEL type checker treat deeply nested list and map types as `dyn`. Otherwise each `.map(x, {x: x})` would double the size of a
+ * type. The types of deeper values are checked at run time instead.
+ */
 function limitTypes(registry: Registry): void {
   const listOf = registry.getListType.bind(registry);
   const mapOf = registry.getMapType.bind(registry);
@@ -113,14 +130,17 @@ function depthOf({ unwrappedType: { valueType } }: CelType): number {
   return valueType === undefined ? 0 : 1 + depthOf(valueType);
 }
 
-/** Variables such as `requester` are instances of classes. Only the fields that are read from them count. */
+/**
+ * Whether a value is a CEL map, whose entries all count towards the evaluation cost. Variables such as `requester` are class instances and
+ * not maps, so only the fields that an expression reads from them count.
+ */
 function isCelMap(value: unknown): value is object {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
 }
 
 /**
- * Gets the CEL library's evaluator, so that steps can be counted: the library has no cost limit of its own. It hands its evaluator to
- * macros, and evaluates each subexpression with `run`.
+ * Gets hold of the CEL library's internal evaluator, so that its steps can be counted; the library has no cost limit of its own. The
+ * library exposes the evaluator only to macros, so this function registers and runs a dummy macro.
  */
 function evaluatorOf(environment: Environment): Evaluator {
   let found: unknown;

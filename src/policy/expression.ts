@@ -1,20 +1,25 @@
 /**
- * CEL expressions of policies, evaluated on a `DecisionView`. Compilation checks their types, size and loop nesting, so an accepted
- * expression cannot fail on an absent field. expression-cost.ts limits its run time.
+ * Compiles the CEL expressions in policies, which are evaluated on a description of a write to a lock. Compilation checks their types, size
+ * and loop nesting, so an accepted expression cannot fail on an absent field. expression-cost.ts limits their run time.
  */
 import { Environment, type ASTNode } from '@marcbachmann/cel-js';
 import type { LockWriteForCel } from '../core/view.ts';
 import { CelCostMeter, celEvaluationStepsMax, type CelStepBudget } from './expression-cost.ts';
 import { matchesPattern } from './pattern.ts';
 
-/** A compiled expression, or the error as a lower-case clause. */
+/** The result of compiling a policy's CEL expression: a function that evaluates it, or an error message in lower case. */
 export type CompiledExpression =
   | { readonly ok: true; readonly holds: (view: LockWriteForCel) => boolean | null }
   | { readonly ok: false; readonly why: string };
 
-/** LIMIT: three times the size of the longest shipped expression. */
+/**
+ * LIMIT: the syntax tree of a CEL expression may have this many nodes, three times as many as the longest expression that lockwarden ships.
+ */
 const nodesMax = 300;
-/** LIMIT: two nested loops over lists of 64 take about 4,000 steps; three would take 260,000. */
+/**
+ * LIMIT: loops in a CEL expression may nest two deep. Two nested loops over lists of 64 items take about 4,000 iterations; three would take
+ * 260,000.
+ */
 const nestedLoopsMax = 2;
 
 const record = { held: 'bool', holder: 'string', leaseDurationSeconds: 'double', transitions: 'int' };
@@ -47,14 +52,17 @@ const environment = new Environment({
   );
 
 const meter = new CelCostMeter(environment);
-/** All expressions that judge one view share a budget, so more policies buy a tenant no more time. */
+/**
+ * The remaining CEL step budget for each write that is being checked. All expressions for one write share the budget, so a tenant gains no
+ * CPU time by adding policies.
+ */
 const budgets = new WeakMap<LockWriteForCel, CelStepBudget>();
 
-/** Accepts only expressions that are fully typed and return a bool. */
+/** Compiles a policy's CEL expression. The expression is accepted only if it passes the type check and returns a bool. */
 export function compileExpression(expression: string): CompiledExpression {
   try {
     const parsed = environment.parse(expression);
-    // The size comes first, because checking types is work too.
+    // The expression's complexity is checked before its types, because type-checking a complex expression is costly too.
     const rejected = rejection(parsed.ast, 0);
     if (rejected !== null) return { ok: false, why: rejected };
     const checked = parsed.check();
@@ -83,17 +91,21 @@ function evaluate(
   }
 }
 
-/** The CEL library treats a number as a double. An int must be a bigint. */
+/**
+ * Converts the lock's transition count to a bigint, because the CEL library treats a JavaScript number as a double and only a bigint as an
+ * int.
+ */
 function typed(view: LockWriteForCel['before']): object {
   return { ...view, transitions: BigInt(Math.trunc(view.transitions)) };
 }
 
 const loops: readonly string[] = ['all', 'exists', 'exists_one', 'map', 'filter'];
 
-/** Why an expression could take too long, or null. */
+/** Explains why a CEL expression is rejected as too costly: it uses `matches`, or nests loops too deeply. Null if it is acceptable. */
 function rejection(node: ASTNode, loopsAround: number): string | null {
   const name = node.op === 'rcall' || node.op === 'call' ? node.args[0] : '';
-  // JavaScript's regular expressions backtrack, so one from a policy could block the process.
+  // CEL's `matches` is rejected, because JavaScript's regular expressions backtrack, and a tenant's regular expression could block the
+  // process.
   if (name === 'matches') return '`matches` is not offered; use startsWith, endsWith, contains or like';
   const inside = loopsAround + (node.op === 'rcall' && loops.includes(name) ? 1 : 0);
   if (inside > nestedLoopsMax) return `loops are nested deeper than ${nestedLoopsMax}`;
@@ -104,7 +116,7 @@ function rejection(node: ASTNode, loopsAround: number): string | null {
   return null;
 }
 
-/** The direct subexpressions of a node. */
+/** The direct subexpressions of a node in a CEL syntax tree. */
 export function subexpressionsOf({ args }: ASTNode): readonly ASTNode[] {
   const isNode = (value: unknown): value is ASTNode =>
     typeof value === 'object' && value !== null && 'op' in value;

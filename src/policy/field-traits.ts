@@ -1,17 +1,29 @@
-/** What each field of a policy means for floors, for `lint` and for the stand-in. A new field does not compile without its row. */
+/**
+ * A table of the properties of each policy field that floors, `lockwarden lint` and the stand-in depend on. A new policy field does not
+ * compile until it has a row in the table.
+ */
 import type { ViolationReason } from '../core/reasons.ts';
 import type { SingleValuedPolicyField } from './policy.ts';
 
 interface FieldTraits {
-  /** The rules that reject only what the field asks for. The policy that sets the field is responsible for them. */
+  /**
+   * The rules that exist only to enforce this policy field, such as `CandidateNotAllowed` for `candidates`. Their rejections are attributed
+   * to the policy that sets the field.
+   */
   readonly configures: readonly ViolationReason[];
-  /** A rule reads the value. So under a floor, a write must satisfy the cluster's value as well as the team's. */
+  /**
+   * Whether writes are checked against the value of this policy field. Under a floor, a write must then satisfy the ClusterLockPolicies'
+   * value as well as the LockPolicy's value.
+   */
   readonly isChecked: boolean;
-  /** The field has several parts and is replaced as a whole, so `lint` names the inherited parts that a policy drops. */
+  /**
+   * Whether the policy field has subfields but overrides the inherited value as a whole. `lockwarden lint` then warns of the inherited
+   * subfields that a policy drops.
+   */
   readonly hasParts: boolean;
-  /** The field can reject a candidate however long it waits, and so leave a lock without a leader. */
+  /** Whether the policy field can reject a candidate even after the lease has expired, and so leave a lock without a leader. */
   readonly locksOut: boolean;
-  /** The field can let a takeover pass that the stand-in would otherwise reject. */
+  /** Whether the policy field can allow a takeover that the stand-in would otherwise reject. */
   readonly relaxes: boolean;
 }
 
@@ -19,7 +31,8 @@ const fieldTraits = {
   profile: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: true },
   enforcement: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: true },
   tolerance: { configures: [], isChecked: true, hasParts: false, locksOut: false, relaxes: true },
-  // A floor replaces the team's exemptions or allows them, so there is nothing to check twice.
+  // A floor either allows a LockPolicy's exemptions or replaces them with the cluster's, so writes need no second check against the
+  // cluster's `exempt`.
   exempt: { configures: [], isChecked: false, hasParts: true, locksOut: false, relaxes: true },
   leaseDuration: {
     configures: ['LeaseDurationOutOfBounds'],
@@ -50,7 +63,10 @@ const fieldTraits = {
 
 type Trait = Exclude<keyof FieldTraits, 'configures'>;
 
-/** The policy fields that have a trait. Code that must handle each of them is keyed by this type. */
+/**
+ * The names of the policy fields for which the property `T` is true in the table of field traits. A record keyed by this type does not
+ * compile unless it handles all those fields.
+ */
 export type FieldWithTrait<T extends Trait> = {
   [F in SingleValuedPolicyField]: (typeof fieldTraits)[F][T] extends true ? F : never;
 }[SingleValuedPolicyField];
@@ -65,7 +81,7 @@ export function rulesConfiguredByField(field: SingleValuedPolicyField): readonly
   return fieldTraits[field].configures;
 }
 
-/** For each rule that needs configuration, the policy field without which it rejects nothing. */
+/** Maps each rule that rejects nothing by default to the policy field that activates it, such as `CandidateNotAllowed` to `candidates`. */
 export const configuringFieldByRule: ReadonlyMap<ViolationReason, SingleValuedPolicyField> = new Map(
   singleFields.flatMap((field) => rulesConfiguredByField(field).map((reason) => [reason, field] as const)),
 );

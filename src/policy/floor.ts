@@ -1,9 +1,11 @@
 /**
- * Under a floor of `Deny`, no LockPolicy lets a write pass that the ClusterLockPolicies reject, except as the floor allows by its tolerance,
- * rules and exemptions. Under a milder floor, such a write at least gets a warning or a record.
+ * Applies the floor of a ClusterLockPolicy to the values of LockPolicies. Under a floor of `Deny`, no LockPolicy can allow a write that the
+ * ClusterLockPolicies reject, except as the floor's `toleranceMax`, `rules` and `exemptions` permit. Under a floor of `Warn` or `Audit`,
+ * such a write is at least warned of or recorded.
  *
- * A floor replaces the values that a LockPolicy must not have. That is not always enough: under `Warn`, a team's bounds reject while the
- * cluster's bounds warn. So a decision also checks the write against the cluster's values (`FloorCheck`).
+ * A floor replaces the LockPolicy values that are too weak, but one value cannot always express both policies: under `Warn`, the
+ * LockPolicy's lease duration bounds may reject while the cluster's bounds only warn. So each write is also checked against the
+ * ClusterLockPolicies' values (`PolicyFloorSettings`).
  */
 import {
   allViolationReasons,
@@ -29,16 +31,22 @@ import {
 
 export type FloorSpec = NonNullable<ClusterLockPolicySpec['floor']>;
 
-/** The policy fields whose values a floor limits. `profile` and `enforcement` are limited through the rules that they set. */
+/**
+ * The policy fields whose values a floor restricts directly. `profile` and `enforcement` are not among them, because a floor instead
+ * restricts the enforcement of each rule that they affect.
+ */
 export type FieldLimitedByFloor = Exclude<SingleValuedPolicyField, 'profile' | 'enforcement' | 'message'>;
 
-/** The values of some policies, completed by the defaults. */
+/** The values that result from merging the policies that cover a lock, with the built-in defaults for fields that no policy sets. */
 export interface MergedPolicyValues extends Pick<PolicyValues, FieldLimitedByFloor> {
   readonly rules: Settings['enforcement'];
   readonly conditions: Settings['conditions'];
 }
 
-/** A floor, the values of the ClusterLockPolicies alone, and the values with the LockPolicies. */
+/**
+ * The inputs for applying a floor to a lock's settings: the floor, the merged values of the ClusterLockPolicies alone (`cluster`), and the
+ * values after the namespace's LockPolicies are merged in too (`team`).
+ */
 export interface FloorWithClusterAndTeamValues {
   readonly floor: FloorSpec;
   readonly cluster: MergedPolicyValues;
@@ -53,7 +61,10 @@ export function floorEnforcementForRule(floor: FloorSpec, reason: ViolationReaso
   return ruleOf(floor, reason) ?? floor.enforcement ?? 'Audit';
 }
 
-/** The mildest enforcement that a LockPolicy may set, whatever the ClusterLockPolicies set. */
+/**
+ * The mildest enforcement (Audit, Warn or Deny) that a floor lets a LockPolicy set for a rule, regardless of how the ClusterLockPolicies
+ * enforce that rule.
+ */
 export function mildestAllowedEnforcement(floor: FloorSpec, reason: ViolationReason): Enforcement {
   return (
     ruleOf(floor, reason) ??
@@ -61,7 +72,10 @@ export function mildestAllowedEnforcement(floor: FloorSpec, reason: ViolationRea
   );
 }
 
-/** The enforcement of a rule by the ClusterLockPolicies, as far as the floor keeps LockPolicies from relaxing it. */
+/**
+ * The part of the ClusterLockPolicies' enforcement of a rule that LockPolicies cannot relax: the milder of that enforcement and the
+ * floor's.
+ */
 export function clusterEnforcementKeptByFloor(
   { floor, cluster }: FloorWithClusterAndTeamValues,
   reason: ViolationReason,
@@ -70,8 +84,9 @@ export function clusterEnforcementKeptByFloor(
 }
 
 /**
- * The strictest enforcement for a write that breaks only the cluster's values. If the cluster warns of long leases and a team rejects short
- * ones, the team's `Deny` is meant for its own bounds, so a long lease still only gets a warning.
+ * The strictest enforcement for a write that violates the ClusterLockPolicies' values but satisfies the LockPolicy's. For example, if the
+ * cluster warns of long leases and a LockPolicy rejects short ones, the LockPolicy's `Deny` applies only to its own bounds, so a long lease
+ * still only gets a warning.
  */
 function capOf(under: FloorWithClusterAndTeamValues, reason: ViolationReason): Enforcement {
   const isStricter =
@@ -86,8 +101,9 @@ function holdsFully(under: FloorWithClusterAndTeamValues, ...reasons: readonly V
 }
 
 /**
- * For each field, the value that holds under the floor; undefined if the floor does not restrict the team's value. If the result is the team's
- * value, writes are checked against the cluster's value too (`FloorCheck`). A new field does not compile until it is listed here.
+ * For each policy field, a function that returns the value to use under a floor, or undefined if the floor does not restrict the
+ * LockPolicy's value. If a function returns the LockPolicy's own value, writes are checked against the ClusterLockPolicies' value too
+ * (`PolicyFloorSettings`). A new policy field does not compile until it is listed here.
  */
 export const floorLimiterByField: {
   readonly [F in FieldLimitedByFloor]: (under: FloorWithClusterAndTeamValues) => PolicyValues[F] | undefined;
@@ -112,7 +128,8 @@ export const floorLimiterByField: {
   },
   deletion(under) {
     const { cluster, team } = under;
-    // A floor of `Audit` asks for nothing here, because `Tombstone` records a deletion anyway.
+    // A floor of `Audit` does not override a LockPolicy's `deletion: Tombstone`, which allows deleting a held lock, because such a deletion
+    // is recorded anyway.
     if (
       cluster.deletion !== 'Deny' ||
       team.deletion === 'Deny' ||
@@ -122,9 +139,11 @@ export const floorLimiterByField: {
     return holdsFully(under, 'LiveLockDeleted') ? 'Deny' : team.deletion;
   },
   exempt: ({ floor, cluster }) => (floor.exemptions === 'Allowed' ? undefined : cluster.exempt),
-  // Every floor keeps `inspectRenewals`, because a renewal that is not inspected cannot even be recorded.
+  // Even a floor of `Audit` stops a LockPolicy from turning off `inspectRenewals`, because a renewal that never reaches the webhook cannot
+  // even be recorded.
   inspectRenewals: ({ cluster, team }) => (cluster.inspectRenewals && !team.inspectRenewals) || undefined,
-  // `Fail` can only reject, so a floor that asks for no rejection does not impose it.
+  // A floor keeps the cluster's `failurePolicy: Fail` only if the floor demands `Deny` for some rule, because failing closed can only
+  // reject writes, not warn of them.
   failurePolicy({ floor, cluster, team }) {
     const isRelaxed = cluster.failurePolicy === 'Fail' && team.failurePolicy !== 'Fail';
     return isRelaxed &&
@@ -138,8 +157,9 @@ export const floorLimiterByField: {
 const rankOf = (action: DeadHolderSettings['action']): number => deadHolderActions.indexOf(action);
 
 /**
- * Limits a team's `deadHolder` under a floor, because an early release lets the next candidate in before the lease has expired. A team
- * could also cause one by naming a container that ends early.
+ * Restricts a LockPolicy's `deadHolder` setting under a floor, because releasing a dead holder's lock early lets the next candidate in
+ * before the lease has expired. `deadHolder.container` is restricted too, because naming a container that exits early would trigger such a
+ * release.
  */
 function limitDeadHolder(under: FloorWithClusterAndTeamValues): DeadHolderSettings | undefined {
   const [inherited, own] = [under.cluster.deadHolder, under.team.deadHolder];
@@ -162,7 +182,10 @@ const aboutRenewals: readonly ViolationReason[] = [
   ...seenIfInspected,
 ];
 
-/** Whether a floor may overrule a team's `inspectRenewals: false`. All locks of the namespace are then inspected, also those outside the floor. */
+/**
+ * Whether a floor may overrule a LockPolicy's `inspectRenewals: false` in a namespace. The renewals of all locks in that namespace then
+ * reach the webhook, even for locks that the floor does not cover.
+ */
 export function floorForcesRenewalInspection(ofNamespace: readonly Policy[]): boolean {
   const sets = (kind: Policy['ref']['kind'], value: boolean): boolean =>
     ofNamespace.some(({ ref, layer }) => ref.kind === kind && layer.inspectRenewals === value);
@@ -171,8 +194,9 @@ export function floorForcesRenewalInspection(ofNamespace: readonly Policy[]): bo
 }
 
 /**
- * The rules that would reject a holder's renewals only because the floors have turned the `wanted` values into the `actual` ones. A client
- * that breaks such a rule does so in every renewal, and would lose its lock. A floor can still ask for that by naming the rule.
+ * Finds the rules that would reject a holder's own renewals only because of a floor, so that they warn instead. A client that violates such
+ * a rule does so in every renewal, and would lose its lock. A floor can still demand the rejection by listing the rule. `wanted` and
+ * `actual` are the lock's settings before and after the floors.
  */
 export function rulesWaivedForHolderRenewals(
   floors: readonly FloorSpec[],
@@ -192,8 +216,8 @@ export function rulesWaivedForHolderRenewals(
 const checkedFields = fieldsWithTrait('isChecked');
 
 /**
- * The cluster's values against which a write is also checked under a floor. Null if the team has replaced none of the values that rules
- * read. `toleranceMs` is the tolerance after all floors.
+ * The ClusterLockPolicies' values that a floor makes each write satisfy, in addition to the LockPolicies' values. Null if the LockPolicies
+ * override none of the values that writes are checked against. `toleranceMs` is the lock's `tolerance` after all floors are applied.
  */
 export function clusterValuesToCheckUnderFloor(
   under: FloorWithClusterAndTeamValues,

@@ -1,10 +1,10 @@
 /**
- * The LockPolicies of one namespace, or all ClusterLockPolicies, and which version of each is in force.
+ * Stores the LockPolicies of one namespace, or all ClusterLockPolicies, and decides which version of each policy is in force.
  *
- * If a policy becomes invalid, its last valid version stays in force: a bad edit must neither remove protection nor add rejections. Policies
- * beyond the limits have no effect, and their content is not kept.
+ * If a policy becomes invalid, its last valid version stays in force: a bad edit must neither remove protection nor add rejections.
+ * LockPolicies beyond the namespace's quota (limits.ts) have no effect, and their content is not kept.
  *
- * INVARIANT: the policies that fit are the oldest ones, whatever the order of their arrival, so all replicas and commands agree.
+ * INVARIANT: the quota admits the oldest policies, whatever the order in which they arrive, so all replicas and CLI commands agree.
  */
 import {
   combineQuotaUsage,
@@ -18,13 +18,13 @@ import type { PolicyRef } from './policy-ref.ts';
 
 export interface StoredPolicy {
   readonly ref: PolicyRef;
-  /** The latest generation seen. */
+  /** The latest `metadata.generation` seen of the policy, whether or not that generation is valid. */
   readonly generation: number;
-  /** The last valid version; null: the policy has no effect. */
+  /** The version of the policy that is in force, which is its last valid version. Null if the policy has no effect. */
   readonly inForce: Policy | null;
-  /** The faults of the latest generation. */
+  /** The validation errors of the policy's latest generation. */
   readonly faults: readonly PolicyValidationError[];
-  /** The namespace's limit on policies that this one exceeds, as a clause. */
+  /** If the policy exceeds its namespace's quota for LockPolicies, a phrase that describes the exceeded limit; otherwise undefined. */
   readonly overLimit?: string | undefined;
 }
 
@@ -37,7 +37,7 @@ type GroupMember = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field
 export class PoliciesOfOneScope {
   readonly #isLimited: boolean;
   readonly #byName = new Map<string, GroupMember>();
-  /** The group's policies, oldest first. */
+  /** The stored policies of this namespace, or the stored ClusterLockPolicies, oldest first. */
   readonly #entries: GroupMember[] = [];
 
   constructor(isLimited: boolean) {
@@ -82,7 +82,10 @@ export class PoliciesOfOneScope {
     return true;
   }
 
-  /** The limit that the group would exceed with this policy added or replaced, counting only what is in force; null: none. */
+  /**
+   * Describes the quota that the namespace would exceed if this policy were added or updated; null if the policy fits. For an update, other
+   * policies that are already over the quota do not count.
+   */
   exceededWith({ ref, spec }: UnvalidatedPolicy): string | null {
     if (!this.#isLimited) return null;
     const others = this.#entries.filter((each) => each.ref.name !== ref.name);
@@ -109,8 +112,8 @@ export class PoliciesOfOneScope {
   }
 
   /**
-   * Marks the policies that exceed the limits. It looks only at those that fit or did fit, and at `changed`, so the work does not grow with
-   * the others.
+   * Marks the policies that exceed the namespace's quota, and takes them out of force. Apart from the policy `changed`, the loop skips
+   * policies that were over the quota before and still are, so a flood of such policies adds no work.
    */
   #applyLimits(changed?: GroupMember): void {
     if (!this.#isLimited) return;
@@ -136,13 +139,17 @@ function leaveOut(entry: GroupMember, limit: string): void {
 }
 
 /**
- * Whether a policy that exceeded a limit fits again. Its content was not kept, so it has no effect until it is read and `put` once more.
+ * Whether a policy that was over its namespace's quota fits again, and must be read from the API server again. The policy's content was not
+ * kept, so it has no effect until then.
  */
 export function mustReloadEvictedPolicy({ inForce, faults, overLimit }: StoredPolicy): boolean {
   return inForce === null && faults.length === 0 && overLimit === undefined;
 }
 
-/** A policy's last valid version: the newer of the one in memory and the one in its status. */
+/**
+ * The last valid version of a policy whose current spec is invalid: the version in memory or the one saved in `status.lastValid`, whichever
+ * is newer.
+ */
 function lastValidOf(
   { ref, generation, lastValid }: UnvalidatedPolicy,
   inMemory: Policy | null,

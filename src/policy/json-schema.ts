@@ -1,19 +1,22 @@
 /**
- * The policy API as JSON Schema, in three forms: plain, structural for CRDs, and strict for editors, which use it to complete
- * fields and to mark unknown ones.
+ * Generates JSON Schemas for the policy API in three forms: a plain schema, a structural schema for CRDs, and a strict schema with which
+ * editors complete fields and mark unknown ones.
  */
 import { z } from 'zod';
 import type { JsonSchema } from '../text/input/json-schema.ts';
 import { apiVersion, type CustomKindDefinition } from './api.ts';
 
-/** The JSON Schema of a part of the API, including all its metadata. */
+/**
+ * Converts a zod schema of the policy API, such as that of `spec`, to JSON Schema, including descriptions, defaults and `x-kubernetes-`
+ * keys.
+ */
 function jsonSchemaOf(part: z.ZodType): JsonSchema {
   const schema = z.toJSONSchema(part, { io: 'input', target: 'draft-7', reused: 'inline' });
-  // zod's type covers all of JSON Schema, but the policy API uses only a subset.
+  // The cast is safe: zod's result type covers all of JSON Schema, but the policy API uses only the subset in lockwarden's own schema type.
   return without(schema as JsonSchema, ['$schema']);
 }
 
-/** The schema of the whole object, including the standard Kubernetes fields. */
+/** The JSON Schema of a whole custom resource, such as a LockPolicy, including `apiVersion`, `kind` and `metadata`. */
 export function jsonSchemaOfKind({ kind, description, spec, status }: CustomKindDefinition): JsonSchema {
   return {
     description,
@@ -29,7 +32,10 @@ export function jsonSchemaOfKind({ kind, description, spec, status }: CustomKind
   };
 }
 
-/** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/object-meta/ */
+/**
+ * The JSON Schema of the standard Kubernetes `metadata`.
+ * SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/object-meta/
+ */
 const metadataSchema: JsonSchema = {
   description: 'Standard Kubernetes object metadata.',
   type: 'object',
@@ -52,8 +58,8 @@ const metadataSchema: JsonSchema = {
 };
 
 /**
- * The schema for a CRD, which must be structural: no `$schema`, no rules about keys, nothing that forbids unknown fields
- * (the API server prunes them), and integers with a format.
+ * The OpenAPI schema for a CRD, which Kubernetes requires to be structural: no `$schema`, no `propertyNames`, nothing that forbids unknown
+ * fields (the API server prunes them), and a `format` for integers.
  * SOURCE: https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions/#specifying-a-structural-schema
  */
 export function structuralSchemaOf({ description, spec, status }: CustomKindDefinition): JsonSchema {
@@ -76,7 +82,10 @@ export function structuralSchemaOf({ description, spec, status }: CustomKindDefi
   };
 }
 
-/** The schema for editors. It forbids unknown fields and omits the `x-kubernetes-` keywords. */
+/**
+ * The JSON Schema with which text editors validate and complete policy files. It forbids unknown fields and omits the `x-kubernetes-`
+ * keywords.
+ */
 export function editorSchemaOf(policyKind: CustomKindDefinition): JsonSchema {
   const closed = rewrite(jsonSchemaOfKind(policyKind), (schema) => {
     const extensions = Object.keys(schema).filter((keyword) => keyword.startsWith('x-kubernetes-'));

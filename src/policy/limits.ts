@@ -1,9 +1,12 @@
-/** Limits the LockPolicies of one namespace, because all tenants share the memory and the one thread of each replica. Pure. */
+/**
+ * Quotas on the number and size of the LockPolicies in one namespace. They are needed because all tenants share the memory and the single
+ * thread of each webhook replica.
+ */
 import { jsonValueAt, listAt, textAt } from '../core/locks/json.ts';
 
 export interface PolicyQuotaUsage {
   readonly policies: number;
-  /** The number of policies that may cover a lock without giving its full name. */
+  /** The number of policies that select locks by a wildcard, or select all locks, rather than by exact names only. */
   readonly wide: number;
   readonly patterns: number;
   readonly expressions: number;
@@ -11,8 +14,9 @@ export interface PolicyQuotaUsage {
 }
 
 /**
- * LIMIT: each change makes the leader compare every pattern of the namespace with every policy, and a compiled expression takes a hundred
- * times the memory of its text. `bench/tenants.ts` measures the worst cases.
+ * LIMIT: these quotas cap the LockPolicies of one namespace. After each change, the leading replica compares every name pattern of the
+ * namespace with every policy, and a compiled CEL expression takes a hundred times the memory of its text. `bench/tenants.ts` measures the
+ * worst cases.
  */
 const limits: readonly (readonly [max: number, what: string, of: (total: PolicyQuotaUsage) => number])[] = [
   [256, 'LockPolicies', ({ policies }) => policies],
@@ -34,7 +38,7 @@ export const zeroPolicyQuotaUsage: PolicyQuotaUsage = {
   characters: 0,
 };
 
-/** How much a policy's `spec` counts against the limits of its namespace. The spec need not be valid. */
+/** Measures how much a policy's `spec` uses of its namespace's quotas for LockPolicies. The spec need not be valid. */
 export function quotaUsageOfPolicy(spec: unknown): PolicyQuotaUsage {
   const names = listAt(spec, 'match', 'names');
   const patterns = [...names, ...listAt(spec, 'match', 'excludeNames')];
@@ -42,7 +46,7 @@ export function quotaUsageOfPolicy(spec: unknown): PolicyQuotaUsage {
   return {
     policies: 1,
     wide: Number(names.length === 0 || names.some((each) => String(each).includes('*'))),
-    // A pattern counts once for each star, because each one is another search in the name.
+    // A name pattern counts against the quota once for each `*`, because each wildcard costs one more search in a lock's name.
     patterns: patterns.reduce(
       (sum: number, each) => sum + Math.max(1, String(each).split('*').length - 1),
       0,
@@ -67,7 +71,7 @@ export function combineQuotaUsage(
   };
 }
 
-/** The limit that a total exceeds, as a clause; null: none. */
+/** Describes the first quota that a namespace's LockPolicies exceed together, as a phrase for messages. Null if they exceed none. */
 export function describeExceededPolicyQuota(total: PolicyQuotaUsage): string | null {
   const exceeded = limits.find(([max, , of]) => of(total) > max);
   if (exceeded === undefined) return null;

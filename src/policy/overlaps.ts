@@ -1,23 +1,34 @@
 /**
- * Finds the overlaps of name patterns, such as `app-*-db` and `app-db` for `app-*` and `*-db`. A lock in an overlap can get settings that
- * neither pattern has alone, so callers try the `typicalName` of each result instead of all possible names. Pure.
+ * Computes the overlaps of wildcard name patterns: the names that match both `app-*` and `*-db` are those of `app-*-db` and `app-db`. A
+ * lock in an overlap can get settings that neither pattern gives alone, so callers check one placeholder name for each resulting pattern
+ * instead of all possible names.
  *
- * INVARIANT: however one pattern is chosen from each of some lists, every name that matches all chosen patterns also matches a result that
- * lies within them. Patterns of the same list are not combined, and those in `leftOut` are not covered.
+ * INVARIANT: if a name matches patterns from several input lists, one from each, the result has a pattern that matches the name and is at
+ * least as narrow as each of those patterns. Patterns of the same list are not combined, and the guarantee excludes the patterns in
+ * `leftOut`.
  */
 import { isPatternSubsetOf, patternsOverlap } from './pattern.ts';
 
 export interface PatternOverlaps {
-  /** The given patterns and their overlaps. */
+  /** The input name patterns, plus a pattern for each overlap between them. */
   readonly patterns: readonly string[];
-  /** The given patterns whose overlaps exceed a limit. Earlier lists use the budget first. */
+  /**
+   * The input patterns that were skipped, because computing their overlaps would have exceeded the work budget. Patterns in earlier lists
+   * use the budget first.
+   */
   readonly leftOut: readonly string[];
 }
 
 interface Budget {
-  /** How many more overlaps may be found. Each list of patterns can multiply their number. */
+  /**
+   * How many more overlaps of name patterns the search may produce. The cap is needed because each further list of patterns can multiply
+   * their number.
+   */
   overlaps: number;
-  /** How many more steps the search may take. They grow exponentially with the number of stars, and a tenant chooses the patterns. */
+  /**
+   * How many more steps the search for overlapping name patterns may take. The steps grow exponentially with the number of wildcards, and
+   * tenants choose the patterns.
+   */
   steps: number;
 }
 
@@ -39,11 +50,12 @@ export function patternsWithTheirOverlaps(
   return { patterns: [...patterns], leftOut };
 }
 
-/** The overlaps of one pattern with the others. Null once the budget is spent. */
+/** Computes the patterns for the names that match both `pattern` and one of `others`. Null if the work budget is used up. */
 function overlapsOf(pattern: string, others: readonly string[], budget: Budget): readonly string[] | null {
   const overlaps: string[] = [];
   for (const other of others) {
-    // If one pattern lies within the other, it is their overlap itself.
+    // No new pattern is needed if two patterns share no name, or if one is a subset of the other: the narrower pattern is then their
+    // overlap.
     if (
       !patternsOverlap(pattern, other) ||
       isPatternSubsetOf(pattern, other) ||
@@ -51,7 +63,7 @@ function overlapsOf(pattern: string, others: readonly string[], budget: Budget):
     )
       continue;
     const found = budget.overlaps < 0 ? [] : [...new Set(intersect(pattern, other, budget))];
-    // Charge for `widestPatterns`, which compares all found overlaps in pairs.
+    // Charge the budget for removing redundant overlaps, which compares every pair of the overlaps found.
     budget.steps -= found.length ** 2;
     if (budget.steps < 0 || found.length > budget.overlaps) budget.overlaps = -1;
     if (budget.overlaps < 0) return null;
@@ -62,7 +74,7 @@ function overlapsOf(pattern: string, others: readonly string[], budget: Budget):
   return overlaps;
 }
 
-/** Drops the patterns that lie within another. */
+/** Removes each name pattern that matches only a subset of the names of another pattern in the list. */
 export function dropSubsumedPatterns(patterns: readonly string[]): readonly string[] {
   let kept: readonly string[] = [];
   for (const pattern of patterns)
@@ -71,18 +83,22 @@ export function dropSubsumedPatterns(patterns: readonly string[]): readonly stri
   return kept;
 }
 
-/** Patterns for exactly the names that match both `a` and `b`. No two stars are adjacent in them. */
+/**
+ * Intersects two wildcard patterns: returns patterns that together match exactly the names that match both `a` and `b`. No result has two
+ * adjacent `*`.
+ */
 function intersect(a: string, b: string, budget: Budget): readonly string[] {
   const found: string[] = [];
   const walk = (i: number, j: number, head: string): void => {
     const [x, y] = [a[i], b[j]];
     if ((budget.steps -= 1) < 0) return;
     if (x === undefined && y === undefined) return void found.push(head);
-    // Both patterns take the next character.
+    // Consume one literal character, if both patterns can match it at their current position.
     const char = x === '*' ? y : x;
     if (char !== undefined && char !== '*' && (y === char || y === '*'))
       walk(i + Number(x !== '*'), j + Number(y !== '*'), head + char);
-    // A star may also end here. If both patterns are at a star, they can first take any text together.
+    // A `*` may also stop matching at this position. If both patterns are at a `*`, their intersection gets a `*` too, because both can
+    // match any text here.
     const shared = x === '*' && y === '*' && !head.endsWith('*') ? `${head}*` : head;
     if (x === '*') walk(i + 1, j, shared);
     if (y === '*') walk(i, j + 1, shared);

@@ -1,11 +1,18 @@
-/** Patterns over names, in which `*` stands for any run of characters. Linear in the name: there is nothing to backtrack into. */
+/**
+ * Matches names against patterns in which `*` stands for any run of characters. Matching never backtracks, so its time is linear in the
+ * length of the name.
+ */
 
 export function matchesPattern(pattern: string, name: string): boolean {
-  // Most patterns fail at once, and need not be compiled.
+  // Compare the pattern's literal prefix and suffix with the name first, because most patterns fail that cheap test and need not be
+  // compiled.
   return pattern.includes('*') ? endsAgree(pattern, name) && compilePattern(pattern)(name) : pattern === name;
 }
 
-/** Whether neither the first nor the last characters of two patterns rule out a common name. Called for millions of pairs. */
+/**
+ * Whether the literal prefixes and suffixes of two wildcard patterns are compatible, so that some name could match both. The check must be
+ * cheap, because it runs for millions of pairs.
+ */
 function endsAgree(a: string, b: string): boolean {
   const tail = Math.min(a.length - a.lastIndexOf('*'), b.length - b.lastIndexOf('*')) - 1;
   if (!a.endsWith(b.slice(b.length - tail))) return false;
@@ -16,7 +23,7 @@ function endsAgree(a: string, b: string): boolean {
 const headLength = (pattern: string): number =>
   pattern.includes('*') ? pattern.indexOf('*') : pattern.length;
 
-/** Compiles a pattern once, to match many names. */
+/** Compiles a wildcard pattern into a function that matches names, so that the pattern is parsed only once. */
 export function compilePattern(pattern: string): (name: string) => boolean {
   const [first = '', ...rest] = pattern.split('*');
   if (rest.length === 0) return (name) => name === pattern;
@@ -29,7 +36,10 @@ export function compilePattern(pattern: string): (name: string) => boolean {
   };
 }
 
-/** INVARIANT: matching each piece at its first occurrence leaves the most text for the later pieces, so no other choice is better. */
+/**
+ * Whether a text contains the literal pieces of a wildcard pattern in order.
+ * INVARIANT: taking the first occurrence of each piece leaves the most text for the later pieces, so no backtracking is needed.
+ */
 function containsInOrder(pieces: readonly string[], text: string): boolean {
   let from = 0;
   for (const piece of pieces) {
@@ -40,35 +50,44 @@ function containsInOrder(pieces: readonly string[], text: string): boolean {
   return true;
 }
 
-/** A name that stands for all names of a pattern. No object can have it, so narrower patterns do not match it. */
+/**
+ * Makes a placeholder name that represents all names of a wildcard pattern, by replacing each `*` with a NUL character. No real name
+ * contains that character, so narrower patterns do not match the placeholder.
+ */
 export function placeholderNameForPattern(pattern: string): string {
   return pattern.replaceAll('*', '\u0000');
 }
 
-/** How specific a pattern is: its number of literal characters. An exact name ranks above every pattern. */
+/**
+ * Ranks a name pattern by how specific it is, which is its number of literal characters. An exact name ranks above every pattern with a
+ * wildcard.
+ */
 export function patternSpecificity(pattern: string): number {
   const literal = pattern.replaceAll('*', '').length;
   return pattern.includes('*') ? literal : nameNarrowness;
 }
 
-/** LIMIT: the rank of an exact name must be above that of the longest pattern, which has 253 characters. */
+/**
+ * LIMIT: the specificity of an exact name must exceed that of any wildcard pattern, which is its number of literal characters and at most
+ * 253.
+ */
 const nameNarrowness = 1_000;
 
-/** Whether some name matches both patterns. */
+/** Whether at least one name matches both wildcard patterns. */
 export function patternsOverlap(a: string, b: string): boolean {
   if (!a.includes('*')) return matchesPattern(b, a);
   return b.includes('*') ? endsAgree(a, b) : matchesPattern(a, b);
 }
 
 /**
- * Whether every name that `pattern` matches is matched by `other` too. A star of `pattern` stands for anything, so only a star of
- * `other` can match it.
+ * Whether every name that `pattern` matches is also matched by `other`. The check treats `pattern` as a name, which works because only a
+ * `*` in `other` can match a `*` in `pattern`.
  */
 export function isPatternSubsetOf(pattern: string, other: string): boolean {
   return matchesPattern(other, pattern);
 }
 
-/** Whether a pattern has only stars, and so matches every name. */
+/** Whether a name pattern consists only of `*` wildcards, and so matches every name. */
 export function matchesEveryName(pattern: string): boolean {
   return /^\*+$/.test(pattern);
 }

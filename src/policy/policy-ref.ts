@@ -1,4 +1,4 @@
-/** References to policies. */
+/** Identifies a LockPolicy or ClusterLockPolicy by its kind, namespace and name, and formats that reference as text. */
 
 /** Identifies a policy. `namespace` is empty for a ClusterLockPolicy. */
 export interface PolicyRef {
@@ -7,12 +7,15 @@ export interface PolicyRef {
   readonly name: string;
 }
 
-/** `clusterlockpolicy/NAME` or `lockpolicy/NAMESPACE/NAME`. Used in messages and as a unique key. */
+/** Formats a policy reference as `clusterlockpolicy/NAME` or `lockpolicy/NAMESPACE/NAME`, for messages and as a unique key. */
 export function describePolicy({ kind, namespace, name }: PolicyRef): string {
   return kind === 'LockPolicy' ? `lockpolicy/${namespace}/${name}` : `clusterlockpolicy/${name}`;
 }
 
-/** Whether `source`, as records name the source of their rules, is a policy and not one of the built-in defaults. */
+/**
+ * Whether a text that names the source of a setting refers to a policy, like `lockpolicy/NAMESPACE/NAME`, rather than to another source
+ * such as the built-in defaults.
+ */
 export function isPolicyRefString(source: string): boolean {
   return /^(?:cluster)?lockpolicy\//.test(source);
 }

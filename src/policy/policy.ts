@@ -13,16 +13,25 @@ import { compileExpression } from './expression.ts';
 import { describePolicy, type PolicyRef } from './policy-ref.ts';
 import { PolicyLockMatcher } from './scope.ts';
 
-/** The action for a lock whose holder has died. `container` runs the elector; null: it may be any container. */
+/**
+ * A policy's `deadHolder` setting, which says what to do with a lock whose holder has died. `container` names the container that runs the
+ * leader election; null means that all containers of the holder's pod must have ended.
+ */
 export interface DeadHolderSettings {
   readonly action: (typeof deadHolderActions)[number];
   readonly container: string | null;
 }
 
-/** The default: the lease expires, even if its holder has died. */
+/**
+ * The default for a policy's `deadHolder`: the lock is not released early, and candidates wait for the lease to expire even if the holder
+ * has died.
+ */
 export const defaultDeadHolderSettings: DeadHolderSettings = { action: 'Wait', container: null };
 
-/** The fields that a more specific policy overrides, by the names that messages use. Durations are in milliseconds. */
+/**
+ * The parsed values of the policy fields that a more specific policy can override. The keys are the field names that messages show, and
+ * durations are in milliseconds.
+ */
 export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforcement> {
   profile: 'Compatible' | 'Strict';
   enforcement: Enforcement;
@@ -37,13 +46,16 @@ export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforc
   deadHolder: DeadHolderSettings;
 }
 
-/** The fields of the API that hold one value each. Tables are keyed by this type, so a field that one of them omits does not compile. */
+/**
+ * The fields of a policy's `spec` that a more specific policy overrides as a whole: all except `match`, `floor`, `rules` and `conditions`.
+ * Tables about policy fields are keyed by this type, so that a table which omits a field does not compile.
+ */
 export type SingleValuedPolicyField = Exclude<
   keyof ClusterLockPolicySpec,
   'match' | 'floor' | 'rules' | 'conditions'
 >;
 
-/** The fields that one policy sets. The other fields are left to less specific policies. */
+/** The parsed values of the fields that one policy sets. Unset fields are inherited from less specific policies. */
 export type ValuesSetByOnePolicy = { [Field in keyof PolicyValues]?: PolicyValues[Field] | undefined };
 
 /** An unvalidated policy from the API server or a file. */
@@ -51,9 +63,9 @@ export interface UnvalidatedPolicy {
   readonly ref: PolicyRef;
   readonly generation: number;
   readonly spec: unknown;
-  /** The creation time, in RFC 3339. If a namespace has too many policies, the oldest are in force. */
+  /** The policy's `creationTimestamp`, in RFC 3339. If a namespace has too many policies, only the oldest are in force. */
   readonly createdAt?: string;
-  /** An earlier valid version, from the policy's status. */
+  /** The last valid version of the policy, from its `status.lastValid`. That version stays in force if the current `spec` is invalid. */
   readonly lastValid?: { readonly generation: number; readonly spec: unknown };
 }
 
@@ -68,17 +80,20 @@ interface PolicyCondition extends CompiledPolicyCondition {
   readonly readsRequester: boolean;
 }
 
-/** Whether the result of a condition may depend on who writes. */
+/** Whether a policy's CEL condition uses the variable `requester`, so that its result may depend on which user writes the lock. */
 export function conditionDependsOnRequester(condition: CompiledPolicyCondition): boolean {
   return (condition as Partial<PolicyCondition>).readsRequester ?? true;
 }
 
-/** A mistake in a policy: the field (`spec.conditions[0].expression`) and a clause in lower case. */
+/** A validation error in a policy: the invalid field, such as `spec.conditions[0].expression`, and the reason as a phrase in lower case. */
 export interface PolicyValidationError {
   readonly path: readonly PropertyKey[];
   readonly field: string;
   readonly why: string;
-  /** A text does not have the form that the field asks for. `why` then quotes a regular expression. */
+  /**
+   * Set if a string in the policy does not match the field's regular expression. The error message in `why` then quotes that regular
+   * expression.
+   */
   readonly isMisformed?: true;
 }
 
@@ -91,12 +106,15 @@ export type ParsedPolicy =
       readonly faults: readonly PolicyValidationError[];
     };
 
-/** LIMIT: a longer tolerance would leave the shortest common leases almost unprotected. */
+/**
+ * LIMIT: a policy's `tolerance`, the time before a lease expires in which takeovers are already allowed, is at most ten seconds. More would
+ * leave the shortest common leases almost unprotected.
+ */
 export const toleranceMsMax = 10_000;
-/** LIMIT: many errors usually have one cause, and the first few show it. */
+/** LIMIT: at most this many validation errors are reported for a policy. Many errors usually have one cause, and the first few show it. */
 const faultsMax = 10;
 
-/** Parses a policy, and never throws: any input gives a policy or at least one fault. */
+/** Validates and parses a policy. The function never throws: any input gives either a policy or at least one validation error. */
 export function parsePolicy({ ref, generation, spec: input }: UnvalidatedPolicy): ParsedPolicy {
   const schema: z.ZodType<ClusterLockPolicySpec> =
     ref.kind === 'LockPolicy' ? lockPolicyKindDefinition.spec : clusterLockPolicyKindDefinition.spec;
@@ -116,7 +134,7 @@ export function parsePolicy({ ref, generation, spec: input }: UnvalidatedPolicy)
   };
 }
 
-/** `['spec', 'rules', 0]` as `spec.rules[0]`. */
+/** Formats a field path for messages, such as `['spec', 'rules', 0]` as `spec.rules[0]`. */
 export function formatFieldPath(path: readonly PropertyKey[]): string {
   const steps = path.map((step) => (typeof step === 'number' ? `[${step}]` : `.${String(step)}`));
   return steps.join('').replace(/^\./, '');

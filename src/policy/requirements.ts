@@ -1,9 +1,15 @@
-/** Compares and combines the bounds and the candidates of two policies. */
+/**
+ * Compares and combines the `leaseDuration` bounds and the `candidates` restrictions of two policies, so that a floor can keep the stricter
+ * values.
+ */
 import type { AllowedCandidates, Settings } from '../core/settings.ts';
 
 type Bounds = Settings['leaseDurationMs'];
 
-/** The bounds on the lease duration in `inherited` that `own` widens or omits. */
+/**
+ * Returns those inherited lease duration bounds (`min`, `max`) that the overriding policy's bounds `own` widen or omit. A bound that `own`
+ * keeps or tightens is null in the result.
+ */
 export function durationBoundsRelaxedByOverride({ min, max }: Bounds, own: Bounds): Bounds {
   return {
     min: min !== null && (own.min ?? 0) < min ? min : null,
@@ -22,7 +28,10 @@ export function hasLeaseDurationBounds({ min, max }: Bounds): boolean {
 
 const strictness = { Any: 0, PodNamePrefix: 1, PodName: 2 } as const;
 
-/** The requirements for candidates in `inherited` that `own` widens or omits. Expressions can be compared only by their text. */
+/**
+ * Returns those inherited `candidates` restrictions that the overriding policy's restrictions `own` widen or omit. CEL expressions can be
+ * compared only by their text, so any different expression counts as wider.
+ */
 export function candidateLimitsRelaxedByOverride(
   { usernames, holder, holderCondition }: AllowedCandidates,
   own: AllowedCandidates,
@@ -35,8 +44,8 @@ export function candidateLimitsRelaxedByOverride(
 }
 
 /**
- * The requirements for candidates that satisfy both policies. The result has room for one holder expression, so the caller must check the
- * inherited one separately.
+ * Combines the `candidates` restrictions of two policies, so that a candidate must satisfy both. The result has room for only one
+ * `holderExpression`, so the caller must check the inherited expression separately.
  */
 export function intersectCandidateLimits(
   inherited: AllowedCandidates,

@@ -1,8 +1,8 @@
 /**
- * Resolves the policies of a cluster to the settings of one lock.
+ * Computes the effective settings of one lock from the policies of a cluster.
  *
  * Policies are applied from the least to the most specific (scope.ts): built-in defaults, ClusterLockPolicies, LockPolicies. If equally
- * specific policies disagree, one value wins, usually the stricter one, and both report the conflict. Finally, the floors of
+ * specific policies disagree, one value wins, usually the stricter one, and both policies report the conflict. Finally, the floors of
  * ClusterLockPolicies limit the values from LockPolicies (floor.ts).
  */
 import type { LockRef } from '../core/lock.ts';
@@ -18,19 +18,23 @@ import type { Labels } from './selector.ts';
 export interface PolicyResolutionInput {
   readonly lock: LockRef;
   readonly namespaceLabels: Labels;
-  /** The policies to apply. Those that do not cover the lock are ignored. */
+  /** The policies from which to compute the lock's settings. Policies that do not cover the lock are ignored. */
   readonly policies: readonly Policy[];
   readonly ownNamespace: string;
-  /** The strictest enforcement, unless a policy sets another. Default: `Deny`. */
+  /**
+   * The cluster's default enforcement (Deny, Warn or Audit). No rule is enforced more strictly, unless a policy says so. Default: `Deny`.
+   */
   readonly enforcement?: Enforcement;
-  /** The replicas inspect renewals without a policy. Default: false. */
+  /**
+   * Whether lockwarden runs with `--inspect-renewals`, so that renewals reach the webhook even if no policy asks for that. Default: false.
+   */
   readonly inspectsAll?: boolean;
 }
 
 /**
- * The effective settings of a lock. Null if it is excluded.
+ * Merges the policies that cover a lock into its effective settings. Null if the lock is excluded from protection.
  *
- * @param shared lets locks with the same policies share one result; clear it when a policy or `enforcement` changes
+ * @param shared a cache through which locks with the same policies share one result; clear it when a policy or `enforcement` changes
  */
 export function resolveEffectivePolicy(
   request: PolicyResolutionInput,
@@ -41,7 +45,8 @@ export function resolveEffectivePolicy(
   const base = builtInSettings(lock, ownNamespace);
   const isSystem = isExcludedNamespace(lock.namespace);
 
-  // A built-in exception is overridden only by a policy that names the namespace, or the lock by more than `*`.
+  // A catch-all policy must not override the built-in exceptions. A policy applies in a namespace like `kube-system` only if it lists that
+  // namespace, and to an excepted lock such as Istio's only if its name pattern is narrower than `*`.
   const applies = ({ spec, scope }: Policy): boolean =>
     isSystem
       ? spec.match?.namespaces?.includes(lock.namespace) === true
@@ -52,10 +57,11 @@ export function resolveEffectivePolicy(
     if (rank !== null && applies(policy)) covering.push({ policy, rank, name: describePolicy(policy.ref) });
   }
   if (covering.length === 0 && base === null) return null;
-  // Ties are broken by name, so that the result never depends on the API server's list order.
+  // Equally specific policies are sorted by name, so that a lock's settings never depend on the order of the API server's list.
   covering.sort((a, b) => a.rank - b.rank || (a.name < b.name ? -1 : 1));
 
-  // Check all policies before filtering them by namespace: that is cheap, and nearly always false.
+  // To see whether a floor keeps `inspectRenewals` on, first test all policies without filtering them by namespace. That test is cheap and
+  // nearly always false, which saves the filtering.
   const isKeptInspected =
     floorForcesRenewalInspection(policies) &&
     floorForcesRenewalInspection(
@@ -77,7 +83,8 @@ export function resolveEffectivePolicy(
   const isInspected = merged.renewals === 'inspect' || request.inspectsAll === true;
   const exclusive = isInspected &&
     builder.deniesDuplicates() && { settings: { ...merged.settings, onePodPerIdentity: true } as const };
-  // The control plane's own locks never wait for lockwarden.
+  // In system namespaces like `kube-system`, no policy can send renewals to the webhook or make it fail closed, so that the control plane
+  // never depends on lockwarden.
   const effective: EffectivePolicy = isSystem
     ? { ...merged, renewals: 'skip', failurePolicy: 'Ignore' }
     : { ...merged, ...exclusive };

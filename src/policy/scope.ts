@@ -1,4 +1,7 @@
-/** Which locks a policy covers, and how specifically. A higher rank is more specific; null means not covered. */
+/**
+ * Decides which locks a policy covers, and ranks how specifically it covers each lock, because a more specific policy overrides a less
+ * specific one. A higher rank is more specific; null means that the lock is not covered.
+ */
 import { lockKinds, type LockKind, type LockRef } from '../core/lock.ts';
 import type { ClusterLockPolicySpec } from './api.ts';
 import { patternSpecificity, compilePattern } from './pattern.ts';
@@ -7,7 +10,10 @@ import { selectorMatches, type Labels, type PolicyNamespaceSelector } from './se
 
 type Ranking = (name: string) => number | null;
 
-/** LIMIT: above every rank, so that ranks can be the digits of one number. */
+/**
+ * LIMIT: this radix exceeds every partial rank of a policy (by namespace, lock name and lock kind), so that the partial ranks can be
+ * combined as the digits of one number.
+ */
 const radix = 10_000;
 
 export class PolicyLockMatcher {
@@ -26,8 +32,8 @@ export class PolicyLockMatcher {
   }
 
   /**
-   * How specifically the policy covers a namespace; null: not at all. With the same patterns, a policy with a selector ranks above one
-   * without.
+   * Ranks how specifically the policy selects a namespace; null if the policy does not cover the namespace. With equally specific name
+   * patterns, a policy with a `namespaceSelector` ranks above a policy without one.
    */
   namespaceRank(namespace: string, labels: Labels): number | null {
     const rank = this.#namespaceRank(namespace);
@@ -36,7 +42,10 @@ export class PolicyLockMatcher {
     return selectorMatches(this.#selector, labels) ? 2 * rank + 1 : null;
   }
 
-  /** Ranks by the kind of policy first, then by the lock's namespace, its name and its kind. */
+  /**
+   * Ranks how specifically the policy selects a lock; null if the policy does not cover the lock. A LockPolicy outranks any
+   * ClusterLockPolicy; after that, the match on the lock's namespace counts, then on its name, then on its kind.
+   */
   lockRank({ kind, namespace, name }: LockRef, labels: Labels): number | null {
     const namespaceRank = this.namespaceRank(namespace, labels);
     if (namespaceRank === null || !this.kinds.includes(kind)) return null;
@@ -47,7 +56,10 @@ export class PolicyLockMatcher {
   }
 }
 
-/** Ranks a name by the narrowest pattern that matches it. The patterns are compiled once. */
+/**
+ * Compiles name patterns into a function that ranks a name by the most specific pattern that matches it. The function returns null for a
+ * name that matches no pattern, or matches an exclusion.
+ */
 function rankingOf(patterns: readonly string[] = ['*'], excluded: readonly string[] = []): Ranking {
   const exclusions = excluded.map(compilePattern);
   const narrowToWide = patterns

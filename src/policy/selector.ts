@@ -8,21 +8,27 @@ export type PolicyNamespaceSelector = NonNullable<
   NonNullable<ClusterLockPolicySpec['match']>['namespaceSelector']
 >;
 
-/** Label syntax. SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#syntax-and-character-set */
+/**
+ * The syntax of Kubernetes label keys and values.
+ * SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#syntax-and-character-set
+ */
 export const labelKeyRegex = /^([a-z0-9][-.a-z0-9]{0,252}\/)?[A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?$/;
 export const labelValueRegex = /^([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?$/;
 
 export type Labels = Readonly<Record<string, string>>;
 
 /**
- * The immutable label that the API server gives each namespace.
+ * The immutable label in which the API server stores each namespace's name.
  * SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/#kubernetes-io-metadata-name
  */
 export const namespaceNameLabel = 'kubernetes.io/metadata.name';
 
 export type LabelSelectorRequirement = NonNullable<PolicyNamespaceSelector['matchExpressions']>[number];
 
-/** The selector of a policy, or of an admission object that the API server has stored. */
+/**
+ * A label selector, typed loosely enough to fit both a policy's `namespaceSelector` and the selectors in webhook configurations and
+ * admission policies.
+ */
 interface AnySelector<R = AnyRequirement> {
   readonly matchLabels?: Partial<Labels> | undefined;
   readonly matchExpressions?: readonly R[] | undefined;
@@ -59,7 +65,7 @@ function meets({ key = '', operator = '', values = [] }: AnyRequirement, labels:
   }
 }
 
-/** The selector's labels and expressions, all in the form of expressions. */
+/** Converts a label selector to a single list of `matchExpressions`. Each item of `matchLabels` becomes an `In` requirement. */
 export function selectorAsRequirements<R>({
   matchLabels = {},
   matchExpressions = [],

@@ -1,4 +1,4 @@
-/** Computes the status of a policy. Pure. */
+/** Computes the `status` of a LockPolicy or ClusterLockPolicy, including its conditions, without sending requests. */
 import type { deadHolderActions, PolicyStatus } from './api.ts';
 import { describePolicy } from './policy-ref.ts';
 import type { PolicyFieldConflict } from './effective.ts';
@@ -8,37 +8,52 @@ export interface PolicyStatusInputs {
   readonly policy: StoredPolicy;
   readonly locksMatched: number;
   readonly rejections: number;
-  /** The conflicts that involve this policy. */
+  /** The fields in which the policy disagrees with another, equally specific policy. */
   readonly conflicts: readonly PolicyFieldConflict[];
-  /** The number of the policy's locks, by what protects them while lockwarden is down. */
+  /**
+   * Counts the policy's locks by the mechanism, such as the stand-in, that protects them while lockwarden is down. Unprotected locks are
+   * under the key `Nothing`.
+   */
   readonly whileDown: Readonly<Partial<Record<string, number>>>;
-  /** Whether the policy is too large for the admission policies that stand in for lockwarden. */
+  /** Whether the policy's lists of names, users and groups are too long to be included in the stand-in. */
   readonly isTooLarge: boolean;
-  /** One clause for each cause that lets an early takeover pass while lockwarden is down. */
+  /** A phrase for each reason why an early takeover of the policy's locks would be allowed while lockwarden is down. */
   readonly gapsWhileDown?: readonly string[];
   readonly ifHoldersDied: readonly LockCountPerDeadHolderAction[];
   readonly releaseDeniedIn?: readonly string[];
   /**
-   * The present protection of the policy's locks: the states that occur, their numbers in words, and one clause for each cause that lets a
-   * theft pass.
+   * How well the policy's locks are protected at present, for the status condition `Enforcing`. `states` lists the protection states that
+   * occur, `counts` says in words how many locks are in each state, and `gaps` has a phrase for each reason why a theft would succeed.
    */
   readonly protection?: {
     readonly states: readonly string[];
     readonly counts: string;
     readonly gaps: readonly string[];
-    /** Why the reported states of protection may be wrong. */
+    /**
+     * Why lockwarden cannot be sure how well the policy's locks are protected, such as a failure in a replica. Null or absent if it is
+     * sure.
+     */
     readonly doubt?: string | null;
   };
   readonly isSuspended?: boolean;
-  /** Whether the holders of the policy's locks could take them again. Absent if the policy does not restrict who may. */
+  /**
+   * The results of checking whether the current holders of the policy's locks would be allowed to acquire them again. Absent if the policy
+   * does not restrict candidates.
+   */
   readonly reelections?: HolderReelectionProblems | undefined;
-  /** The policy's `lint` errors. */
+  /** The messages of the lint errors in the policy, for the status condition `Mistaken`. */
   readonly mistakes?: readonly string[] | undefined;
-  /** The policy's values that a floor cancels, that drop inherited ones, or that have no effect. */
+  /**
+   * The messages for the status condition `HasWarnings`, about values of the policy that a floor overrules, that drop inherited values, or
+   * that have no effect.
+   */
   readonly warnings?: readonly string[] | undefined;
 }
 
-/** The number of locks that would get the same action for the same reason, if their holders died now. */
+/**
+ * Counts the locks of a policy for which lockwarden would take the same `deadHolder` action, for the same reason, if their holders died at
+ * this moment.
+ */
 export interface LockCountPerDeadHolderAction {
   readonly action: (typeof deadHolderActions)[number];
   readonly why: string;
@@ -46,24 +61,30 @@ export interface LockCountPerDeadHolderAction {
 }
 
 export interface HolderReelectionProblems {
-  /** Why holders would be rejected, one clause for each lock. */
+  /** A message for each lock whose current holder would be rejected if it tried to acquire the lock again. */
   readonly refused: readonly string[];
-  /** The number of locks whose holder may or may not be able to take them again. */
+  /**
+   * The number of locks for which lockwarden cannot tell whether the holder could acquire the lock again, because it does not know the
+   * holder's user.
+   */
   readonly unknown: number;
-  /** One clause for each ServiceAccount that the policy names, and that does not exist. */
+  /** A message for each ServiceAccount in the policy's `candidates.serviceAccounts` that does not exist. */
   readonly missingAccounts: readonly string[];
 }
 
 type Condition = readonly [status: 'True' | 'False' | 'Unknown', reason: string, message: string];
 
-/** LIMIT: the first few conflicts or reasons show where to look, and a status should stay short. */
+/**
+ * LIMIT: the message of a policy's status condition lists at most this many conflicts or reasons. The first few show where to look, and a
+ * status should stay short.
+ */
 const shownMax = 5;
 
 /**
- * The new status of a policy.
+ * Computes the new `status` of a policy.
  *
- * @param before the current status; a condition keeps its transition time as long as its status stays the same
- * @param now RFC 3339, in whole seconds
+ * @param before the current `status`; a condition keeps its `lastTransitionTime` until it changes between True, False and Unknown
+ * @param now the current time in RFC 3339, in whole seconds
  */
 export function policyStatusOf(facts: PolicyStatusInputs, before: PolicyStatus, now: string): PolicyStatus {
   const { policy, locksMatched, rejections, reelections, mistakes = [], warnings = [] } = facts;
@@ -91,7 +112,10 @@ export function policyStatusOf(facts: PolicyStatusInputs, before: PolicyStatus, 
   return { observedGeneration, locksMatched, rejections, conditions, ...denied };
 }
 
-/** Why the latest version of a policy is not in force, and what is; null if it is in force. */
+/**
+ * Explains why the latest version of a policy is not in force, and which earlier version applies instead, if any. Null if the latest
+ * version is in force.
+ */
 export function whyNotInForce(policy: StoredPolicy): string | null {
   const [status, , message] = ready(policy);
   if (status === 'True') return null;
@@ -186,9 +210,15 @@ function locksOut({ refused, unknown, missingAccounts }: HolderReelectionProblem
   ];
 }
 
-/** LIMIT: a floor may cancel every field of a policy, and its author may see nothing but the status. */
+/**
+ * LIMIT: a policy's status lists up to this many warnings, more than for other conditions. A floor may overrule every field of a policy,
+ * and the status may be the only place where its author sees that.
+ */
 const warningsMax = 16;
-/** LIMIT: `warningsMax` clauses of this length fill half of the 32 KiB that a condition's message may have. */
+/**
+ * LIMIT: each item in the message of a status condition is cut to this length. The longest list of warnings then fills half of the 32 KiB
+ * that a condition's message may have.
+ */
 const clauseMax = 1_024;
 
 function firstOf(clauses: readonly string[], max = shownMax): string {

@@ -1,4 +1,7 @@
-/** The policies in force and the effective settings of locks. They are kept in memory, so that a decision never waits for them. */
+/**
+ * Keeps the policies in force, and a cache of each lock's effective settings, in memory, so that an admission decision never has to read a
+ * policy from the API server.
+ */
 import type { LockRef } from '../core/lock.ts';
 import type { Enforcement } from '../core/reasons.ts';
 import { defaultEnforcementFromLabels } from './built-in.ts';
@@ -12,22 +15,27 @@ import { namespaceNameLabel, type Labels } from './selector.ts';
 export type { StoredPolicy };
 
 /**
- * LIMIT: more than the remembered locks and the stand-in's patterns together, or each count of the locks would clear the cache. An entry
- * takes about 150 bytes, because locks with the same policies share one result.
+ * LIMIT: the cache of effective settings holds this many locks, and is cleared when full. It must fit all locks that a replica tracks plus
+ * the name patterns that the stand-in resolves, or each pass over the locks would clear it. A cached lock takes about 150 bytes, because
+ * locks with the same policies share one result.
  */
 const resolvedMax = 150_000;
 /**
- * LIMIT: room for all patterns of a namespace, in at most 20 MiB. A tenant's lock names can select any subset of its policies, and each subset has a result of its own. A result counts
- * as eight, and one more for each of its policies.
+ * LIMIT: the cached effective settings of one namespace may weigh this much, which is at most 20 MiB and has room for all of its name
+ * patterns. A result weighs eight, plus one for each of its policies. The cap is needed because a tenant's lock names can select any subset
+ * of its policies, and each subset has its own result.
  */
 const ownWeightMax = 40_000;
 
 interface NamespaceCache {
-  /** The policies that may cover the namespace's locks. */
+  /** The ClusterLockPolicies and LockPolicies that may cover locks in this namespace. */
   readonly policies: readonly Policy[];
-  /** The settings resolved so far, by the lock's kind and name. */
+  /** The cached effective settings of the namespace's locks, by the lock's kind and name. */
   readonly resolved: Map<string, EffectivePolicy | null>;
-  /** Results that the namespace's locks share, by the key of their inputs; null if it has no LockPolicies. */
+  /**
+   * The effective settings that the namespace's locks share, keyed by the set of policies that cover a lock. Null if the namespace has no
+   * LockPolicies, and so uses the cluster-wide cache.
+   */
   readonly own: Map<string, EffectivePolicy> | null;
   ownWeight: number;
 }
@@ -37,18 +45,25 @@ export class PolicyStore {
   readonly #unlabelled: Enforcement;
   readonly #inspectsAll: boolean;
   readonly #namespaces = new Map<string, Labels>();
-  /** Cached by namespace, so that a change for one tenant does not invalidate ten thousand others. */
+  /**
+   * A separate cache of effective settings for each namespace, so that one tenant's policy change does not invalidate the caches of ten
+   * thousand other namespaces.
+   */
   readonly #caches = new Map<string, NamespaceCache>();
   #resolvedCount = 0;
-  /** Results that the namespaces without LockPolicies share, by the key of their inputs. */
+  /**
+   * The effective settings shared by all namespaces that have no LockPolicies, keyed by the set of ClusterLockPolicies that cover a lock.
+   */
   readonly #shared = new Map<string, EffectivePolicy>();
-  /** Policies by namespace, so that a change need not scan all of them. ClusterLockPolicies are under the empty string. */
+  /**
+   * The stored policies, grouped by namespace so that a change need not scan all policies. ClusterLockPolicies are under the empty string.
+   */
   readonly #groups = new Map<string, PoliciesOfOneScope>();
   #version = 0;
 
   /**
-   * @param unlabelled the default enforcement while lockwarden's namespace has no label that sets it
-   * @param inspectsAll the value of `--inspect-renewals`
+   * @param unlabelled the default enforcement (Deny, Warn or Audit) while lockwarden's namespace has no label `lockwarden.dev/enforcement`
+   * @param inspectsAll the value of the flag `--inspect-renewals`
    */
   constructor(ownNamespace: string, unlabelled: Enforcement = 'Deny', inspectsAll = false) {
     this.#inspectsAll = inspectsAll;
@@ -56,22 +71,25 @@ export class PolicyStore {
     this.#ownNamespace = ownNamespace;
   }
 
-  /** A counter that grows with every change of a policy or a namespace. */
+  /** A counter that grows with every change of a policy or a namespace, so that callers can tell when their cached results are stale. */
   get version(): number {
     return this.#version;
   }
 
-  /** All policies, including invalid ones. */
+  /** All LockPolicies and ClusterLockPolicies in the store, including invalid ones. */
   get policies(): Iterable<StoredPolicy> {
     return [...this.#groups.values()].flatMap(({ all }) => all);
   }
 
-  /** The strictest enforcement, unless a policy sets another. */
+  /**
+   * The cluster's default enforcement (Deny, Warn or Audit), from the label on lockwarden's namespace or from `--enforcement`. No rule is
+   * enforced more strictly, unless a policy says so.
+   */
   get enforcement(): Enforcement {
     return defaultEnforcementFromLabels(this.labelsOf(this.#ownNamespace), this.#unlabelled);
   }
 
-  /** The names of all namespaces that have been seen or that contain policies. */
+  /** The names of all namespaces that the store knows, either from a Namespace object or because they contain a LockPolicy. */
   get namespaces(): Iterable<string> {
     const withPolicies = [...this.#groups.keys()].filter((name) => name !== '');
     return new Set([...this.#namespaces.keys(), ...withPolicies]);
@@ -81,12 +99,12 @@ export class PolicyStore {
     return this.#groups.get(ref.namespace)?.get(ref.name);
   }
 
-  /** The LockPolicies of a namespace that are in force; the ClusterLockPolicies for the empty string. */
+  /** The LockPolicies that are in force in a namespace. If `namespace` is the empty string, the ClusterLockPolicies that are in force. */
   inForceIn(namespace: string): readonly Policy[] {
     return this.#groups.get(namespace)?.inForce ?? [];
   }
 
-  /** Adds or updates a policy. `ok`: this version is in force. */
+  /** Adds a policy to the store, or updates it. In the result, `ok` is true if this version of the policy is valid and in force. */
   put(
     object: UnvalidatedPolicy,
   ): StoredPolicy & ({ readonly ok: true; readonly policy: Policy } | { readonly ok: false }) {
@@ -108,13 +126,16 @@ export class PolicyStore {
     this.#changed(namespace);
   }
 
-  /** The limit that the namespace of a policy would exceed with it; null: none. */
+  /** Describes the quota for LockPolicies that the policy's namespace would exceed if the policy were stored. Null if the policy fits. */
   exceededWith(object: UnvalidatedPolicy): string | null {
     const { namespace } = object.ref;
     return (this.#groups.get(namespace) ?? new PoliciesOfOneScope(namespace !== '')).exceededWith(object);
   }
 
-  /** Removes all policies of a kind whose CRD is gone. Returns them. */
+  /**
+   * Removes all LockPolicies or all ClusterLockPolicies from the store, and returns their references. Call this method when the CRD of that
+   * kind has been deleted.
+   */
   deleteAll(kind: PolicyRef['kind']): readonly PolicyRef[] {
     const refs = [...this.policies].map(({ ref }) => ref).filter((ref) => ref.kind === kind);
     for (const ref of refs) this.delete(ref);
@@ -135,7 +156,9 @@ export class PolicyStore {
     if (this.#namespaces.delete(name)) this.#changed(name);
   }
 
-  /** The effective settings of a lock; null: it is excluded. */
+  /**
+   * The effective settings of a lock, merged from its policies and cached by the lock's name. Null if the lock is excluded from protection.
+   */
   effectiveFor(lock: LockRef): EffectivePolicy | null {
     const key = `${lock.kind}/${lock.name}`;
     const known = this.#cacheOf(lock.namespace).resolved.get(key);
@@ -147,7 +170,10 @@ export class PolicyStore {
     return effective;
   }
 
-  /** Like `effectiveFor`, for names that should not displace real locks from its cache. */
+  /**
+   * Computes the effective settings of a lock without caching them by the lock's name. Use it for made-up lock names, which should not push
+   * real locks out of the cache.
+   */
   resolve(lock: LockRef): EffectivePolicy | null {
     const cache = this.#cacheOf(lock.namespace);
     if (cache.ownWeight > ownWeightMax) this.#forgetResults([cache]);
@@ -157,7 +183,10 @@ export class PolicyStore {
     return effective;
   }
 
-  /** Resolves a lock as if the cluster's default were Deny. The result is not cached. */
+  /**
+   * Computes the effective settings that a lock would have if the cluster's default enforcement were `Deny` rather than `Warn` or `Audit`.
+   * The result is not cached.
+   */
   resolveEnforcing(lock: LockRef): EffectivePolicy | null {
     const [namespaceLabels, policies] = [this.labelsOf(lock.namespace), this.policiesFor(lock.namespace)];
     const [ownNamespace, inspectsAll] = [this.#ownNamespace, this.#inspectsAll];
@@ -171,7 +200,10 @@ export class PolicyStore {
     });
   }
 
-  /** Resolves locks as if `policy` were in force, without changing the store. Locks that it does not cover give null. */
+  /**
+   * Returns a function that computes a lock's effective settings as if `policy` were in force, without changing the store. The function
+   * returns null for locks that `policy` does not cover.
+   */
   resolverWith(policy: Policy): (lock: LockRef) => EffectivePolicy | null {
     const { namespace, name } = policy.ref;
     const shared = new Map<string, EffectivePolicy>();
@@ -185,7 +217,7 @@ export class PolicyStore {
     };
   }
 
-  /** Resolves a lock as if only `policies` were in force. */
+  /** Computes the effective settings that a lock would have if only the given policies were in force. */
   resolveAmong(
     lock: LockRef,
     policies: readonly Policy[],
@@ -203,7 +235,10 @@ export class PolicyStore {
     );
   }
 
-  /** The policies that may cover locks of a namespace: the same array until one of them, or the namespace, has changed. */
+  /**
+   * The policies that may cover locks in a namespace. The same array instance is returned until one of those policies or the namespace
+   * changes, so callers can use the array as a cache key.
+   */
   policiesFor(namespace: string): readonly Policy[] {
     return this.#cacheOf(namespace).policies;
   }
@@ -225,12 +260,18 @@ export class PolicyStore {
     return cache;
   }
 
-  /** The labels of a namespace. The API server labels each one with its name, so that label is known before the namespace has been seen. */
+  /**
+   * The labels of a namespace. For a namespace that the store has not seen yet, the result has only `kubernetes.io/metadata.name`, which
+   * the API server sets on every namespace.
+   */
   labelsOf(namespace: string): Labels {
     return this.#namespaces.get(namespace) ?? { [namespaceNameLabel]: namespace };
   }
 
-  /** Drops the resolved settings. It keeps the lists of policies, because the leader's own caches depend on their identity. */
+  /**
+   * Clears the cached effective settings of the given namespaces. Each namespace's array of policies is kept, because other caches in the
+   * leading replica use that array as their key.
+   */
   #forgetResults(caches: Iterable<NamespaceCache>): void {
     for (const cache of caches) {
       this.#resolvedCount -= cache.resolved.size;
@@ -240,10 +281,14 @@ export class PolicyStore {
     }
   }
 
-  /** Invalidates the caches after a change in `namespace`. The empty string means a cluster-wide change. */
+  /**
+   * Invalidates the cached effective settings after a change of a policy or of labels in `namespace`. The empty string means that a
+   * ClusterLockPolicy has changed.
+   */
   #changed(namespace: string): void {
     this.#version += 1;
-    // A label of lockwarden's own namespace sets the default enforcement for all namespaces.
+    // A change in lockwarden's own namespace clears all caches, because a label of that namespace sets the default enforcement for the
+    // whole cluster.
     if (namespace === '' || namespace === this.#ownNamespace) this.#clearCaches();
     else {
       this.#resolvedCount -= this.#caches.get(namespace)?.resolved.size ?? 0;

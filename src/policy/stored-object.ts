@@ -1,4 +1,7 @@
-/** Reads a policy as the API server has stored it. Replicas and commands both use this, so that they put the same version in force. */
+/**
+ * Extracts the spec, the generation and the last valid version from a policy object in the API server. The webhook and the CLI commands
+ * both use this file, so that they agree on which version of a policy is in force.
+ */
 import type { LockPolicyObject } from './api.ts';
 import { isObject, parseJson } from '../core/locks/json.ts';
 import type { UnvalidatedPolicy } from './policy.ts';
@@ -6,7 +9,7 @@ import type { PolicyRef } from './policy-ref.ts';
 
 export function unvalidatedPolicyFromApiObject(ref: PolicyRef, object: LockPolicyObject): UnvalidatedPolicy {
   const [generation, saved] = [generationOf(object), lastValidGenerationOf(object)];
-  // Usually the status repeats the present version, which need not be parsed twice.
+  // Parse `status.lastValid` only if it is older than the policy's current generation. Usually it merely repeats the current `spec`.
   const spec = saved < generation ? parseJson(object.status?.lastValid?.spec ?? '') : null;
   return {
     ref,
@@ -21,7 +24,7 @@ export function generationOf({ metadata }: LockPolicyObject): number {
   return metadata?.generation ?? 0;
 }
 
-/** The generation of the last valid version in a policy's status; 0 if it names none. */
+/** The generation in a policy's `status.lastValid`, which records the last valid version of its spec; 0 if the status has none. */
 export function lastValidGenerationOf({ status }: LockPolicyObject): number {
   return status?.lastValid?.generation ?? 0;
 }

@@ -1,4 +1,7 @@
-/** Finds what a policy loses or drops in combination with others, by resolving examples of the locks that they share. */
+/**
+ * Lints a policy in combination with other policies: finds its values that a floor overrules, and the inherited values that it drops. The
+ * checks compute the effective settings of made-up locks that several policies cover.
+ */
 import type { EffectivePolicy } from '../effective.ts';
 import type { Policy } from '../policy.ts';
 import { describePolicy } from '../policy-ref.ts';
@@ -14,7 +17,10 @@ import {
 import { lintRemarksPerPolicyMax, type LintRemark } from './finding.ts';
 import { lintValuesOverruledByFloor } from './floors.ts';
 
-/** The lint remarks about a policy's values that a floor overrules, or that drop inherited ones, for one lock. */
+/**
+ * Lints a policy against the effective settings of one lock: reports the policy's values that a floor overrules, and the inherited values
+ * that the policy drops.
+ */
 export function lintOverriddenValuesForLock(
   policy: Policy,
   effective: EffectivePolicy,
@@ -23,9 +29,10 @@ export function lintOverriddenValuesForLock(
 }
 
 /**
- * Checks a policy together with the others on example locks. It yields the new remarks after each example, so that the caller can stop.
+ * Lints a policy in combination with other policies, using made-up locks that they cover together. The generator yields the new problems
+ * after each such lock, so that the caller can stop early.
  *
- * @param all the ClusterLockPolicies, and the LockPolicies of the policy's namespace. Another version of the policy is ignored
+ * @param all the ClusterLockPolicies, and the LockPolicies of the policy's namespace. Another version of `policy` in this list is ignored
  */
 export function* lintAgainstOtherPolicies(
   policy: Policy,
@@ -50,7 +57,7 @@ export function* lintAgainstOtherPolicies(
         { ...example, policies, ownNamespace: context.ownNamespace },
         shared,
       );
-      // An example that meets the same policies as an earlier one has the same remarks.
+      // Skip an example lock that the same policies cover as an earlier example, because linting it would report the same problems.
       const remarks = (
         effective === null || shared.size === known ? [] : lintOverriddenValuesForLock(policy, effective)
       ).filter(({ message }) => !reported.has(message));
@@ -58,17 +65,21 @@ export function* lintAgainstOtherPolicies(
       yield remarks;
       if (reported.size >= lintRemarksPerPolicyMax) return;
     }
-    // Yield even without an example, because the search took time and the caller may want to stop.
+    // Yield even if no example lock was found, because the search took time and the caller may want to stop.
     yield [];
   }
 }
 
-/** LIMIT: each selector repeats the whole check of a policy. */
+/**
+ * LIMIT: if a namespace's labels are unknown, lint tries at most this many namespace selectors as if they matched, because each selector
+ * repeats the whole check of a policy.
+ */
 const assumedSelectorsMax = 8;
 
 /**
- * Checks a policy together with the others in some files. These often lack the Namespace, whose labels may put a LockPolicy under a floor.
- * The remarks then say what would happen if a ClusterLockPolicy's selector matched it.
+ * Lints a policy in combination with the other policies in the given files. The files often lack the Namespace object, whose labels decide
+ * whether a ClusterLockPolicy's floor applies. Lint then also reports what would happen if that ClusterLockPolicy's namespace selector
+ * matched.
  */
 export function lintAgainstPoliciesInFiles(
   policy: Policy,
@@ -100,7 +111,10 @@ export function lintAgainstPoliciesInFiles(
   return [...remarks.values()];
 }
 
-/** Checks a policy together with the others in a cluster. `added` is a ClusterLockPolicy that is about to be stored. */
+/**
+ * Lints a policy in combination with the other policies in the cluster. `added` is a new or updated ClusterLockPolicy that is not stored
+ * yet, and is treated as if it were.
+ */
 export function lintAgainstPoliciesInCluster(
   policy: Policy,
   store: PolicyStore,
@@ -122,8 +136,9 @@ function isFloorFor({ ref }: Policy, other: Policy): boolean {
 }
 
 /**
- * The sets of other policies to try a policy with. A floor also protects the values of other ClusterLockPolicies, which may cover only some
- * of its locks.
+ * Yields the sets of other policies that a policy is linted together with: each ClusterLockPolicy with a floor, and each policy whose
+ * values it may drop. A floor is also paired with each narrower ClusterLockPolicy, because the floor protects that policy's values too, on
+ * the locks that both cover.
  */
 function* partnersOf(
   policy: Policy,

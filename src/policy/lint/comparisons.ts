@@ -1,4 +1,4 @@
-/** Expressions that compare a variable with a value that it never has. */
+/** Lints a policy's CEL expressions for comparisons of a variable with a value that it can never have, such as a misspelled `operation`. */
 import { parse, type ASTNode } from '@marcbachmann/cel-js';
 import type { Expiry } from '../../core/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
@@ -8,10 +8,16 @@ import { subexpressionsOf } from '../expression.ts';
 import type { Policy } from '../policy.ts';
 import { didYouMean, quotedList, type LintRemark } from './finding.ts';
 
-/** The transitions for which a holder expression is evaluated (docs/semantics.md, P3). */
+/**
+ * The values that the CEL variable `transition` can have in a policy's `candidates.holderExpression`, which is evaluated only when a lock
+ * is acquired (docs/semantics.md, P3).
+ */
 const acquisitions: readonly LockWriteKind[] = ['create-held', 'acquire', 'takeover'];
 const endings: readonly LockWriteKind[] = ['release', 'shorten', 'strip-timing', 'strip-record', 'delete'];
-/** The transitions for which conditions are evaluated (P4). */
+/**
+ * The values that the CEL variable `transition` can have in a policy's `conditions`, which are not evaluated for renewals
+ * (docs/semantics.md, P4).
+ */
 const changes: readonly LockWriteKind[] = ['create-free', ...acquisitions, ...endings];
 
 const enumVariables = new Map<string, readonly string[]>([
@@ -50,7 +56,10 @@ function* remarksOn(
   }
 }
 
-/** The operands of `==` and `!=` in both orders, and the left operand of `in` with each element of its list. */
+/**
+ * Yields each pair of values that a CEL expression compares: the operands of `==` and `!=` in both orders, and the left operand of `in`
+ * with each element of its list.
+ */
 function* comparedPairs(node: ASTNode): Generator<readonly [ASTNode, ASTNode]> {
   if (node.op === '==' || node.op === '!=') {
     yield node.args;
@@ -61,7 +70,9 @@ function* comparedPairs(node: ASTNode): Generator<readonly [ASTNode, ASTNode]> {
   for (const child of subexpressionsOf(node)) yield* comparedPairs(child);
 }
 
-/** The dotted name of a variable, such as `transition` or `lease.state`; null for other nodes. */
+/**
+ * The dotted name of the variable at a node of a CEL syntax tree, such as `transition` or `lease.state`. Null if the node is no variable.
+ */
 function nameOf(node: ASTNode): string | null {
   if (node.op === 'id') return node.args;
   if (node.op !== '.') return null;

@@ -1,6 +1,6 @@
 /**
- * Whether a policy may drop parts of another's values. `exempt`, `leaseDuration` and `candidates` replace the inherited field as a whole,
- * so a policy drops the parts that it does not repeat.
+ * Whether a policy could drop parts of the values that it inherits from another policy. `exempt`, `leaseDuration` and `candidates` replace
+ * the inherited field as a whole, so a policy drops the parts that it does not repeat.
  */
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { EffectivePolicy } from '../effective.ts';
@@ -22,7 +22,7 @@ export function* lintDroppedInheritedValues(
 ): Generator<LintRemark> {
   for (const { field, from, by } of replaced) {
     if (by !== policy) continue;
-    // A floor has brought the inherited value back, and has its own remark.
+    // Do not report an inherited value as dropped if a floor has restored it. The lint rule `BelowFloor` reports that case.
     const isKept =
       by.ref.kind === 'LockPolicy' &&
       (field === 'exempt' || from.ref.kind !== 'LockPolicy') &&
@@ -56,7 +56,7 @@ function droppedParts(
         return bound === undefined || own.leaseDuration?.[key] !== undefined ? [] : `\`${key}: ${bound}\``;
       });
     case 'candidates':
-      // The API server fills in `holder: Any`, so that value counts as absent.
+      // `candidates.holder: Any` counts as unset, because the API server fills in that value as the CRD's default.
       return (['serviceAccounts', 'holder', 'holderExpression'] as const)
         .filter(
           (key) =>

@@ -1,4 +1,7 @@
-/** Example locks that two policies cover. Resolving the settings of an example shows how the policies affect each other. */
+/**
+ * Makes up example locks that several policies cover at once. Lint computes the effective settings of these locks to see how the policies
+ * affect each other.
+ */
 import type { LockRef } from '../../core/lock.ts';
 import type { EffectivePolicy } from '../effective.ts';
 import { patternsWithTheirOverlaps } from '../overlaps.ts';
@@ -17,18 +20,27 @@ import { exampleNameForPattern, type LockOrNamespace } from './names.ts';
 
 export interface LintContext {
   readonly ownNamespace: string;
-  /** Labels of namespaces, by name. */
+  /** The labels of the namespaces that lint knows, by namespace name. */
   readonly namespaces: Pick<ReadonlyMap<string, Labels>, 'get'>;
 }
 
 type Example = EffectivePolicy & { readonly lock: LockRef };
 
-/** LIMIT: two policies may each have 64 patterns for names and for namespaces. Only this many combinations are checked. */
+/**
+ * LIMIT: lint checks at most this many example locks for a set of policies. Each policy may have 64 patterns for lock names and 64 for
+ * namespaces, which gives too many combinations to check all.
+ */
 const examplesMax = 256;
-/** LIMIT: a few milliseconds, because every pair of policies is checked. */
+/**
+ * LIMIT: the search for overlaps between the name patterns of two policies may take only a few milliseconds, because lint checks every pair
+ * of policies.
+ */
 const overlapLimits = { overlaps: examplesMax, steps: 20_000 };
 
-/** Resolves one lock for each pair of overlapping patterns, and yields those that both policies cover. */
+/**
+ * Makes up an example lock for each pair of overlapping name patterns of two policies, and yields the effective settings of those locks
+ * that both policies cover.
+ */
 export function* resolveExampleLocksOfPolicyPair(
   a: Policy,
   b: Policy,
@@ -45,7 +57,10 @@ export function* resolveExampleLocksOfPolicyPair(
   }
 }
 
-/** One lock for each combination of overlapping patterns. A policy may still exclude it. */
+/**
+ * Makes up an example lock for each combination of the policies' overlapping name and namespace patterns. Exclusions such as `excludeNames`
+ * are ignored, so a policy may not cover every example.
+ */
 export function* exampleLocksMatchingAllPolicies(
   policies: readonly Policy[],
   context: LintContext,
@@ -86,7 +101,7 @@ function mayOverlap(a: readonly string[], b: readonly string[]): boolean {
   return a.some((one) => b.some((other) => patternsOverlap(one, other)));
 }
 
-/** Whether two maps have a common key with different values. */
+/** Whether two maps, such as two sets of labels, have a common key with different values. */
 export function mapsDisagreeOnSomeKey(a: Labels = {}, b: Labels = {}): boolean {
   for (const key in a) if (Object.hasOwn(b, key) && b[key] !== a[key]) return true;
   return false;
@@ -94,13 +109,15 @@ export function mapsDisagreeOnSomeKey(a: Labels = {}, b: Labels = {}): boolean {
 
 function exampleNames(kind: LockOrNamespace, lists: readonly (readonly string[])[]): ReadonlySet<string> {
   const shared = lists.reduce(sharedPatterns, ['*']);
-  // Also try a longer name: the shortest name of `orders*` is `orders`, which a policy may exclude or name by itself.
+  // Also make an example name with each `*` replaced by `x`. The shortest name that matches `orders*` is `orders`, which a policy may
+  // exclude or select by its exact name.
   const longer = shared.map((pattern) => pattern.replaceAll('*', 'x'));
   return new Set([...shared, ...longer].flatMap((pattern) => exampleNameForPattern(pattern, kind) ?? []));
 }
 
 function sharedPatterns(a: readonly string[], b: readonly string[]): readonly string[] {
-  // A pattern of the second list keeps all of its overlaps or none, so the shorter list goes first.
+  // The search for overlaps has a budget, and drops all overlaps of a pattern in the second list if they do not fit. With the shorter list
+  // first, each such pattern has fewer overlaps.
   const lists = a.length <= b.length ? [a, b] : [b, a];
   const given = new Set(lists.flat());
   const isShared = (pattern: string): boolean =>
@@ -110,7 +127,10 @@ function sharedPatterns(a: readonly string[], b: readonly string[]): readonly st
 
 const namesOf = ({ spec }: Policy): readonly string[] => spec.match?.names ?? ['*'];
 
-/** The namespace patterns of a policy. Names that its selector asks for take precedence. */
+/**
+ * The name patterns of the namespaces that a policy covers. If the policy's `namespaceSelector` lists values of
+ * `kubernetes.io/metadata.name`, those names are returned instead.
+ */
 function namespacesOf({ ref, spec: { match = {} } }: Policy): readonly string[] {
   if (ref.kind === 'LockPolicy') return [ref.namespace];
   const { namespaces = ['*'], namespaceSelector } = match;
@@ -121,7 +141,10 @@ function namespacesOf({ ref, spec: { match = {} } }: Policy): readonly string[] 
   return names.length === 0 ? namespaces : names;
 }
 
-/** The known labels of a namespace. For an unknown namespace and two ClusterLockPolicies, labels that satisfy both selectors. */
+/**
+ * The labels to assume for the namespace of an example lock. If the namespace is known or has a LockPolicy, they are its known labels.
+ * Otherwise they are made up to satisfy the selectors of all the policies; null if that is impossible.
+ */
 function labelsOf(namespace: string, policies: readonly Policy[], context: LintContext): Labels | null {
   const known = context.namespaces.get(namespace);
   const exists = known !== undefined || policies.some(({ ref }) => ref.kind === 'LockPolicy');
@@ -130,10 +153,10 @@ function labelsOf(namespace: string, policies: readonly Policy[], context: LintC
   return exists ? { ...known, ...name } : labelsSatisfyingSelectors([{ matchLabels: name }, ...selectors]);
 }
 
-/** Labels that satisfy all selectors; null if that is impossible. */
+/** Makes up a set of labels that satisfies all the given label selectors. Null if the selectors contradict each other. */
 export function labelsSatisfyingSelectors(selectors: readonly PolicyNamespaceSelector[]): Labels | null {
   const labels = {};
-  // The requirements of different keys are independent, so each key is solved separately.
+  // A selector's requirements on different label keys are independent, so a value is chosen for each key separately.
   for (const [key, matchExpressions] of Map.groupBy(
     selectors.flatMap(selectorAsRequirements),
     (each) => each.key,

@@ -1,4 +1,4 @@
-/** Fields and values that the API server or lockwarden rejects. */
+/** Lints a policy manifest for fields and values that the API server or lockwarden would reject or drop. */
 import { quoteValueForMessage, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
 import { unknownFields } from '../../text/input/unknown-fields.ts';
 import type { YamlFieldPath } from '../../text/input/yaml.ts';
@@ -17,9 +17,9 @@ const schemas = {
 type Kind = keyof typeof schemas;
 
 /**
- * The remarks about a policy's unknown, duplicate and invalid fields.
+ * Reports the unknown fields, duplicate list items and invalid values in a policy manifest.
  *
- * @param faults what `parsePolicy` has found
+ * @param faults the validation errors that `parsePolicy` has found
  */
 export function* lintUnknownAndInvalidFields(
   { value }: Manifest,
@@ -35,7 +35,7 @@ export function* lintUnknownAndInvalidFields(
 /** The API server ignores case when it validates annotation keys. */
 const annotationKey = new RegExp(labelKeyRegex, 'i');
 
-/** Remarks about labels, annotations, and fields of a wrong type. */
+/** Reports invalid labels and annotations in a policy's `metadata`, and metadata fields of the wrong type. */
 function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<LintRemark> {
   for (const [field, content] of Object.entries(valueAtFieldPath(value, ['metadata']) ?? {}) as [
     string,
@@ -75,7 +75,10 @@ function typeOf(value: unknown): string {
   return Number.isInteger(value) ? 'integer' : typeof value;
 }
 
-/** Field names that people try in order to select locks by labels. */
+/**
+ * Matches field names such as `selector` or `matchLabels`, with which people try to select locks by label. Policies cannot do that, so lint
+ * explains why.
+ */
 const labelSelection = /^((lock|object|label)?selector|(match)?labels|matchexpressions)$/i;
 
 function unknownField(path: YamlFieldPath, kind: Kind): LintRemark {
@@ -161,7 +164,10 @@ function oneOf(found: unknown, values: readonly string[]): string {
   return didYouMean(found, values) ?? `it takes ${quotedList(completions.length > 0 ? completions : values)}`;
 }
 
-/** The schema's description of a field, or of its nearest parent that has one. `spec` has one. */
+/**
+ * The description of a policy field in the API schema, or else that of its nearest parent with a description. The search ends at `spec` at
+ * the latest.
+ */
 function descriptionAt(path: YamlFieldPath, kind: Kind): string {
   const description = schemaAt(schemas[kind], path)?.description;
   if (description === undefined) return descriptionAt(path.slice(0, -1), kind);
@@ -175,7 +181,9 @@ function schemaAt(schema: JsonSchema, path: YamlFieldPath): JsonSchema | undefin
   );
 }
 
-/** The dotted path of the first field with this name; null if there is none. */
+/**
+ * Searches a schema for a field with the given name at any depth, and returns the dotted path of the first match. Null if there is none.
+ */
 function findField({ properties = {}, items }: JsonSchema, name: string): string | null {
   if (name in properties) return name;
   for (const [key, property] of Object.entries(properties)) {

@@ -1,4 +1,4 @@
-/** Lint rules and findings. */
+/** Defines the rules of `lockwarden lint`, and the types of the problems that they report. */
 import type { Manifest } from '../../text/input/manifests.ts';
 import { nearestName } from '../../text/input/nearest.ts';
 import type { YamlFieldPath, LineAndColumn } from '../../text/input/yaml.ts';
@@ -6,81 +6,102 @@ import type { YamlFieldPath, LineAndColumn } from '../../text/input/yaml.ts';
 /** How serious a lint finding is. With an error, the policy does not do what it says. A warning may be intentional. */
 export type Severity = 'error' | 'warning';
 
-/** The lint rules and their severities. Their names are stable: people search for them. */
+/** The rules of `lockwarden lint` and their severities. Do not rename a rule: its name appears in the output, and people search for it. */
 export const lintRules = {
-  /** The text is not valid YAML. */
+  /** A linted file is not valid YAML. */
   InvalidYaml: 'error',
-  /** The version, kind, name or namespace is not valid for a policy. */
+  /** A policy manifest has an invalid `apiVersion`, kind, name or namespace, or no `spec`. */
   InvalidObject: 'error',
-  /** A field that the API does not have, which the API server drops. */
+  /** A manifest has a field that the API does not define, and that the API server would drop. */
   UnknownField: 'error',
-  /** The policy tries to select locks by their labels, which clients drop. */
+  /**
+   * A policy tries to select locks by their labels. That is not supported, because many clients drop a lock's labels when they renew it.
+   */
   LabelSelection: 'error',
-  /** A value that the field does not accept. */
+  /** A field of a policy has a value that the API does not accept. */
   InvalidValue: 'error',
-  /** A duplicate in a list whose entries must be unique. */
+  /** A list in a policy has the same item twice, although its items must be unique. */
   DuplicateEntry: 'error',
-  /** Two policies with the same name. */
+  /** The linted files define the same policy twice, so the later definition would replace the earlier one. */
   DuplicatePolicy: 'error',
-  /** A pattern that matches no valid name, or only excluded names. */
+  /**
+   * A policy's name pattern or namespace selector can match nothing, or the policy's exclusions remove everything that a pattern matches.
+   */
   MatchesNothing: 'error',
-  /** Locks that no policy of this kind covers. */
+  /** A policy selects a namespace that it can never cover, such as lockwarden's own namespace, or `kube-system` in a LockPolicy. */
   NeverCovered: 'error',
-  /** Bounds that allow no lease duration. */
+  /** A policy's `leaseDuration` bounds allow no whole number of seconds, so nobody could take the lock. */
   NoLeasePossible: 'error',
-  /** A tolerance that leaves no lease protected. */
+  /**
+   * A policy's `tolerance` for early takeovers is at least as long as the longest lease that the policy allows, so no lease is protected.
+   */
   NeverProtected: 'error',
-  /** `Fail` in a namespace in which lockwarden, or the cluster, could not start without lockwarden. */
+  /**
+   * A policy sets `failurePolicy: Fail` for a system namespace or lockwarden's own. The setting is ignored there, because the cluster and
+   * lockwarden must be able to start while the webhook is down.
+   */
   FailWhereNeeded: 'error',
-  /** An expression compares a variable with a value that it never has. */
+  /** A CEL expression in a policy compares a variable with a value that the variable can never have. */
   ImpossibleComparison: 'error',
-  /** Two policies that are equally specific and disagree. */
+  /** Two policies cover a lock equally specifically, but set different values for the same field. */
   ConflictingPolicies: 'error',
-  /** An invalid value in a LockFence. */
+  /** A LockFence has an invalid value. */
   InvalidFence: 'error',
-  /** Two locks of the same pods that protect the same resources. */
+  /**
+   * Two fences protect the same resources from the same pods, but by different locks. If different pods hold those locks, the writes of
+   * both pods are rejected.
+   */
   RivalFences: 'error',
-  /** A fence names a resource that does not exist, or that no fence can protect. */
+  /** A fence lists an API resource that does not exist, or that no fence can protect. */
   UnknownResource: 'error',
-  /** A fence that rejects nobody, or not every write, if its workload and resources are what they seem to be. */
+  /**
+   * Judging by the manifests, a fence would miss some or all writes of a former leader, for example because a resource name is not a
+   * plural.
+   */
   FenceGap: 'warning',
-  /** More fences than lockwarden accepts from one namespace. */
+  /** A namespace has more LockFences than lockwarden accepts from one namespace. */
   OverLimit: 'warning',
-  /** Exemptions for a group that every candidate is in. */
+  /** A policy's `exempt` covers every candidate, for example through the group `system:authenticated`, so no takeover is ever rejected. */
   ExemptsEverybody: 'warning',
-  /** So many fences for the same resources that writes become slow. */
+  /** So many fences cover the same resources that the API server's writes to those resources become slow. */
   CostlyFences: 'warning',
-  /** A file without a policy. */
+  /** A linted file contains no policy, LockFence or Namespace. */
   NoPolicy: 'warning',
-  /** A value that a floor overrules. */
+  /** A LockPolicy sets a value that the floor of a ClusterLockPolicy overrules. */
   BelowFloor: 'warning',
-  /** A field that replaces an inherited exemption or bound without repeating it. */
+  /** A policy sets `exempt`, `leaseDuration` or `candidates`, and so drops a part of the inherited value that it does not repeat. */
   DropsInherited: 'warning',
-  /** An exempt user or group whose name is a pattern, or has the wrong form. */
+  /** A user or group name in a policy's `exempt` matches nobody, because it contains a wildcard or has the wrong form. */
   MatchesNobody: 'warning',
-  /** An exclusion pattern that overlaps none of the included names. */
+  /** A pattern in a policy's `excludeNames` or `excludeNamespaces` matches none of the names that the policy selects. */
   ExcludesNothing: 'warning',
-  /** A name pattern that matches locks which the policy does not cover. */
+  /** A policy's pattern seems to include locks that only an explicit name can select, such as those in `kube-system` or Istio's locks. */
   CoversLess: 'warning',
-  /** A lease too short for client-go to hold safely. */
+  /** A policy's `leaseDuration.max` allows only leases that are too short for client-go to renew reliably. */
   ShortLease: 'warning',
-  /** A tolerance that leaves some leases unprotected. */
+  /**
+   * A policy's `tolerance` for early takeovers is at least as long as its `leaseDuration.min`, so the shortest allowed leases are not
+   * protected.
+   */
   LongTolerance: 'warning',
-  /** `Fail` is set for some locks, but applies to their whole namespace. */
+  /** A policy sets `failurePolicy: Fail` for certain lock names, but the setting applies to all locks in their namespace. */
   FailBeyondNames: 'warning',
-  /** Early release in a policy that covers no Leases. */
+  /** A policy sets a `deadHolder` action but covers no Leases, and only Leases can be released early. */
   NeverReleased: 'warning',
-  /** A rule that does nothing, or less than it says, without another setting. */
+  /**
+   * A policy lists a rule in `rules` that has little or no effect without another setting, such as `CandidateNotAllowed` without
+   * `candidates`.
+   */
   NeedsSetting: 'warning',
-  /** A value that changes nothing. */
+  /** A policy sets a value that has no effect, such as `deadHolder.container` with the action `Wait`. */
   NoEffect: 'warning',
-  /** `Fail` for every namespace. */
+  /** A ClusterLockPolicy sets `failurePolicy: Fail` for every namespace, so no lock could change its holder while lockwarden is down. */
   FailEverywhere: 'warning',
 } as const satisfies Record<string, Severity>;
 
 export type LintRule = keyof typeof lintRules;
 
-/** A lint rule's result for one policy. `message` and `suggestion` are lower-case clauses. */
+/** A problem that a lint rule has found in a policy, located by its field path. `message` and `suggestion` are phrases in lower case. */
 export interface LintRemark {
   readonly rule: LintRule;
   readonly path: YamlFieldPath;
@@ -88,16 +109,21 @@ export interface LintRemark {
   readonly suggestion: string;
 }
 
-/** A remark with its place in a file. */
+/** A problem that lint has found, with its severity and its file, line and column. */
 export interface LintFinding extends Omit<LintRemark, 'path'>, LineAndColumn {
   readonly file: string;
   readonly severity: Severity;
 }
 
-/** LIMIT: many errors of one kind in a policy usually have one cause, and the first few show it. */
+/**
+ * LIMIT: lint reports at most this many problems of one kind for a policy. Many problems usually have one cause, and the first few show it.
+ */
 export const lintRemarksPerPolicyMax = 20;
 
-/** Adds file positions to the first `remarksMax` remarks about an object. */
+/**
+ * Turns the lint problems of one manifest into findings with a file, line and column. Problems beyond the first
+ * `lintRemarksPerPolicyMax` are dropped.
+ */
 export function locateLintRemarksInFile(
   { file, placeOf }: Manifest,
   remarks: Iterable<LintRemark>,
@@ -119,7 +145,7 @@ export function lintFindingAtPosition(
   return { file, line, column, severity: lintRules[rule], rule, message, suggestion };
 }
 
-/** A suggestion for a misspelled name; null if no known name is similar. */
+/** Builds the hint "did you mean ...?" for a misspelled name. Null if no known name is similar. */
 export function didYouMean(name: unknown, known: readonly string[]): string | null {
   const meant = typeof name === 'string' ? nearestName(name, known) : null;
   return meant === null ? null : `did you mean \`${meant}\`?`;

@@ -1,4 +1,4 @@
-/** Values of a LockPolicy that do not hold, or only in part, because of a floor. */
+/** Lints a LockPolicy for values that the floor of a ClusterLockPolicy overrules, completely or in part. */
 import { allViolationReasons, type ViolationReason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
 import type { YamlFieldPath } from '../../text/input/yaml.ts';

@@ -1,6 +1,6 @@
 /**
- * Finds mistakes in policies before a cluster gets them: in each policy, and between policies that cover the same locks. Pure: text
- * in, findings out.
+ * Implements `lockwarden lint`, which finds mistakes in policy files before they are applied: within each policy, and between policies that
+ * cover the same locks. The functions take the text of the files, and do no I/O.
  */
 import {
   readManifests,
@@ -23,28 +23,31 @@ import { lintRulesMissingRequiredSetting } from './needs.ts';
 import { lintSinglePolicy } from './policy-remarks.ts';
 import { isPolicy, readPolicy, type PolicyFromFile } from './read-policy.ts';
 
-/** Findings, file by file from top to bottom, and the number of policies. */
+/** The result of linting policy files: the findings, sorted by file and line, and the number of policies that were checked. */
 export interface LintResult {
   readonly findings: readonly LintFinding[];
   readonly policies: number;
 }
 
-/** Policies from files, loaded as in a cluster. */
+/** The policies from a set of files, loaded into the same kind of store that the webhook uses in a cluster. */
 export interface PoliciesLoadedFromFiles {
   readonly store: PolicyStore;
-  /** Policies that select namespaces by labels. Labels are known only for namespaces that the files define. */
+  /**
+   * The loaded policies that have a `namespaceSelector`. Their effect offline may differ from a cluster's, because labels are known only
+   * for the Namespaces that the files define.
+   */
   readonly byLabels: readonly PolicyRef[];
-  /** The lint errors that keep policies from being used. */
+  /** The lint findings of severity `error` in the policy files, which may keep the policies from being used. */
   readonly errors: readonly LintFinding[];
 }
 
-/** The contents of the files read so far. */
+/** The policies, namespace labels and lint findings that have been collected from the files read so far. */
 interface Contents {
   readonly findings: LintFinding[];
-  /** The valid policies, by name. */
+  /** The valid policies in the linted files, by their kind, namespace and name. */
   readonly policies: Map<string, PolicyFromFile>;
   readonly namespaces: Map<string, Labels>;
-  /** The number of policies, including invalid ones. */
+  /** The number of policies in the linted files, including invalid ones. */
   count: number;
 }
 
@@ -74,7 +77,7 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
   };
 }
 
-/** Reads the policies of the files, and the labels of the namespaces in them, into a store. */
+/** Loads the policies and the labels of the Namespaces in the given files into a policy store, for commands that work without a cluster. */
 export function loadPoliciesFromFiles(
   files: readonly SourceFile[],
   ownNamespace: string,
@@ -88,7 +91,10 @@ export function loadPoliciesFromFiles(
   return { store, byLabels: withSelector.map(({ ref }) => ref), errors };
 }
 
-/** Puts the policy's name before a remark. Remarks are often read for the export of a whole cluster, in which a line number says little. */
+/**
+ * Prefixes a lint message with the name of its policy. Lint often runs on an export of all policies in a cluster, where a line number says
+ * little.
+ */
 function named({ ref }: PolicyFromFile, remark: LintRemark): LintRemark {
   return { ...remark, message: `${describePolicy(ref)}: ${remark.message}` };
 }

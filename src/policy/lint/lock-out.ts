@@ -1,4 +1,7 @@
-/** Checks whether the present holder of a lock could take it again. If not, the lock would have no leader after the next failover. Pure. */
+/**
+ * Checks whether the policies would let a lock's current holder acquire the lock again. If they would not, the lock may have no leader
+ * after the next failover.
+ */
 import { ruleContextOf } from '../../core/context.ts';
 import { emptyDecisionFacts } from '../../core/facts.ts';
 import type { RuleFinding } from '../../core/finding.ts';
@@ -27,33 +30,36 @@ import { conditionDependsOnRequester, type Policy } from '../policy.ts';
 
 export interface LockRecordWithHolderUser {
   readonly record: LockRecord;
-  /** The requester that took the lock; null: not known. */
+  /** The user who acquired the lock, as the API server authenticated it. Null if that user is not known. */
   readonly requester: Requester | null;
 }
 
-/** Whether a holder could take its lock again. `unknown`: the answer depends on who holds the lock, and that is not known. */
+/**
+ * Whether the policies would let a lock's holder acquire the lock again. `unknown` means that the answer depends on the holder's user or
+ * pod, which lockwarden does not know.
+ */
 export type HolderReelectionVerdict =
   | { readonly kind: 'allowed' | 'unknown' }
   | {
-      readonly kind: 'refused'; /** The policy whose requirement it misses. */
+      readonly kind: 'refused'; /** The name of the policy that would reject the holder. */
       readonly policy: string;
       readonly why: string;
     };
 
 const restrictingFields = fieldsWithTrait('locksOut');
 
-/** The rules that keep rejecting a candidate however long it waits. */
+/** The rules that can reject a candidate even after the lease has expired, so that waiting does not help the candidate. */
 const lasting: readonly ViolationReason[] = [
   ...restrictingFields.flatMap(rulesConfiguredByField),
   'ConditionNotMet',
 ];
 
-/** Whether a policy says who may take a lock, or how. */
+/** Whether a policy sets `candidates`, `leaseDuration` or `conditions`, which restrict who may acquire a lock and how. */
 export function restrictsCandidates({ spec }: Policy): boolean {
   return spec.conditions !== undefined || restrictingFields.some((field) => spec[field] !== undefined);
 }
 
-/** Whether some writer could be rejected when it takes a lock that has expired. */
+/** Whether a lock's settings could reject a candidate even after the lease has expired, and so leave the lock without a leader. */
 export function mayRejectTakeoverOfExpiredLock(settings: Settings): boolean {
   return floorAndOwnSettings(settings).some(hasLastingRule);
 }
@@ -70,7 +76,10 @@ function hasLastingRule(settings: Settings): boolean {
   );
 }
 
-/** LIMIT: a condition may ask candidates to wait for a while. Nobody means an hour. */
+/**
+ * LIMIT: a holder counts as locked out only if its takeover would still be rejected an hour after the lease has expired. A policy's CEL
+ * condition may make candidates wait for a while, but hardly for that long.
+ */
 const patienceMs = 3_600_000;
 
 export function checkHolderCanBeReelected(
@@ -131,10 +140,16 @@ function withoutRequester(settings: Settings): Settings {
   };
 }
 
-/** An arbitrary renew time for the simulation: expressions see only how much time has passed. */
+/**
+ * The renew time of the lock in a simulated takeover. The value is arbitrary, because the policies' CEL expressions see only how much time
+ * has passed.
+ */
 const renewedAtMs = Date.UTC(2026, 0);
 
-/** Judges the holder's takeover from a predecessor whose lease expired `waitedMs` ago. */
+/**
+ * Simulates the current holder taking the lock from a predecessor whose lease expired `waitedMs` ago, and returns the rule violation that
+ * would reject that takeover, if any.
+ */
 function rejectionOf(
   lock: LockRef,
   record: LockRecord,
@@ -174,7 +189,10 @@ function stateOf(record: LockRecord, atMs: number): LockState {
   };
 }
 
-/** The ServiceAccounts that a policy names and that do not exist, as clauses. `exists` takes `namespace/name`; null: not known. */
+/**
+ * Returns a message for each ServiceAccount in a policy's `candidates.serviceAccounts` that does not exist. The callback `exists` takes
+ * `namespace/name`, and returns null if it cannot tell.
+ */
 export function describeMissingServiceAccounts(
   { ref, spec }: Policy,
   exists: (account: string) => boolean | null,

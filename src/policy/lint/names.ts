@@ -1,21 +1,24 @@
-/** Valid Kubernetes names, and an example of one for a pattern. */
+/** Validates Kubernetes names, and makes up a valid name that matches a wildcard pattern. */
 
-/** The kind of name. Locks follow the rules for most objects; namespaces have stricter rules. */
+/** Selects the rules for a valid name: a lock's name is a DNS subdomain, like most object names, and a namespace's name is a DNS label. */
 export type LockOrNamespace = 'lock' | 'namespace';
 
-/** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/ (DNS subdomain, DNS label) */
+/**
+ * The syntax and maximum length of object names (DNS subdomain) and of namespace names (DNS label).
+ * SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/
+ */
 const forms: Readonly<Record<LockOrNamespace, { readonly form: RegExp; readonly lengthMax: number }>> = {
   lock: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/, lengthMax: 253 },
   namespace: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/, lengthMax: 63 },
 };
 
-/** Whether Kubernetes allows the name. */
+/** Whether Kubernetes accepts a string as the name of an object or of a namespace, depending on `kind`. */
 export function isValidName(name: string, kind: LockOrNamespace): boolean {
   const { form, lengthMax } = forms[kind];
   return name.length <= lengthMax && form.test(name);
 }
 
-/** A name that the pattern matches and Kubernetes allows, or null when there is none. */
+/** Makes up a valid Kubernetes name that matches a wildcard pattern. Null if no valid name matches the pattern. */
 export function exampleNameForPattern(pattern: string, kind: LockOrNamespace): string | null {
   const shortest = pattern.replaceAll(/\*+/g, (_, at: number) => {
     const before = pattern[at - 1] ?? '';
@@ -25,7 +28,7 @@ export function exampleNameForPattern(pattern: string, kind: LockOrNamespace): s
   return isValidName(shortest, kind) ? shortest : null;
 }
 
-/** Whether two characters may stand next to each other in a name. An empty string means the start or end of the name. */
+/** Whether two characters may be adjacent in a Kubernetes object name. An empty string stands for the start or the end of the name. */
 function mayBeAdjacent(before: string, after: string): boolean {
   return before === '' || after === '' ? /[a-z0-9]/.test(before + after) : !/[-.]\.|\.-/.test(before + after);
 }

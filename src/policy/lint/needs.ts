@@ -1,4 +1,7 @@
-/** Values that have no effect, or less than they say, without another setting. `lint`, `kubectl apply` and `explain` report them. Pure. */
+/**
+ * Finds policy values that have little or no effect without another setting, such as a rule about renewals without `inspectRenewals`.
+ * `lockwarden lint`, `lockwarden explain` and the warnings of `kubectl apply` report them.
+ */
 import { hasRecordInAnnotation, type LockKind } from '../../core/lock.ts';
 import {
   milderEnforcement,
@@ -14,18 +17,24 @@ import { toleranceMsMax, type Policy } from '../policy.ts';
 import { policiesMayCoverSameLock } from './example-locks.ts';
 import type { LintRemark } from './finding.ts';
 
-/** The values that one policy sets, or those of a lock. */
+/** The values in which to look for a setting that a rule requires: either the fields of one policy, or the effective settings of a lock. */
 type Given = Pick<Policy, 'layer' | 'conditions'> & { readonly kinds: readonly LockKind[] };
 
 export interface SettingRequiredByRule {
-  /** Whether the values have the setting that the rule needs. Undefined if they leave it to other policies. */
+  /**
+   * Checks whether the given policy values include the setting that a rule needs to take effect. Returns undefined if the values do not set
+   * that field, so that another policy may supply it.
+   */
   readonly isMet: (given: Given, wanted: Enforcement) => boolean | undefined;
   readonly isMetByDefault?: true;
-  /** The rule does its main job anyway, so only `explain` mentions the setting. */
+  /**
+   * Set if the rule does its main job even without the required setting. `lockwarden lint` then does not warn, and only `lockwarden
+   * explain` mentions the setting.
+   */
   readonly isMinor?: true;
-  /** The missing setting. */
+  /** The setting that the rule requires, as messages name it, such as `inspectRenewals: true`. */
   readonly setting: string;
-  /** What the rule does without that setting. */
+  /** A phrase for messages that says how the rule behaves without its required setting, such as "never applies". */
   readonly without: string;
 }
 
@@ -54,8 +63,8 @@ const annotations: SettingRequiredByRule = {
 };
 
 /**
- * The setting that each rule needs, if any. INVARIANT: every reason is listed, so that a new one does not compile before somebody has
- * thought about it.
+ * For each rule that a policy can list in `rules`, the other setting that the rule needs to take full effect, or null.
+ * INVARIANT: every rule is listed, so that a new rule does not compile until somebody has decided what it needs.
  */
 const needs: Readonly<Record<ViolationReason, SettingRequiredByRule | null>> = {
   PrematureTakeover: null,
@@ -103,7 +112,7 @@ const needs: Readonly<Record<ViolationReason, SettingRequiredByRule | null>> = {
     setting: '`candidates.holder`',
     without: neverApplies,
   },
-  // The conditions of all policies apply together.
+  // A policy without `conditions` may get them from another policy, because the conditions of all matching policies apply together.
   ConditionNotMet: {
     isMet: ({ conditions }) => conditions.length > 0 || undefined,
     setting: '`conditions`',
@@ -112,15 +121,18 @@ const needs: Readonly<Record<ViolationReason, SettingRequiredByRule | null>> = {
   CouldNotJudge: null,
 };
 
-/** Whether a missing setting deserves a remark. A rule that is relaxed to `Audit` does what it says, even if it sees less than it could. */
+/**
+ * Whether to tell the user that a rule lacks its required setting. A rule that is set to `Audit` is reported only if it would never apply
+ * at all; otherwise it still records violations as asked, even if it sees fewer writes.
+ */
 function isWorthSaying({ without }: SettingRequiredByRule, wanted: Enforcement): boolean {
   return wanted !== 'Audit' || without === neverApplies;
 }
 
 /**
- * The remarks about rules that lack a setting which they need.
+ * Reports each item of a policy's `rules` that has little or no effect, because no policy has a setting that the rule requires.
  *
- * @param others the policies that may supply a missing setting
+ * @param others the other policies, which may supply the required setting
  */
 export function* lintRulesMissingRequiredSetting(
   policy: Policy,
@@ -148,7 +160,7 @@ export function* lintRulesMissingRequiredSetting(
     }
 }
 
-/** Values that have no effect, whatever other policies say. */
+/** Reports the values of a policy that have no effect, whatever other policies set. */
 export function* lintValuesWithoutEffect({ spec }: Policy): Generator<LintRemark> {
   const idle = (path: YamlFieldPath, message: string, suggestion: string): LintRemark => ({
     rule: 'NoEffect',
@@ -185,7 +197,10 @@ export function describeRequiredSetting(
   return `\`${reason}\` ${without} without ${setting}`;
 }
 
-/** What a rule really does for a lock, and the setting that it lacks to do more. */
+/**
+ * The enforcement (Deny, Warn or Audit) that a rule really has for a lock, and the missing setting, if any, that keeps the rule from taking
+ * full effect.
+ */
 export function actualEnforcementOfRule(
   reason: ViolationReason,
   { settings, renewals }: EffectivePolicy,

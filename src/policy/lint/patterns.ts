@@ -1,4 +1,4 @@
-/** Patterns that match nothing, exclude everything, or exclude nothing. */
+/** Lints the name and namespace patterns of a policy, for patterns that match nothing and exclusions that remove everything or nothing. */
 import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import { openShiftNamespacePrefix, istioPreemptibleLocks, excludedNamespaces } from '../built-in.ts';
 import { matchesEveryName, isPatternSubsetOf, matchesPattern, patternsOverlap } from '../pattern.ts';
@@ -66,7 +66,10 @@ function* exclusions({ spec: { match = {} } }: Policy, kind: LockOrNamespace): G
   }
 }
 
-/** Namespaces that a policy matches but does not cover: lockwarden's own, and those that a ClusterLockPolicy must name exactly. */
+/**
+ * Reports namespaces that a policy's patterns match but that the policy does not protect: lockwarden's own namespace, and namespaces like
+ * `kube-system` that a ClusterLockPolicy must list by their exact name.
+ */
 function* uncoveredNamespaces(policy: Policy, ownNamespace: string): Generator<LintRemark> {
   const { namespaces = [], excludeNamespaces = [] } = policy.spec.match ?? {};
   const unmentioned = excludedNamespaces.filter(
@@ -107,7 +110,10 @@ function* uncoveredNamespaces(policy: Policy, ownNamespace: string): Generator<L
   }
 }
 
-/** A policy for Istio's namespace covers Istio's locks only if it names them. */
+/**
+ * Warns if a policy selects Istio's namespace without naming any locks. Istio's candidates take some locks over early by design, so a
+ * policy applies to those locks only if it selects them by name.
+ */
 function* uncoveredIstioLocks(policy: Policy): Generator<LintRemark> {
   const { namespace, pattern } = istioPreemptibleLocks;
   const [, path] = namespaceFields(policy).find(([name]) => name === namespace) ?? [];

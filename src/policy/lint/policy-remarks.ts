@@ -1,4 +1,7 @@
-/** The mistakes in one valid policy. `lint`, the warnings of `kubectl apply` and the policy's status all take them from here. */
+/**
+ * Runs the lint checks that need only one valid policy. `lockwarden lint`, the warnings of `kubectl apply` and the policy's status all use
+ * these checks.
+ */
 import { formatFieldPath, type Policy } from '../policy.ts';
 import { lintImpossibleCelComparisons } from './comparisons.ts';
 import { lintRules, lintRemarksPerPolicyMax, type LintRule, type LintRemark } from './finding.ts';
@@ -12,7 +15,10 @@ import {
 } from './settings.ts';
 import { lintExemptUserAndGroupNames } from './subjects.ts';
 
-/** The lint remarks about one policy, in one list for each kind of mistake, so that many of one kind hide no other. */
+/**
+ * Runs the lint checks on one policy, and returns a separate, capped list of problems for each check, so that many problems of one kind do
+ * not hide the other kinds.
+ */
 export function lintSinglePolicy(policy: Policy, ownNamespace: string): readonly (readonly LintRemark[])[] {
   return [
     lintNamePatterns(policy, ownNamespace),
@@ -38,12 +44,12 @@ const surprising: readonly LintRule[] = [
   'FailBeyondNames',
 ];
 
-/** Whether a warning says that a value does not do what it seems to. */
+/** Whether a lint warning is about a policy value that does not do what it seems to, such as an exemption that matches nobody. */
 export function warnsOfMisleadingValue({ rule }: LintRemark): boolean {
   return surprising.includes(rule);
 }
 
-/** A remark without a file, as one clause. */
+/** Formats a lint problem as one line with its field path, message, suggestion and rule name, for output that has no file position. */
 export function describeLintRemark({ path, message, suggestion, rule }: LintRemark): string {
   return `${formatFieldPath(path)}: ${message} (${suggestion}) [${rule}]`;
 }

@@ -8,20 +8,26 @@ import { lintUnknownAndInvalidFields } from './fields.ts';
 import { didYouMean, type LintRemark } from './finding.ts';
 import { isValidName } from './names.ts';
 
-/** A valid policy from a file. */
+/** A valid, parsed policy together with the manifest that it was read from. */
 export interface PolicyFromFile extends Policy {
   readonly manifest: Manifest;
 }
 
 const kinds = ['LockPolicy', 'ClusterLockPolicy'];
 
-/** Whether an object is meant to be a policy. Suites of policy tests are in the same API group. */
+/**
+ * Whether a manifest is meant to be a LockPolicy or ClusterLockPolicy, even with a misspelled kind. LockTests and LockFences share the API
+ * group, but are not policies.
+ */
 export function isPolicy({ value: { apiVersion: version, kind } }: Manifest): boolean {
   if (kind === 'LockTest' || kind === 'LockFence') return false;
   return isKind(kind) || (typeof version === 'string' && version.startsWith(`${apiGroup}/`));
 }
 
-/** The policy, or null if it cannot be used, and remarks about its fields. The default namespace is kubectl's. */
+/**
+ * Parses a policy from a manifest, and returns it with the lint problems of its fields. The policy is null if it is invalid. A LockPolicy
+ * without a namespace gets `defaultNamespace`, as with kubectl.
+ */
 export function readPolicy(
   manifest: Manifest,
   defaultNamespace = 'default',
@@ -48,7 +54,10 @@ function isKind(kind: unknown): kind is PolicyRef['kind'] {
   return typeof kind === 'string' && kinds.includes(kind);
 }
 
-/** The policy's name, or what is wrong with it. */
+/**
+ * Reads the kind, namespace and name of a policy from its manifest. Returns a lint error instead if one of them or the `apiVersion` is
+ * invalid, or `spec` is missing.
+ */
 function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | LintRemark {
   const { apiVersion: version, kind, spec } = value;
   const name = valueAtFieldPath(value, ['metadata', 'name']);
@@ -73,7 +82,7 @@ function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | 
   }
   if (spec === undefined || spec === null)
     return invalid(['spec'], 'the policy has no `spec`', 'give one, if only `spec: {}`');
-  // The API server ignores the namespace of a ClusterLockPolicy, and some tools add one to everything.
+  // A namespace on a ClusterLockPolicy is no error: the API server ignores it, and some tools add a namespace to every manifest.
   if (kind === 'ClusterLockPolicy') return { kind, name, namespace: '' };
   if (namespace === '') return { kind, name, namespace: defaultNamespace };
   if (typeof namespace === 'string' && isValidName(namespace, 'namespace')) return { kind, name, namespace };

@@ -1,4 +1,4 @@
-/** Valid settings that do harm or have no effect. */
+/** Lints a policy for settings that are valid, but do harm or have no effect. */
 import { builtInDefaults } from '../../core/settings.ts';
 import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import { isExcludedOrOwnNamespace } from '../built-in.ts';
@@ -7,14 +7,15 @@ import type { Policy } from '../policy.ts';
 import type { LintRemark } from './finding.ts';
 
 /**
- * A lease duration has whole seconds, at least one.
+ * A Lease's `leaseDurationSeconds` is a whole number of seconds, and at least one.
  * SOURCE: https://github.com/kubernetes/kubernetes/blob/master/pkg/apis/coordination/validation/validation.go (ValidateLeaseSpec)
  */
 const leaseStepMs = 1_000;
 
 /**
- * LIMIT: client-go wants LeaseDuration > RenewDeadline > 1.2 * RetryPeriod. A lease of one second leaves no whole second for
- * either, and is no longer than the tolerance that candidates are given by default.
+ * LIMIT: lint warns if a policy allows only leases shorter than two seconds. client-go requires LeaseDuration > RenewDeadline > 1.2 *
+ * RetryPeriod, which a one-second lease cannot meet in whole seconds. Such a lease is also unprotected, because by default a takeover may
+ * come one second early.
  * SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/leaderelection/leaderelection.go (NewLeaderElector)
  */
 const shortestUsefulMs = 2_000;

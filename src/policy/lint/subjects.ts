@@ -1,4 +1,7 @@
-/** Exempt users and groups whose names match nobody. Other authenticators may issue any name, so these are warnings. */
+/**
+ * Lints a policy's `exempt` for user and group names that probably match nobody. These findings are only warnings, because an external
+ * authenticator may issue any name.
+ */
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { Policy } from '../policy.ts';
 import type { LintRemark } from './finding.ts';
@@ -33,7 +36,10 @@ function mistakeInAny(name: string): Mistake | null {
   return name === name.trim() ? null : ['it begins or ends with a space', 'remove the space'];
 }
 
-/** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/rbac/#referring-to-subjects */
+/**
+ * The prefix of a ServiceAccount's user name.
+ * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/rbac/#referring-to-subjects
+ */
 const accountPrefix = 'system:serviceaccount:';
 const accountsGroup = 'system:serviceaccounts';
 const builtInGroups = [
@@ -56,7 +62,10 @@ function mistakeInUser(name: string): Mistake | null {
   ];
 }
 
-/** Groups such as `team/ci` are common with OIDC, so a slash is no mistake here. */
+/**
+ * Finds the mistake in a group name in a policy's `exempt.groups`, or returns null. Unlike in a user name, a slash is not taken for a
+ * misspelled ServiceAccount, because groups such as `team/ci` are common with OIDC.
+ */
 function mistakeInGroup(name: string): Mistake | null {
   if (isBuiltInGroup(name) || !likeAccountPrefix.test(name)) return null;
   const meant = accountMeantBy(name);

@@ -1,4 +1,4 @@
-/** The values of policies in words, for `lint` and `explain`. */
+/** Formats the values of policy fields as text, for the output of `lockwarden lint` and `lockwarden explain`. */
 import type { Settings } from '../../core/settings.ts';
 import type { DeadHolderSettings } from '../policy.ts';
 
@@ -32,7 +32,7 @@ export function describeDeadHolderSettings({ action, container }: DeadHolderSett
   return container === null ? action : `${action}, container ${container}`;
 }
 
-/** LIMIT: a policy may name 128 users and groups, and a warning has room for a few. */
+/** LIMIT: a lint message lists at most this many items. A policy may name 128 users and groups, and a warning has room for only a few. */
 const shownMax = 8;
 
 export function joinFirstFewItems(items: readonly string[]): string {
