@@ -1,6 +1,6 @@
 /**
- * The common parts of lockwarden's admission policies, bindings and webhooks.
- * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/admissionregistration/v1/types.go
+ * Builds the parts that lockwarden's admission policies, policy bindings and webhooks have in common: labels, parameters and selectors.
+ * SOURCE: the API types of these objects: https://github.com/kubernetes/api/blob/v0.36.3/admissionregistration/v1/types.go
  */
 import { admissionPolicies, leases } from '../../api-server/resources.ts';
 import type {
@@ -24,7 +24,7 @@ export function admissionMetadataOf(component: 'anchor' | 'switch' | 'fence', na
   return { name, labels: { ...managedByLockwardenLabels, 'app.kubernetes.io/component': component } };
 }
 
-/** INVARIANT: an expression that fails lets the write pass, so that no policy can block a cluster. */
+/** Builds an admission policy. INVARIANT: its failure policy is `Ignore`, so that a CEL expression that fails cannot block a cluster. */
 export function admissionPolicy(
   metadata: ObjectMeta,
   spec: AdmissionPolicySpec,
@@ -44,8 +44,8 @@ export function admissionBinding(
 export const leaseParamKind = { apiVersion: leases.apiVersion, kind: 'Lease' };
 
 /**
- * The `paramRef` that gives a binding a Lease as its parameter. INVARIANT: never `Deny` if it is not found, or a missing Lease would block
- * every write that the policy matches.
+ * The `paramRef` that gives an admission policy binding a Lease as its parameter. INVARIANT: `parameterNotFoundAction` is never `Deny`, or
+ * a missing Lease would block every write that the policy matches.
  */
 export function leaseParamRef(namespace: string, name: string): ParamRef {
   return { name, namespace, parameterNotFoundAction: 'Allow' };

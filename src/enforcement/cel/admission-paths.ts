@@ -1,4 +1,4 @@
-/** Where admission policies and their bindings are in the API. */
+/** The API paths and names of admission policies and their bindings. */
 import {
   admissionPolicies,
   admissionPolicyBindings,
@@ -9,8 +9,8 @@ import { collectionPath, objectPath, type ObjectApiLocation } from '../../api-se
 import type { AdmissionPolicy, AdmissionPolicyBinding, KubeObject } from '../../api-server/objects.ts';
 
 /**
- * An admission policy or its binding. Only the anchors can be mutating ones, and those have the same fields as far as lockwarden reads
- * them.
+ * An admission policy or its binding. The only mutating ones are the no-op policies that keep the API server watching Leases (anchors.ts),
+ * and lockwarden reads only those of their fields that validating ones have too.
  */
 export type AdmissionObject = AdmissionPolicy | AdmissionPolicyBinding;
 
@@ -30,7 +30,7 @@ export function admissionObjectPlaceOf(object: AdmissionObject): ObjectApiLocati
   return { name: metadataNameOf(object), ...(isAdmissionPolicy(object) ? policies : bindings) };
 }
 
-/** Path of the collection that an object is in. */
+/** The API path of the collection that contains an admission policy or binding. */
 export function admissionCollectionPathOf(object: AdmissionObject): string {
   return collectionPath(admissionObjectPlaceOf(object));
 }

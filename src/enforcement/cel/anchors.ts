@@ -1,9 +1,9 @@
 /**
- * Anchors: admission policies that match nothing and have a Lease for their parameter.
+ * Builds the anchors: admission policies that match no request, and exist only to have a Lease as their parameter.
  *
- * An API server watches Leases only while some policy has them as its parameter. Once the last such policy is deleted, it may evaluate
- * later policies against stale Leases until it restarts (kubernetes#130887). Validating and mutating policies share that watch, so there is
- * an anchor of each type to keep it running. lockwarden never deletes anchors.
+ * An API server watches Leases only while some admission policy has one as its parameter. Once the last such policy is deleted, the API
+ * server may evaluate later policies against stale Leases until it restarts (kubernetes#130887). Validating and mutating policies share
+ * that watch, so there is an anchor of each type to keep it running. lockwarden never deletes anchors.
  */
 import type { AdmissionObject } from './admission-paths.ts';
 import type {
@@ -22,7 +22,10 @@ import {
 } from './admission-objects.ts';
 
 export const leaseWatchAnchorPolicyName = 'lockwarden-anchor';
-/** `lockwarden fence` prints an anchor of its own, so that kubectl neither changes nor deletes the one that Helm or Argo CD manages. */
+/**
+ * The name under which `lockwarden fence` prints the no-op admission policy that keeps API servers watching Leases. The name differs from
+ * that of the installed copy, so that kubectl neither changes nor deletes the policy that Helm or Argo CD manages.
+ */
 export const fenceCommandAnchorPolicyName = 'lockwarden-anchor-for-fences';
 
 const noResource: ResourceRule = {
@@ -41,7 +44,10 @@ const doNothing = {
   } satisfies MutatingAdmissionPolicy['spec'],
 };
 
-/** The validating or mutating anchor policy, and its binding. LIMIT: API servers before Kubernetes 1.36 have no mutating ones. */
+/**
+ * Builds the no-op admission policy that keeps API servers watching Leases, and its binding. LIMIT: API servers before Kubernetes 1.36 have
+ * no mutating admission policies.
+ */
 export function leaseWatchAnchorObjects(
   type: 'Validating' | 'Mutating',
   name = leaseWatchAnchorPolicyName,
@@ -58,7 +64,10 @@ export function leaseWatchAnchorObjects(
   return [admissionPolicy(metadata, policy, type), admissionBinding(metadata, binding, type)];
 }
 
-/** An API server ignores a policy without a binding, so an anchor needs both. */
+/**
+ * Whether the cluster has the no-op admission policy that keeps API servers watching Leases. The policy must also have a binding, or the
+ * API server ignores it.
+ */
 export function hasLeaseWatchAnchorPolicy(
   policies: readonly AdmissionPolicy[],
   bindings: readonly AdmissionPolicyBinding[],

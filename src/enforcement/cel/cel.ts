@@ -1,17 +1,17 @@
 /** Helpers for composing CEL expressions from readable parts. */
 
-/** A policy variable. Later expressions refer to it as `variables.NAME`. */
+/** A variable of an admission policy. Later CEL expressions refer to it as `variables.NAME`. */
 export interface Variable {
   readonly name: string;
   readonly expression: string;
 }
 
-/** Variables in the order of their keys. */
+/** Converts a map from names to CEL expressions into the variables of an admission policy, in the order of the map's keys. */
 export function celVariablesOf(expressions: Readonly<Record<string, string>>): readonly Variable[] {
   return Object.entries(expressions).map(([name, expression]) => ({ name, expression }));
 }
 
-/** Joins terms with `&&`. It short-circuits, so put guards first. */
+/** Joins CEL expressions with `&&`. The operator short-circuits, so put a check before the expressions that would fail without it. */
 export function all(...terms: readonly string[]): string {
   return terms.map((term) => `(${term})`).join(' &&\n');
 }
@@ -25,11 +25,11 @@ export function not(term: string): string {
 }
 
 /**
- * A CEL string literal of `text`. All escapes of JSON are escapes of CEL.
+ * Quotes `text` as a CEL string literal. JSON's escaping can be used, because every escape sequence of JSON is also valid in CEL.
  * SOURCE: https://github.com/google/cel-spec/blob/master/doc/langdef.md (string and bytes values)
  */
 export function celString(text: string): string {
-  // CEL rejects an escaped lone surrogate, so those are replaced.
+  // CEL rejects a string literal with an escaped lone UTF-16 surrogate, so `toWellFormed` replaces such characters first.
   return `'${JSON.stringify(text.toWellFormed()).slice(1, -1).replaceAll("'", "\\'")}'`;
 }
 
@@ -40,8 +40,8 @@ export function celList(texts: readonly string[]): string {
 export const isUpdateCel = "request.operation == 'UPDATE'";
 
 /**
- * Whether a request is about an object of this name. A deletecollection request has no name, so the name is read from `oldObject`. A CREATE
- * with a generated name has no name yet.
+ * A CEL test of whether an admission request is about an object of this name. A deletecollection request has no name, so the name is read
+ * from `oldObject`. A CREATE with a generated name has no name yet, and never matches.
  */
 export function isRequestForNameCel(name: string): string {
   const requestName = "request.?name.orValue('')";

@@ -1,30 +1,33 @@
 /**
- * Parts of CEL expressions about Leases: fields and stamps, read in such a way that no expression fails, whatever the object is.
- * `&&` short-circuits, so sizes and types are checked before any operation that could fail.
+ * CEL fragments that read the fields of a Lease and the timestamps in its managedFields, in such a way that no expression fails, whatever
+ * the object contains. `&&` short-circuits, so sizes and types are checked before any operation that could fail.
  */
 import { managedFieldsEntriesMax } from '../../core/lock.ts';
 import type { ElectionRecordFields } from '../../core/locks/fields.ts';
 import { all } from './cel.ts';
 
-/** An RE2 pattern for the years that are safe to parse. CEL durations cannot exceed 292 years. */
+/** An RE2 pattern for the years 1900 to 2199, the only ones in which timestamps are parsed. CEL durations cannot exceed 292 years. */
 const parsedYears = '(19|2[01])[0-9]{2}';
 
-/** Whether a value is a time as in a Lease's spec. The type is checked too, because a zero MicroTime is stored as null. */
+/**
+ * A CEL test of whether a value is a MicroTime string, as in a Lease's spec. The type is checked too, because a zero MicroTime is stored as
+ * null.
+ */
 export function isMicroTimeCel(value: string, years = parsedYears): string {
   return isTime(value, years, '01-02T03:04:05.000000');
 }
 
-/** Whether a value is a time in whole seconds, as the API server writes it into metadata. */
+/** A CEL test of whether a value is a timestamp in whole seconds, as the API server writes it into an object's metadata. */
 export function isWholeSecondTimeCel(value: string, years = parsedYears): string {
   return isTime(value, years, '01-02T03:04:05');
 }
 
-/** Whether a value is a time in the form of `example`. Between the year and the `Z`, only the length is checked. */
+/** A CEL test of whether a value is a timestamp string like `example`. Between the year and the `Z`, only the length is checked. */
 function isTime(value: string, years: string, example: string): string {
   return all(`type(${value}) == string`, `${value}.matches('^${years}-.{${example.length}}Z$')`);
 }
 
-/** Whether an entry of managedFields has a time. */
+/** A CEL test of whether a managedFields entry has a well-formed `time`. */
 export function hasManagedFieldsTimeCel(entry: string, years?: string): string {
   return isWholeSecondTimeCel(`${entry}.?time.orValue('')`, years);
 }
@@ -39,7 +42,10 @@ function fieldsOf(variable: string) {
     holder,
     duration,
     renewTime,
-    /** This limit on managedFields also bounds the cost of comparing old and new entries in pairs. */
+    /**
+     * Whether managedFields is short enough to be examined. The limit also bounds the CEL cost of comparing each old entry with each new
+     * one.
+     */
     hasFewEntries: `size(${entries}) <= ${managedFieldsEntriesMax}`,
     isHeld: all(`type(${holder}) == string`, `${holder} != ''`),
     hasDuration: all(`type(${duration}) == int`, `${duration} > 0`),
@@ -47,12 +53,12 @@ function fieldsOf(variable: string) {
   };
 }
 
-/** Expressions for the object before and after a write, and for the parameter of an admission policy. */
+/** CEL expressions for the fields of a Lease: before the write, after the write, and as the parameter of an admission policy. */
 export const oldLeaseCel = fieldsOf('oldObject');
 export const newLeaseCel = fieldsOf('object');
 export const paramLeaseCel = fieldsOf('params');
 
-/** Whether a write leaves a field of a Lease's spec unchanged. A field that stays absent is unchanged. */
+/** A CEL test of whether a write leaves a field of a Lease's spec unchanged. A field that stays absent is unchanged. */
 export function keepsSpecFieldCel(field: keyof ElectionRecordFields): string {
   return `object.?spec.?${field} == oldObject.?spec.?${field}`;
 }
@@ -70,12 +76,15 @@ export const managedFieldsEntryOwnsCel = {
   renewTime: ownership('renewTime'),
 };
 
-/** Whether the old entry `o` and the new entry `m` belong to the same manager. */
+/** A CEL test of whether the old managedFields entry `o` and the new entry `m` belong to the same field manager. */
 export const isSameFieldManagerCel = all(
   ...['manager', 'operation', 'subresource', 'apiVersion'].map((key) => `o.?${key} == m.?${key}`),
 );
 
-/** A holder's name, safe for a message. CEL cannot escape single characters, so the rare name beyond printable ASCII is replaced. */
+/**
+ * A CEL expression for a holder's name that is safe to put into a rejection message. CEL cannot escape single characters, so a name that is
+ * not all printable ASCII is replaced by a fixed text.
+ */
 export function printableNameCel(name: string): string {
   return `(${name}.matches('^[ -~]*$') ? ${name} : 'a name with special characters')`;
 }

@@ -1,17 +1,17 @@
 /**
- * The writes that the API server sends to lockwarden at all: `matchConditions`, in CEL.
+ * The webhook's `matchConditions`: the CEL that decides which writes the API server sends to lockwarden.
  *
- * A webhook in front of every renewal can cost a healthy leader its lock when the webhook is slow or down. So a plain
- * renewal is recognised inside the API server and passes without a call, as does every object that is not a lock. A webhook entry for locks
- * has at most one condition, because the API server evaluates all conditions before it uses any result. The term that excludes most writes
- * comes first, and the usual form of a renewal is tried before the general case. Field reads make up half of a condition's cost.
+ * A webhook in front of every renewal can cost a healthy leader its lock when the webhook is slow or down. So the API server itself
+ * recognises an ordinary renewal and lets it pass without a call, as it does every object that is not a lock. A webhook for locks has at
+ * most one condition, because the API server evaluates all conditions before it uses any result. The test that excludes most writes comes
+ * first, and the usual form of a renewal is tried before the general case. Field reads make up half of a condition's cost.
  *
- * INVARIANT: an expression never fails. Under `failurePolicy: Ignore` one that fails would let a theft pass unseen,
- * under `Fail` it would reject a renewal. So every field access is optional or guarded. Sizes and types are checked before anything that is
- * expensive or could fail (`&&` short-circuits). Times are compared as text; only the API server's own stamps are parsed.
+ * INVARIANT: an expression never fails. Under `failurePolicy: Ignore` a failure would let a theft pass unseen, and under `Fail` it would
+ * reject a renewal. So every field access is optional or checked first. Sizes and types are checked before anything that is expensive or
+ * could fail (`&&` short-circuits). Times are compared as text; only the API server's own managedFields timestamps are parsed.
  *
- * A skipped write can do little harm: it keeps holder and duration, moves the renew time forward and at most a
- * minute past the API server's own stamp, and brings no stamp but the one that the API server wrote for it.
+ * A write that skips the webhook can do little harm: it keeps holder and duration, moves the renew time forward and at most a minute past
+ * the API server's time, and adds no managedFields timestamp except the one that the API server wrote for it.
  */
 import { canaryLeaseName, canaryTakeoverIdentities } from '../../core/canary.ts';
 import { controlPlaneDeleterUsers } from '../../core/identity.ts';
@@ -35,43 +35,54 @@ export interface MatchCondition {
 }
 
 export interface NonLockObjectRef {
-  /** The object's namespace. If it is absent, the name is excluded in every namespace. */
+  /** The namespace of the object that is not a lock. If absent, objects of this name skip the webhook in every namespace. */
   readonly namespace?: string;
   readonly name: string;
 }
 
-/** The writes that a webhook entry covers. If a policy fails closed, two entries split the writes. */
+/**
+ * The name of a match condition, which says which writes a webhook receives. Where a policy fails closed, the writes are split between a
+ * fail-closed and a fail-open webhook.
+ */
 export type LockMatchConditionName =
   'a-lock' | 'not-a-plain-renewal' | 'fails-closed' | 'fails-open' | 'fails-open-or-a-plain-renewal';
 
 const annotation = celString(leaderAnnotation);
 
-/** LIMIT: identities are pod names with a suffix. With a longer identity, every renewal goes to the webhook. */
+/** LIMIT: the longest holder identity whose renewals skip the webhook. Real identities are pod names with a suffix, and much shorter. */
 const holderCharactersMax = 512;
-/** LIMIT: an annotation's record is some 300 bytes; searching 4 KiB costs CEL a thousandth of its budget. */
+/**
+ * LIMIT: the longest leader annotation whose renewals skip the webhook. A usual one has some 300 bytes, and searching 4 KiB costs a
+ * thousandth of the CEL budget.
+ */
 const recordCharactersMax = 4096;
-/** LIMIT: clients read the time before they send, so a renew time precedes its stamp. A minute ahead means a wrong clock. */
+/**
+ * LIMIT: how far a renew time may be ahead of the API server's time for the renewal to skip the webhook. Clients read their clock before
+ * they send, so a minute ahead means a wrong clock.
+ */
 const renewTimeAhead = "duration('60s')";
 
-/** The accepted years in Lease times and stamps. Times outside this range may not sort correctly as text. */
+/** A pattern for the years that match conditions accept in timestamps. Times outside this range may not sort correctly as text. */
 const years = '[12][0-9]{3}';
-/** The date and second of a time, and how many characters they take. */
+/** A pattern for a timestamp up to its whole seconds, and the number of characters in that part. */
 const toTheSecond = celString('[12][0-9]{3}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}:[0-9]{2}');
 const secondCharacters = 19;
 /**
- * The renew time inside an annotation's record: RFC 3339 in UTC, or as Python's `str(datetime)` writes it, without a
- * zone. A time with another offset cannot be compared as text; such renewals are sent.
+ * A pattern for the renew time in the JSON of a leader annotation: RFC 3339 in UTC, or without a zone, as Python's `str(datetime)` writes
+ * it. A time with another offset cannot be compared as text, so such renewals are sent to the webhook.
  */
 const renewTimeMember = celString(
   '"renewTime": ?"[12][0-9]{3}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?Z?"',
 );
 
-/** The renew time inside an annotation's record, with any offset. */
+/** A pattern for the renew time in the JSON of a leader annotation, with any time zone offset. */
 const anyRenewTimeMember = celString('"renewTime": ?"[0-9]{4}-[-0-9T :.Z+]{14,40}"');
 
 /**
- * The conditions for the canary: a dry run on that one Lease. The other conditions are true for dry runs as well.
- * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/cel/compile.go (BuildRequestType: `dryRun` may be absent)
+ * The match conditions that select dry runs on the canary Lease, which replicas try to steal to test the webhook. The match conditions for
+ * real locks do not tell dry runs from other writes.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/cel/compile.go (BuildRequestType: `dryRun` may be
+ * absent)
  */
 export const canaryLeaseMatchConditions: readonly MatchCondition[] = [
   { name: 'the-canary', expression: `request.?name.orValue('') == ${celString(canaryLeaseName)}` },
@@ -79,8 +90,8 @@ export const canaryLeaseMatchConditions: readonly MatchCondition[] = [
 ];
 
 /**
- * A match condition that skips the routine probe during a suspension. A probe that reaches a replica then also proves that there is no
- * suspension, which saves reading the RoleBinding.
+ * A match condition that keeps the routine dry-run test of the webhook from reaching a replica while lockwarden is suspended. A test that
+ * does arrive thus also proves that lockwarden is not suspended, which saves reading the RoleBinding that would suspend it.
  */
 export function skipCanaryWhileSuspendedCondition(ownNamespace: string): MatchCondition {
   const isOther = `object.?spec.?holderIdentity.orValue('') != ${celString(canaryTakeoverIdentities.unlessSuspended)}`;
@@ -90,7 +101,10 @@ export function skipCanaryWhileSuspendedCondition(ownNamespace: string): MatchCo
   };
 }
 
-/** The match conditions of a webhook entry for locks: one, or none if every write is sent. `records` are ConfigMaps and Endpoints. */
+/**
+ * The match conditions of a webhook for locks: one condition, or none if every write is sent. The group `records` means ConfigMap and
+ * Endpoints locks.
+ */
 export function lockMatchConditions(
   group: 'leases' | 'records',
   name: LockMatchConditionName,
@@ -109,8 +123,9 @@ export function lockMatchConditions(
 }
 
 /**
- * The entry that fails open gets the renewals of a holder whose clock is wrong, and all writes during a suspension. The authorizer is asked
- * last, and never for a renewal.
+ * The CEL tests that make up each match condition. Where a policy fails closed, a second webhook that fails open gets the renewals of a
+ * holder whose clock is wrong, and the writes while lockwarden is suspended. The test for a suspension calls the authorizer, so it comes
+ * last and never runs for a renewal.
  */
 function termsByCondition(
   { isPlain, isAny }: { readonly isPlain: string; readonly isAny: string },
@@ -129,16 +144,22 @@ function hasRecord(variable: string): string {
   return all(`${variable} != null`, `${annotation} in ${variable}.?metadata.?annotations.orValue({})`);
 }
 
-/** Whether a request is about this excluded object. A CREATE with a generated name never matches. */
+/** A CEL test of whether a request is about an object that is known not to be a lock. A CREATE with a generated name never matches. */
 function isRequestFor({ namespace, name }: NonLockObjectRef): string {
   if (namespace === undefined) return isRequestForNameCel(name);
   return all(`request.?namespace.orValue('') == ${celString(namespace)}`, isRequestForNameCel(name));
 }
 
-/** An update of an object without managedFields. Its renewals cannot be recognised, so it must pass while lockwarden is down. */
+/**
+ * A CEL test for an update of an object without managedFields. Renewals of such a lock cannot be recognised, so all of its updates must
+ * pass while lockwarden is down.
+ */
 const isUntracked = all(isUpdateCel, `size(${oldLeaseCel.entries}) == 0`);
 
-/** Deleting a namespace or an owner waits for these controllers, so an outage of lockwarden must not block them. */
+/**
+ * A CEL test for requests by the control plane's deleting controllers, such as the garbage collector. The deletion of a namespace or an
+ * owner waits for them, so an outage of lockwarden must not block them.
+ */
 const isBySystem = `request.?userInfo.?username.orValue('') in ${celList(controlPlaneDeleterUsers)}`;
 
 const failsOpen = any(isUntracked, isBySystem);
@@ -146,8 +167,8 @@ const failsOpen = any(isUntracked, isBySystem);
 const fewEntries = all(newLeaseCel.hasFewEntries, oldLeaseCel.hasFewEntries);
 
 /**
- * Whether the entry `m` existed before with the same time. It may have lost fields to another manager. It must not have gained a `guarded`
- * field, because that would give the field an old stamp.
+ * A CEL test of whether the managedFields entry `m` existed before the write, with the same time. The entry may have lost fields to another
+ * manager. It must not have gained one of the `guarded` fields, because that field would then look older than it is.
  */
 function isOldEntry(guarded: readonly FieldOwnershipCelBuilder[]): string {
   const same = all(
@@ -159,10 +180,11 @@ function isOldEntry(guarded: readonly FieldOwnershipCelBuilder[]): string {
 }
 
 /**
- * When the renew time changes, the API server removes it from all other entries and stamps the requester's entry. So after a renewal there
- * is exactly one owner, with the current time. All other entries must be old, which rules out forged or planted stamps.
+ * A CEL test that managedFields looks as it does after an honest renewal. When the renew time changes, the API server removes that field
+ * from all other entries and puts the current time on the requester's entry. So the field has exactly one owner, and all other entries must
+ * be old, which rules out forged timestamps.
  *
- * @param renewTimeSecond the renew time, if it must not be far ahead of the stamp
+ * @param renewTimeSecond the renew time, if it must not be far ahead of the time in its managedFields entry
  */
 function stampedByThisWrite(
   ownsField: FieldOwnershipCelBuilder,
@@ -174,12 +196,14 @@ function stampedByThisWrite(
     const limit = `string(timestamp(${entry}.time) + ${renewTimeAhead}).substring(0, ${secondCharacters})`;
     return all(
       hasManagedFieldsTimeCel(entry, years),
-      // The client's clock is right, or slightly ahead. A time cut to seconds is a prefix of an equal stamp, so it sorts first.
+      // The renew time is no later than the API server's managedFields timestamp, or only slightly ahead. A renew time cut to seconds is a
+      // prefix of an equal timestamp, so it sorts first.
       any(`${renewTimeSecond} <= ${entry}.time`, `${renewTimeSecond} <= ${limit}`),
     );
   };
   const only = 'object.metadata.managedFields[0]';
-  // Comparing the entries of a long list in pairs would cost too much. It is enough that the list does not grow.
+  // Comparing each old managedFields entry with each new one would cost too much for a long list. There, it is enough that the list does
+  // not grow.
   const isLong = all(
     not(newLeaseCel.hasFewEntries),
     `size(${newLeaseCel.entries}) == size(${oldLeaseCel.entries})`,
@@ -193,7 +217,10 @@ function stampedByThisWrite(
   return `size(${newLeaseCel.entries}) == 1 ? (${all(ownsField(only), isCurrent(only))}) : (${several})`;
 }
 
-/** A renewal as all surveyed clients write it to a Lease, whatever else of the record it changes. */
+/**
+ * A CEL test for an ordinary renewal of a Lease, as all the election libraries that were studied write it: same holder and duration, and a
+ * later renew time. The other fields may change.
+ */
 const plainLeaseRenewal = all(
   keepsSpecFieldCel('holderIdentity'),
   keepsSpecFieldCel('leaseDurationSeconds'),
@@ -210,7 +237,9 @@ const plainLeaseRenewal = all(
   ),
 );
 
-/** A renewal with any clock: it may be far ahead, or have been set back. */
+/**
+ * A CEL test for a renewal of a Lease, whatever the holder's clock says: the new renew time may be far ahead, or earlier than the old one.
+ */
 const leaseRenewal = all(
   keepsSpecFieldCel('holderIdentity'),
   keepsSpecFieldCel('leaseDurationSeconds'),
@@ -236,8 +265,8 @@ const smallRecords = all(
 );
 
 /**
- * A renewal of a record in an annotation: everything but the value of its one renew time is the same, byte for byte and
- * in the same place. So the JSON need not be read, and nothing can be smuggled in that some client would read otherwise.
+ * A CEL test for a renewal of a ConfigMap or Endpoints lock: in the leader annotation, everything but the value of its one renew time stays
+ * the same, byte for byte. So the JSON need not be parsed, and nothing can be smuggled in that some client would read differently.
  * `[x].exists(name, ...)` binds a search result to a name, which is cheaper than searching again. If the new text has exactly one renew
  * time and the surrounding text is equal, the old text has exactly one too.
  */
@@ -258,7 +287,7 @@ function renewsRecord(member: string, timesAgree: readonly string[], renewTimeSe
 const plainRecordRenewal = renewsRecord(
   renewTimeMember,
   [
-    // Both renew times must have the same form and length, so that comparing them as text orders them by time.
+    // The old and the new renew time must have the same form and length, so that comparing them as text orders them by time.
     'size(now[0]) == size(then)',
     "now[0].lastIndexOf('T') == then.lastIndexOf('T')",
     "now[0].lastIndexOf(' ') == then.lastIndexOf(' ')",
@@ -268,12 +297,13 @@ const plainRecordRenewal = renewsRecord(
   `now[0].find(${toTheSecond}).replace(' ', 'T')`,
 );
 
-/** A renewal of a record with any clock, and in any time zone. */
+/** A CEL test for a renewal of a ConfigMap or Endpoints lock, whatever the holder's clock and time zone. */
 const recordRenewal = renewsRecord(anyRenewTimeMember, ["then != ''", 'now[0] != then']);
 
 /**
- * A write that leaves the record alone (data, subsets, labels). The record's stamps are untouched, and at most one entry, the
- * requester's, differs from what was there.
+ * A CEL test for a write to a ConfigMap or Endpoints lock that changes only other things than the leader annotation (data, subsets,
+ * labels). The managedFields entries that own the annotation are unchanged, and at most one other entry, the requester's, is new or
+ * changed.
  */
 const untouchedRecord = all(
   fewEntries,

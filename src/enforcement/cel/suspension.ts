@@ -1,15 +1,16 @@
 /**
- * How an API server knows that lockwarden is suspended, without lockwarden's help (docs/decisions/0014-suspension.md).
+ * Lets the API server find out by itself that an administrator has suspended lockwarden (docs/decisions/0014-suspension.md).
  *
- * A suspension is a RoleBinding in lockwarden's namespace. It grants a permission that means nothing else, to a ServiceAccount that does not
- * exist. Webhook entries and admission policies ask the API server's authorizer for that permission, just before they would reject.
+ * A suspension is a RoleBinding in lockwarden's namespace. It grants a permission that means nothing else, to a ServiceAccount that does
+ * not exist. The CEL of lockwarden's webhooks and admission policies asks the authorizer for that permission, just before they would reject
+ * a write.
  */
 import type { AdmissionPolicy } from '../../api-server/objects.ts';
 import { isAdmissionPolicy, type AdmissionObject } from './admission-paths.ts';
 import { apiGroup } from '../../policy/api.ts';
 import { any, celString } from './cel.ts';
 
-/** The name of the Role, its binding, and the ServiceAccount in it. */
+/** The name shared by the RoleBinding that suspends lockwarden, its Role, and the ServiceAccount that it names. */
 export const suspensionRoleBindingName = 'lockwarden-suspended';
 
 export const suspensionRbacRule = {
@@ -19,9 +20,10 @@ export const suspensionRbacRule = {
 } as const;
 
 /**
- * Whether lockwarden is suspended, in CEL. RBAC names the binding as its reason. Without that test, a cluster that allows everything to all
- * ServiceAccounts would always be suspended.
- * SOURCE: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-authorizer-library
+ * A CEL test of whether lockwarden is suspended, which asks the authorizer for the permission that only the suspending RoleBinding grants.
+ * The authorizer's reason must name that RoleBinding, or a cluster that allows everything to all ServiceAccounts would always count as
+ * suspended.
+ * SOURCE: the authorizer in CEL: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-authorizer-library
  */
 export function isLockwardenSuspendedCel(ownNamespace: string): string {
   const [namespace, name] = [celString(ownNamespace), celString(suspensionRoleBindingName)];
@@ -30,7 +32,7 @@ export function isLockwardenSuspendedCel(ownNamespace: string): string {
   return `[${answer}].exists(d, d.allowed() && d.reason().contains(${name}))`;
 }
 
-/** The admission policy, rejecting nothing during a suspension. Any other object is returned as it is. */
+/** Changes an admission policy so that it rejects nothing while lockwarden is suspended. A policy binding is returned unchanged. */
 export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNamespace: string): T {
   if (!isAdmissionPolicy(object)) return object;
   const { spec = {} }: AdmissionPolicy = object;
@@ -39,7 +41,8 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
     expression: any(each.expression ?? '', 'variables.isSuspended'),
   }));
   if (validations.length === 0) return object;
-  // Variables are evaluated on demand, so a write that passes anyway costs no authorization.
+  // The API server evaluates CEL variables only on demand, so the authorizer is not asked about a suspension for a write that passes
+  // anyway.
   const isSuspended = { name: 'isSuspended', expression: isLockwardenSuspendedCel(ownNamespace) };
   return {
     ...object,
@@ -47,7 +50,10 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
   };
 }
 
-/** Whether a stored admission policy or webhook entry takes notice of a suspension. Those of earlier releases do not. */
+/**
+ * Whether a stored admission policy or webhook has the CEL test for a suspension of lockwarden. Those that earlier lockwarden versions
+ * wrote do not.
+ */
 export function hasSuspensionCheck(object: unknown): boolean {
   return JSON.stringify(object).includes(celString(suspensionRoleBindingName));
 }

@@ -23,18 +23,24 @@ export const webhookConfigurationPlace = { ...webhookConfigurations, name: confi
 export const webhookConfigurationsApiPath = collectionPath(webhookConfigurationPlace);
 export const ownWebhookConfigurationApiPath = objectPath(webhookConfigurationPlace);
 export const canaryLeaseWebhookName = 'canary.lockwarden.dev';
-/** The webhook entry that shows why calls fail, if the canary's own entry fails open. */
+/**
+ * The name of an extra fail-closed webhook, which exists only to make the API server say why a call of lockwarden failed. It is used if the
+ * webhook that lockwarden normally tests with dry runs must fail open.
+ */
 export const callFailureCauseWebhookName = 'canary-cause.lockwarden.dev';
 
 const flagLabel = 'lockwarden.dev/enforcement-flag';
 
-/** The `--enforcement` of the leader that wrote a configuration. Earlier releases have neither the flag nor its label. */
+/**
+ * The `--enforcement` flag of the replica that wrote a webhook configuration, read from its label. `Deny` if the label is missing, as with
+ * earlier lockwarden versions.
+ */
 export function enforcementFlagOf(configuration: WebhookConfiguration | null): Enforcement {
   const flag = configuration?.metadata?.labels?.[flagLabel] ?? '';
   return defaultEnforcementFromLabels({ [enforcementLabel]: flag || 'Deny' });
 }
 
-/** Where the API server finds lockwarden. */
+/** The URL or Service at which the API server calls lockwarden's webhook. */
 export type WebhookAddress =
   | { readonly kind: 'url'; readonly url: string }
   | {
@@ -46,7 +52,10 @@ export type WebhookAddress =
     };
 
 export interface WebhookCallSettingsByNamespace extends NamespacesByWebhookSettings {
-  /** Whether renewals are sent in the namespaces that neither list names. The failure policy there is always `Ignore`. */
+  /**
+   * Whether renewals are sent to the webhook in the namespaces that are neither excluded nor have special settings. The failure policy
+   * there is always `Ignore`.
+   */
   readonly renewals: 'skip' | 'inspect';
 }
 
@@ -55,32 +64,35 @@ export interface ConfigurationOptions {
   /** The CAs for lockwarden's serving certificate, as PEM text. */
   readonly caBundle: string;
   readonly leases: WebhookCallSettingsByNamespace;
-  /** How the webhook is called for ConfigMaps and Endpoints. */
+  /** For which namespaces, and with which failure policy, the webhook is called for ConfigMap and Endpoints locks. */
   readonly records: WebhookCallSettingsByNamespace;
-  /** lockwarden's own namespace. The canary is the only lock that is sent from there. */
+  /** lockwarden's own namespace. From there, the API server sends only the dry runs with which lockwarden tests its webhook. */
   readonly ownNamespace: string;
   readonly notLocks: readonly NonLockObjectRef[];
-  /** Whether LockFences are reviewed like policies. */
+  /** Whether writes of LockFences are sent to the webhook too, so that it can warn of mistakes in them, as it does for policies. */
   readonly reviewsFences?: boolean;
-  /** Whether the canary's entry fails open, so that no entry for Leases fails closed unless a policy asks for it. */
+  /**
+   * Whether the webhook for lockwarden's own dry-run tests fails open. No webhook for Leases then fails closed unless a policy asks for it.
+   */
   readonly canaryFailsOpen?: boolean;
-  /** Version of lockwarden, as a label, or none. */
+  /** The version of lockwarden, for a label on the webhook configuration. If absent, the label is omitted. */
   readonly version?: string;
-  /** The value of `--enforcement`, as a label, so that commands can read it. */
+  /** The replica's `--enforcement` flag. It is put into a label of the webhook configuration, so that CLI commands can read it. */
   readonly enforcement?: Enforcement;
 }
 
 /**
- * LIMIT: client-go gives a renewal five seconds. Two seconds for a webhook that does not answer leave three for a second
- * attempt; ten, the default, have cost whole control planes their leaders.
- * SOURCE: https://github.com/kubernetes/kubernetes/issues/90217
+ * LIMIT: the webhook's timeout. client-go gives a renewal five seconds, so two seconds for a webhook that does not answer leave three for a
+ * second attempt.
+ * SOURCE: the default of ten seconds has cost whole control planes their leaders: https://github.com/kubernetes/kubernetes/issues/90217
  */
 const timeoutSeconds = 2;
 
 const kindsOf = { leases: specLockKinds, records: annotationLockKinds };
 
 /**
- * The webhook configuration for these options. Every default of the API server is written out, so equal options give equal configurations.
+ * Builds lockwarden's ValidatingWebhookConfiguration. Every field that the API server would default is written out, so that the result can
+ * be compared with the stored object.
  */
 export function desiredConfiguration(
   options: ConfigurationOptions,
@@ -124,10 +136,11 @@ function lockEntries(group: keyof typeof kindsOf, options: ConfigurationOptions)
 }
 
 /**
- * The match conditions of the webhook entries for one class of namespaces, by name prefix.
+ * The match condition of each webhook that serves a group of namespaces with the same call settings, by the prefix of the webhook's name.
  *
- * INVARIANT: a fail-closed entry never receives renewals, or updates of objects whose renewals cannot be recognised: an outage of
- * lockwarden must not cost a healthy leader its lock. Nor does it receive writes by system controllers: deleting a namespace must not wait.
+ * INVARIANT: a fail-closed webhook never receives renewals, or updates of objects whose renewals cannot be recognised: an outage of
+ * lockwarden must not cost a healthy leader its lock. Nor does it receive writes by the control plane's deleting controllers: deleting a
+ * namespace must not wait.
  */
 function conditionsOf({
   renewals,
@@ -139,7 +152,10 @@ function conditionsOf({
     : { 'fail.': 'fails-closed', 'fail-untracked.': 'fails-open' };
 }
 
-/** The entry that validates policies when they are written. It fails open, so an outage of lockwarden blocks no such write. */
+/**
+ * The webhook that warns of mistakes in a LockPolicy, ClusterLockPolicy or LockFence when it is written. It fails open, so an outage of
+ * lockwarden blocks no such write.
+ */
 function policiesEntry(options: ConfigurationOptions): Webhook {
   const plurals = [
     lockPolicyKindDefinition.plural,
@@ -156,11 +172,12 @@ function policiesEntry(options: ConfigurationOptions): Webhook {
 }
 
 /**
- * The canary's entry has the same address and CA bundle as the others, so its result holds for them too. It fails closed, because the API
- * server then reports why a call failed. It matches only dry runs on that one Lease.
+ * The webhook for the canary Lease, which replicas try to steal in dry runs to test that the API server calls them. It has the same address
+ * and CA bundle as the webhooks for real locks, so the result holds for those too. It fails closed, because the API server then reports why
+ * a call failed.
  *
- * Gardener does not hibernate a cluster with a webhook for Leases that fails closed, whatever its selectors. There, the entry that fails
- * closed is a second one, for dry runs on a ConfigMap.
+ * Gardener does not hibernate a cluster with a webhook for Leases that fails closed, whatever its selectors. There, this webhook fails
+ * open, and a second one fails closed for dry runs on a ConfigMap.
  * SOURCE: https://github.com/gardener/gardener/blob/master/pkg/gardenlet/operation/botanist/matchers/matcher.go
  */
 function canaryEntries(options: ConfigurationOptions): readonly Webhook[] {
@@ -186,7 +203,10 @@ function canaryEntries(options: ConfigurationOptions): readonly Webhook[] {
   ];
 }
 
-/** Whether a stored configuration has `probeCondition`. That of an earlier release does not. */
+/**
+ * Whether a stored webhook configuration keeps lockwarden's routine dry-run test from reaching the webhook while lockwarden is suspended.
+ * Configurations of earlier lockwarden versions do not.
+ */
 export function skipsCanaryWhileSuspended(configuration: WebhookConfiguration | null): boolean {
   const entry = configuration?.webhooks?.find(({ name }) => name === canaryLeaseWebhookName);
   return hasSuspensionCheck(entry?.matchConditions ?? []);
@@ -197,7 +217,7 @@ function commonFields({ address, caBundle }: ConfigurationOptions): Webhook {
     clientConfig: { ...addressOf(address), caBundle: Buffer.from(caBundle).toString('base64') },
     matchPolicy: 'Equivalent',
     objectSelector: {},
-    // Real writes update the lock memory and the log. Dry runs do not.
+    // The webhook has side effects for real writes: it updates what the replica remembers about the lock, and logs. Dry runs have none.
     sideEffects: 'NoneOnDryRun',
     timeoutSeconds,
     admissionReviewVersions: ['v1'],

@@ -1,16 +1,22 @@
-/** Comparing objects of the cluster with those that are wanted: the webhook configuration, and others that lockwarden owns. */
+/**
+ * Finds the fields in which a stored object differs from its desired state, for the webhook configuration and other objects that lockwarden
+ * owns.
+ */
 import type { KubeObject, WebhookConfiguration } from '../../api-server/objects.ts';
 import { isObject } from '../../core/locks/json.ts';
 
-/** LIMIT: more paths than this mean that nearly everything differs, and are too many for a log line. */
+/**
+ * LIMIT: at most this many differing field paths are reported. More mean that nearly everything differs, and are too many for a log line.
+ */
 const pathsMax = 20;
 
 /**
- * The paths at which `actual` differs from `desired`, at most `pathsMax`; empty when it need not be written.
+ * The field paths at which the stored webhook configuration differs from the desired one, at most `pathsMax`; empty if it need not be
+ * written.
  *
- * lockwarden owns all of `webhooks`. Additions count as drift too, because an extra entry or selector could disable the webhook. Defaults
- * get no special treatment: the desired entries spell them out. In the metadata, only the desired labels are compared, so others may add
- * their own.
+ * lockwarden owns all of `webhooks`. Additions count as drift too, because an extra webhook or selector could disable the checks. API
+ * server defaults get no special treatment, because `desired` spells them out. In the metadata, only the desired labels are compared, so
+ * other tools may add their own.
  */
 export function webhookDrift(
   actual: WebhookConfiguration | null | undefined,
@@ -22,7 +28,10 @@ export function webhookDrift(
 
 type WithSpec = KubeObject & { readonly spec?: object };
 
-/** Like `webhookDrift`, for an object whose whole `spec` lockwarden owns. `desired` must spell out all non-empty API server defaults. */
+/**
+ * The paths of the `spec` fields and labels in which a stored object differs from the desired one. lockwarden owns the whole `spec`, so
+ * `desired` must spell out all non-empty API server defaults.
+ */
 export function driftedSpecFieldPaths(
   actual: WithSpec | null | undefined,
   desired: WithSpec,
@@ -47,7 +56,10 @@ function* differences(actual: unknown, desired: unknown, path: string): Generato
   } else if (actual !== desired && !(isEmpty(actual) && isEmpty(desired))) yield path;
 }
 
-/** The API server omits an empty list, and may return an empty object that was not sent. */
+/**
+ * Whether a value is null, an empty list or an empty object. These count as equal, because the API server omits an empty list, and may
+ * return an empty object that was not sent.
+ */
 function isEmpty(value: unknown): boolean {
   if (value == null) return true;
   return Array.isArray(value) ? value.length === 0 : isObject(value) && Object.keys(value).length === 0;

@@ -1,19 +1,21 @@
-/** The tasks of a replica that can fail, and what each failure means for a claim of protection. Pure. */
+/** The tasks of a lockwarden replica that can fail, and how each failure weakens the protection that lockwarden reports for locks. Pure. */
 import { lockKinds, type LockKind } from '../../core/lock.ts';
 import { printable } from '../../text/print/text.ts';
 
 interface TaskTraits {
-  /** The task in words that can follow "cannot", such as "look up pods". */
+  /** The replica's task in words that can follow "cannot" in a message, such as "look up pods". */
   readonly words: string;
-  /** The kinds of lock that may be stolen in two steps while the task fails. */
+  /** The kinds of lock that are open to a theft in two steps (such as delete, then create) while this task of a replica fails. */
   readonly opens?: readonly LockKind[];
-  /** Whether the replica may then judge by other settings than the stored ones. */
+  /** Whether a replica at which this task fails may check writes against outdated policies. */
   readonly outdatesSettings?: true;
-  /** What the task's failure may prevent: the API servers' `calls` of the webhook, or the `proof` that those work. */
+  /** What a failure of this task may prevent: the API servers' `calls` of the webhook, or lockwarden's `proof` that those calls work. */
   readonly blocks?: 'calls' | 'proof';
 }
 
-/** The tasks of a replica. The keys are public: JSON, metric labels and stored reports have them. */
+/**
+ * The tasks of a replica that can fail, by name. The names are public API: they appear in JSON output, metric labels and stored reports.
+ */
 const tasks = {
   PodLookups: { words: 'look up pods', opens: lockKinds },
   FactWrites: { words: 'write shared facts', opens: lockKinds },
@@ -42,13 +44,15 @@ export const replicaTaskNames = Object.keys(tasks) as readonly ReplicaTask[];
 
 export interface ReplicaTaskFailure {
   readonly replica: string;
-  /** The name of the task that fails: a `ReplicaTask`, or one that only a later release knows. */
+  /** The name of the task that fails: a `ReplicaTask`, or a name that only a later lockwarden version knows. */
   readonly task: string;
-  /** The error, with the API server's own words. */
+  /** The error message of the failed task, including the API server's own words. */
   readonly reason: string;
 }
 
-/** LIMIT: a rejection by a quota or an admission policy has about 250 characters. */
+/**
+ * LIMIT: the error message of a failed task is cut after this many characters. A rejection by a quota or an admission policy has about 250.
+ */
 export const failureReasonLengthMax = 400;
 
 export function failedTaskTraitsOf({ task }: ReplicaTaskFailure): TaskTraits {
@@ -62,7 +66,7 @@ export function failureWeakensProtection(failure: ReplicaTaskFailure): boolean {
   return opens !== undefined || outdatesSettings;
 }
 
-/** The failure that limits protection most. */
+/** Among the failed tasks of replicas, the one that weakens the protection of locks most; undefined if none weakens it. */
 export function worstFailureOf(failures: readonly ReplicaTaskFailure[]): ReplicaTaskFailure | undefined {
   return (
     failures.find((each) => failedTaskTraitsOf(each).outdatesSettings) ??
@@ -70,21 +74,21 @@ export function worstFailureOf(failures: readonly ReplicaTaskFailure[]): Replica
   );
 }
 
-/** A failure as printable text, such as `cannot look up pods: …`. */
+/** Describes a replica's failed task as printable text, such as `cannot look up pods: …`. */
 export function describeFailure(failure: ReplicaTaskFailure): string {
   return `cannot ${failedTaskTraitsOf(failure).words}: ${printable(failure.reason, failureReasonLengthMax)}`;
 }
 
-/** Why nobody can tell by which settings the replicas judge; null if they follow the stored policies. */
+/** The reason why some replica may be enforcing outdated policies, as text; null if all replicas follow the stored policies. */
 export function whySettingsMayBeStale(failures: readonly ReplicaTaskFailure[] = []): string | null {
   const failure = failures.find((each) => failedTaskTraitsOf(each).outdatesSettings);
   return failure === undefined ? null : `a replica ${describeFailure(failure)}`;
 }
 
-/** Stands in the place of a replica's name if a command has tried the replica's write itself. */
+/** The text that replaces the replica's name in a failure that a CLI command found itself, by trying the replica's write as a dry run. */
 export const replicaNameForCommandDryRun = 'a dry run by this command';
 
-/** A failure without its reason, such as `a replica cannot look up pods`. */
+/** Describes a replica's failed task without its error message, such as `a replica cannot look up pods`. */
 export function failureHeadlineOf(failure: ReplicaTaskFailure): string {
   return `${failure.replica === replicaNameForCommandDryRun ? replicaNameForCommandDryRun : 'a replica'} cannot ${failedTaskTraitsOf(failure).words}`;
 }

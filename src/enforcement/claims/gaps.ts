@@ -1,4 +1,7 @@
-/** Why a theft passes, and what would stop it. The cause is read from the decisions on that theft, and put into words last. Pure. */
+/**
+ * Explains a gap in a lock's protection: why a simulated theft passes, and what would stop it. The cause is derived from the webhook's
+ * decisions on the thief's writes, and then put into words. Pure.
+ */
 import { isExempt, isSharedIdentity } from '../../core/identity.ts';
 import type { Requester } from '../../core/lock.ts';
 import type { ViolationReason } from '../../core/reasons.ts';
@@ -7,9 +10,11 @@ import { printable } from '../../text/print/text.ts';
 import { joinAsEnglishList } from '../../text/print/words.ts';
 import { lacksManagedFields, type TheftAttempt, type TheftTarget, type TheftMethod } from './thefts.ts';
 
-/** Each cause, with the reason and the remedy for people. The keys are public: JSON has them. */
+/**
+ * Each cause for which a theft can pass, with an explanation and a remedy for people. The keys are public API: they appear in JSON output.
+ */
 const causes = {
-  // Causes in the installation.
+  // Thefts that pass because of the state of lockwarden's installation.
   NotGuarded: ['no policy covers the lock, and the built-in defaults exclude it', 'name it in a policy'],
   Suspended: ['lockwarden is suspended', 'run `lockwarden resume`'],
   NotCalled: ['the API server does not call lockwarden', 'find out why with `lockwarden status`'],
@@ -22,11 +27,11 @@ const causes = {
     'synchronise the clocks of the control plane',
   ],
   ReplicaFails: ['a replica', 'remove that cause, and lockwarden recovers by itself'],
-  // Causes in the settings.
+  // Thefts that pass because of the settings in the lock's policies.
   MildRule: ['the enforcement is not `Deny` for', 'set the enforcement to `Deny`'],
   Exempt: ['a candidate is exempt:', 'exempt only people'],
   Tolerance: ['the tolerance covers nearly all of the lease', 'set a shorter `tolerance`'],
-  // Causes in the lock or its holder.
+  // Thefts that pass because of the lock's content or its holder.
   Untimed: [
     'the record has no duration or no renew time',
     'no setting helps: only its program can write them',
@@ -49,7 +54,7 @@ const causes = {
     'the pod that took the lock is gone, and the pod that renews it is not known',
     'put the pod’s name into the identity',
   ],
-  // Causes in the stand-in.
+  // Thefts that pass while lockwarden is down, because the stand-in does not reject them.
   NoStandIn: [
     'the installed stand-in does not cover the lock',
     'set `failurePolicy: Fail` if two leaders are worse than none',
@@ -66,20 +71,20 @@ const causes = {
 
 export type ProtectionGapCause = keyof typeof causes;
 
-/** A reason for which thefts pass. */
+/** A gap in a lock's protection: the ways to steal the lock that pass, and their common cause. */
 export interface ProtectionGap {
   readonly cause: ProtectionGapCause;
   readonly ways: readonly TheftMethod[];
-  /** The rules, users or settings that the cause refers to. */
+  /** The rules, users or settings that let the thefts pass, such as the name of an exempt user. */
   readonly subjects: readonly string[];
 }
 
-/** Locks whose gaps have the same key can be reported in one sentence. */
+/** A key that is equal for protection gaps with the same cause and details, so that their locks can be reported in one sentence. */
 export function protectionGapGroupingKey({ cause, subjects }: ProtectionGap): string {
   return JSON.stringify([cause, subjects]);
 }
 
-/** The causes of a gap that lie in the lock or its holder, and not in a setting. */
+/** The causes for which a theft passes that lie in the lock's content or its holder, and not in a policy. */
 export const gapCausesInLockOrHolder: readonly ProtectionGapCause[] = [
   'NoRecord',
   'ShortLease',
@@ -89,7 +94,7 @@ export const gapCausesInLockOrHolder: readonly ProtectionGapCause[] = [
   'HolderPodGone',
 ];
 
-/** The rules that stop thefts. Others may warn of the same write, and are not meant to reject it. */
+/** The rules whose purpose is to stop thefts. Other rules may warn of a thief's write too, but are not meant to reject it. */
 const againstTheft: readonly ViolationReason[] = [
   'PrematureTakeover',
   'PrematureRecreation',
@@ -136,10 +141,13 @@ const firstSteps: Readonly<Record<TheftMethod, string>> = {
   StripStampsAndTake: 'remove its stamps',
 };
 
-/** LIMIT: a policy may name 128 users and groups, and the first few show where to look. */
+/**
+ * LIMIT: the explanation of why a theft passes names at most this many users, groups or rules. A policy may exempt 128, and the first few
+ * show where to look.
+ */
 const subjectsMax = 6;
 
-/** A gap in protection as three printable clauses in lower case: what a thief can do, why, and the remedy. */
+/** The description of a gap in a lock's protection, as three printable clauses in lower case: what a thief can do, why, and the remedy. */
 export interface ProtectionGapDescription {
   readonly thief: string;
   readonly why: string;
@@ -153,7 +161,7 @@ export function describeProtectionGap({ cause, ways, subjects }: ProtectionGap):
   const named = [...subjects.slice(0, subjectsMax).map((each) => printable(each, lengthMax)), ...more].join(
     ', ',
   );
-  // If a thief can simply take the lock, the ways that need two steps are not worth listing.
+  // If a thief can take the lock with a single write, the thefts that need two writes are not worth listing.
   const shown = ways.includes('Take') ? [] : ways;
   const steps = shown.map((way) => firstSteps[way]);
   return {

@@ -1,7 +1,8 @@
 /**
- * Answers what happens to a theft of a lock now, by trying each known way to steal it (`thefts.ts`). Pure.
+ * Works out how well a lock is protected now, by simulating each known way to steal it (`thefts.ts`). Pure.
  *
- * INVARIANT: every report of protection comes from here: `status`, `explain`, `locks`, the page, the metrics and the conditions of policies.
+ * INVARIANT: every report of protection comes from here: the commands `status`, `explain` and `locks`, the web page, the metrics and the
+ * conditions of policies.
  */
 import { emptyDecisionFacts } from '../../core/facts.ts';
 import { serviceAccountOf, isExempt } from '../../core/identity.ts';
@@ -35,7 +36,10 @@ import {
   type TheftMethod,
 } from './thefts.ts';
 
-/** Each state with its name and meaning for people. The keys are public: JSON, metric labels and reasons of conditions have them. */
+/**
+ * Each level of protection that a lock can have, with its name and meaning for people. The keys are public API: they appear in JSON output,
+ * metric labels and the reasons of conditions.
+ */
 export const protectionStates = {
   Enforcing: ['protected', 'every theft is rejected'],
   Partial: ['partly protected', 'an early takeover is rejected, but a theft in two steps passes'],
@@ -55,31 +59,35 @@ export const protectionStates = {
 
 export type ProtectionState = keyof typeof protectionStates;
 
-/** The number of locks in each state. */
+/** The number of locks at each level of protection. */
 export type ProtectionCounts = Record<ProtectionState, number>;
 
 export const protectionStatesInOrder = Object.keys(protectionStates) as readonly ProtectionState[];
 
-/** The state of an installation, as far as it decides about protection. It comes from the objects that are installed. */
+/**
+ * The parts of an installation's state that decide how well locks are protected. They are derived from lockwarden's objects in the cluster.
+ */
 export interface InstallationState {
   /**
-   * The state of the webhook. `called`: a canary has just proven that API servers call it. `silent`: it is registered, but there is no such
-   * proof. `absent`: it is not registered.
+   * The state of the webhook. `called`: a dry-run theft has just proven that API servers call it. `silent`: it is registered, but there is
+   * no such proof. `absent`: it is not registered.
    */
   readonly webhook: 'called' | 'silent' | 'absent';
-  /** Whether some calls may reach a replica although the webhook is `silent`, as through another API server. */
+  /**
+   * Whether some admission requests may reach a replica although the webhook is not proven to work, for example through another API server.
+   */
   readonly isPartlyCalled?: boolean;
   readonly isSuspended: boolean;
-  /** The failure policy of the webhook entries that select a lock; null: none does. */
+  /** The failure policy of the webhooks that select a lock; null if no webhook selects it. */
   readonly failurePolicyFor: (lock: LockRef) => EffectivePolicy['failurePolicy'] | null;
   /** The stand-in's settings for a lock; null: it does not cover the lock. */
   readonly standInFor: (lock: LockRef) => Pick<Settings, 'toleranceMs' | 'exempt'> | null;
   readonly isStandInAwake: boolean;
-  /** The clocks of API servers differ by at least this much. Absent if they agree. */
+  /** A lower bound on the difference between the clocks of the API servers. Absent if the clocks agree. */
   readonly clockSkewMs?: number;
-  /** Whether the watch of Leases stays behind at any replica. */
+  /** Whether any replica's watch of Leases keeps lagging behind what is stored. */
   readonly isViewStale?: boolean;
-  /** The tasks that fail at any replica. */
+  /** The tasks, such as watches and pod lookups, that currently fail at any replica. */
   readonly failures?: readonly ReplicaTaskFailure[];
 }
 
@@ -117,7 +125,8 @@ export function protectionOf(
   }
   const { by } = protectionWhileWebhookIsDown(installation, target, settings);
   if (by === 'Closed') {
-    // A failure policy rejects only the calls that fail. A thief can try again until a replica judges its write.
+    // `failurePolicy: Fail` rejects only the calls that fail. If some calls get through, a thief can retry until a replica checks its
+    // write, so the lock is no better protected than with a working webhook.
     const judged =
       installation.isPartlyCalled && protectionOf({ ...installation, webhook: 'called' }, target, settings);
     return judged && judged.gaps.length > 0 ? judged : { state: 'FailingClosed', gaps: [] };
@@ -128,7 +137,10 @@ export function protectionOf(
   return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
 }
 
-/** Why the states that `protectionOf` derives from the settings may be wrong; null if they are certain. */
+/**
+ * The reason why the reported protection of locks may be wrong: a replica that answers calls may have outdated policies. Null if there is
+ * no such doubt.
+ */
 export function whyProtectionIsUncertain({
   isSuspended,
   webhook,
@@ -137,7 +149,10 @@ export function whyProtectionIsUncertain({
   return webhook === 'called' && !isSuspended ? whySettingsMayBeStale(failures) : null;
 }
 
-/** The thefts that a replica rejects only if it knows which pod holds the lock, that this pod runs, and who made the first step. */
+/**
+ * The thefts in two steps that a replica rejects only if it knows which pod holds the lock, that this pod runs, and who released, shortened
+ * or deleted the lock.
+ */
 const waysThatNeedFacts: readonly TheftMethod[] = ['EmptyAndTake', 'ShortenAndTake', 'DeleteAndCreate'];
 
 const staleView: ReplicaTaskFailure = {
@@ -147,8 +162,8 @@ const staleView: ReplicaTaskFailure = {
 };
 
 /**
- * Lowers a lock's protection while a task of a replica fails. Nobody can tell which facts that replica lacks, so every theft whose
- * rejection needs a fact counts as possible.
+ * Lowers a lock's reported protection while a watch, a pod lookup or the exchange between replicas fails. Nobody can tell what the failing
+ * replica has missed, so every theft whose rejection needs knowledge of the holder's pod counts as possible.
  */
 function withFailures(
   protection: Protection,
@@ -160,7 +175,8 @@ function withFailures(
   );
   if (failure === undefined || (protection.state !== 'Enforcing' && protection.state !== 'Partial'))
     return protection;
-  // The failure may be why the holder's pod is not known, and the advice to change its identity would then be wrong.
+  // The replica's failure may be why the holder's pod is not known. So `HolderUnknown` is not reported, because its advice to change the
+  // holder's identity would be wrong.
   const others = protection.gaps.filter(({ cause }) => cause !== 'HolderUnknown');
   const unknown = protection.gaps.find(({ cause }) => cause === 'HolderUnknown')?.ways ?? [];
   const ways = [...new Set([...waysThatNeedFacts, ...unknown])];
@@ -171,8 +187,8 @@ function withFailures(
 }
 
 /**
- * The protection of a lock whose program writes no lease duration, where `protectionOf` assumes that the next holder writes one. A Lease
- * that fails closed cannot change hands, with or without a duration.
+ * Corrects the reported protection of a lock whose program is known to write no lease duration; the simulation assumes that the next holder
+ * writes one. A Lease that fails closed stays protected, because it cannot change hands with or without a duration.
  */
 export function protectionWithoutLeaseDuration(lock: LockRef, protection: Protection): Protection {
   if (!hasRecordInAnnotation(lock.kind) && protection.state === 'FailingClosed') return protection;
@@ -180,8 +196,8 @@ export function protectionWithoutLeaseDuration(lock: LockRef, protection: Protec
 }
 
 /**
- * A cached result of the simulated thefts, with its inputs. `rest` joins the small inputs into a short text, because every lock has such an
- * entry.
+ * A cached result of simulating the thefts of one lock, with the inputs of that simulation. `rest` joins the small inputs into one short
+ * string to save memory, because every lock has such a result.
  */
 interface Trial {
   readonly settings: Settings;
@@ -190,14 +206,17 @@ interface Trial {
   readonly result: Protection;
 }
 
-/** The cached results. A lock's term stays the same object while its holder renews, so the thefts are simulated once for each holder. */
+/**
+ * The cached results of simulated thefts, by leadership term. The term's object stays the same while its holder renews, so the thefts are
+ * simulated once for each holder.
+ */
 const tried = new WeakMap<ObservedLeadershipTerm, Trial>();
 const enforcing: Protection = { state: 'Enforcing', gaps: [] };
 
-/** The protection of a lock whose writes reach a replica. */
+/** How well a lock is protected while the API server calls the webhook for its writes. */
 export function protectionWhileWebhookIsCalled(target: TheftTarget, settings: Settings): Protection {
   const { stored, known } = target.memory;
-  // The result for a record without a renew time may change with time.
+  // The result is not cached for a missing lock, or for a held lock without a renew time, whose protection may change as time passes.
   if (
     stored === null ||
     (stored.holder !== null &&
@@ -248,8 +267,9 @@ function tryAll(target: TheftTarget, settings: Settings): Protection {
 }
 
 /**
- * Simulates a theft by an ordinary candidate, which meets the policy's requirements for candidates whatever its made-up name is. A
- * condition counts only if it does not ask who writes, and lets the same thief take the lock after the lease has expired.
+ * Simulates a theft by an ordinary candidate, which is assumed to meet the policy's requirements for candidates whatever its made-up name
+ * is. A policy's CEL condition counts as protection only if it ignores who writes, and would let the same thief take the lock after the
+ * lease has expired.
  */
 function attemptAsCandidate(
   way: TheftMethod,
@@ -269,14 +289,18 @@ function attemptAsCandidate(
   return simulateTheft(way, target, { ...plain, conditions }, thief);
 }
 
-/** Whether a lock's protection depends on the holder's ServiceAccount (`Target.holder`), which takes a request to find out. */
+/**
+ * Whether a policy exempts any ServiceAccount. Only then does a lock's protection depend on the holder's ServiceAccount, which takes an API
+ * request to find out.
+ */
 export function exemptsAnyServiceAccount({ exempt }: Pick<Settings, 'exempt'>): boolean {
   return exempt.usernames.some((username) => username.startsWith('system:serviceaccount:'));
 }
 
 /**
- * The candidate with the best chance to steal the lock. Candidates are the other pods of the holder's ServiceAccount, and those that a
- * policy names. If the holder's ServiceAccount is not known, it may be any in its namespace.
+ * The candidate with the best chance to steal the lock: an exempt one if there is any. Candidates are the users that a policy names as
+ * such, or else the other pods of the holder's ServiceAccount. If that ServiceAccount is not known, it may be any in the holder's
+ * namespace.
  */
 export function likeliestThiefOf(
   target: TheftTarget,
@@ -286,7 +310,7 @@ export function likeliestThiefOf(
   const holder = isTheftTargetHeld(target) ? (target.holder ?? null) : null;
   const pod = stored && holderPodOf(stored, known.asserted);
   const { namespace } = pod ?? target.lock;
-  // Pods of one workload differ in the end of their names.
+  // Makes up the name of another pod of the holder's workload. Such pods differ only in the end of their names.
   const sibling = pod === null ? 'thief' : `${pod.name.slice(0, -1)}${pod.name.endsWith('2') ? 4 : 2}`;
   const asThief = (username: string): Requester => simulatedPodRequester(username, sibling);
   const peers =
@@ -298,7 +322,9 @@ export function likeliestThiefOf(
   return all.find((each) => isExempt(each, exempt)) ?? all[0] ?? ordinary;
 }
 
-/** A description of each kind of protection while lockwarden is down. The keys are public. */
+/**
+ * Describes each way in which a lock can be protected while lockwarden is down; `Switch` means by the stand-in. The keys are public API.
+ */
 export const outageProtectionDescriptions = {
   Switch: 'the stand-in rejects early takeovers, and an expired lock can be taken',
   Closed: 'a policy fails closed, so the lock does not change hands at all',
@@ -308,13 +334,13 @@ export const outageProtectionDescriptions = {
 export interface ProtectionWhileWebhookIsDown {
   readonly by: keyof typeof outageProtectionDescriptions;
   /**
-   * Why an early takeover passes. Where the stand-in protects the lock (`Switch`), it passes only for some users or near the end of the
-   * lease.
+   * Why an early takeover passes while lockwarden is down; null if none does. Where the stand-in protects the lock, a takeover passes only
+   * for some users or near the end of the lease.
    */
   readonly gap: ProtectionGap | null;
 }
 
-/** The protection that is left if no replica answers. */
+/** The protection that a lock keeps while no replica of the webhook answers. */
 export function protectionWhileWebhookIsDown(
   installation: InstallationState,
   target: TheftTarget,
@@ -326,7 +352,7 @@ export function protectionWhileWebhookIsDown(
     subjects,
   });
   if (installation.isSuspended) return { by: 'Nothing', gap: gap('Suspended') };
-  // The updates of a lock without stamps always fail open, because its renewals cannot be recognised.
+  // Updates of a lock without managedFields always fail open, because the match conditions cannot recognise its renewals.
   const failsClosed = installation.failurePolicyFor(target.lock) === 'Fail';
   if (failsClosed)
     return lacksManagedFields(target) ? { by: 'Nothing', gap: gap('NoStamps') } : { by: 'Closed', gap: null };
@@ -368,7 +394,7 @@ export function emptyProtectionCounts(): ProtectionCounts {
   return Object.fromEntries(protectionStatesInOrder.map((state) => [state, 0])) as ProtectionCounts;
 }
 
-/** The counts in words, such as `12 protected, 1 audit only`. Empty if there are no locks. */
+/** The number of locks at each level of protection in words, such as `12 protected, 1 audit only`. Empty if there are no locks. */
 export function describeProtectionCounts(counts: ProtectionCounts): string {
   return protectionStatesInOrder
     .filter((state) => counts[state] > 0)

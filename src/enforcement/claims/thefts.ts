@@ -1,9 +1,10 @@
 /**
- * Tries the known ways to steal a lock. Each write goes through the real `decide`, and changes a copy of the lock's real memory, as in a
- * replica. So this file only describes the writes of a thief, and the rules decide which are rejected. Pure.
- * test/search looks for thefts that this list misses.
+ * Simulates the known ways to steal a lock. Each write of the thief goes through the webhook's real decision function, and updates a copy
+ * of what a replica remembers about the lock. So this file only describes a thief's writes, and the real rules decide which are rejected.
+ * Pure. test/search looks for thefts that this list misses.
  *
- * A theft needs a live holder, so it follows the holder's next renewal. If the lock is free or has expired, an ordinary pod takes it first.
+ * A theft needs a live holder, so each simulation starts with the holder's next renewal. If the lock is free or has expired, an ordinary
+ * pod takes it first.
  */
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
@@ -36,20 +37,26 @@ import { monotonicMs, serverMs, serverTimestampResolutionMs, type Interval } fro
 export interface TheftTarget {
   readonly lock: LockRef;
   readonly memory: LockMemory;
-  /** Bounds on the API server's time; null: not known. */
+  /** The earliest and latest value that the API server's clock can have now; null if unknown. */
   readonly now: Interval | null;
-  /** The user that the holder writes as, if it is known. The other replicas of the holder's program are the likeliest thieves. */
+  /**
+   * The user that the holder writes as, if it is known. The simulated thief uses the same one, because the other pods of the holder's
+   * program are the likeliest thieves.
+   */
   readonly holder?: Requester | null;
-  /** The result of a lookup of the holder's process. Default: it runs. */
+  /** Whether the holder's process still runs, according to a lookup of its pod. Default: it runs. */
   readonly holderProcess?: HolderProcessState;
 }
 
-/** One write of a thief. It returns the new record; `gone` deletes the object, `stripped` removes the annotation, and `unstamped` the stamps. */
+/**
+ * One write of a simulated thief. It returns the lock's new election record, or `gone` to delete the object, `stripped` to remove the
+ * leader annotation, or `unstamped` to remove managedFields.
+ */
 type TheftStep = (record: LockRecord, claim: LockRecord) => LockRecord | 'gone' | 'stripped' | 'unstamped';
 
 const take: TheftStep = (_, claim) => claim;
 
-/** The writes of each way to steal a lock. The keys are public: JSON has them. */
+/** The sequence of writes for each way to steal a lock. The keys are public API: they appear in JSON output. */
 const steps = {
   Take: [take],
   EmptyAndTake: [(record) => ({ ...record, holder: null }), take],
@@ -62,10 +69,16 @@ const steps = {
 
 export type TheftMethod = keyof typeof steps;
 
-/** The theft that strips managedFields. It needs several replicas and some luck, so it is worth naming only if no other way passes. */
+/**
+ * The theft that first removes the lock's managedFields. It needs several lockwarden replicas and some luck, so it is reported only if no
+ * other theft passes.
+ */
 export const managedFieldsStrippingTheft: TheftMethod = 'StripStampsAndTake';
 
-/** The ways to steal a lock of this kind, without `lastResortTheft`. A Lease has no annotation to remove. */
+/**
+ * The ways to steal a lock of this kind, except for removing its managedFields. Removing the leader annotation applies only to ConfigMaps
+ * and Endpoints.
+ */
 export function theftMethodsFor({ kind }: LockRef): readonly TheftMethod[] {
   const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== managedFieldsStrippingTheft);
   return ways.filter((way) => way !== 'StripRecordAndTake' || hasRecordInAnnotation(kind));
@@ -73,26 +86,32 @@ export function theftMethodsFor({ kind }: LockRef): readonly TheftMethod[] {
 
 export interface TheftAttempt {
   readonly isRejected: boolean;
-  /** One decision for each of the thief's writes, up to the one that was rejected. */
+  /** The webhook's decision on each of the thief's writes, up to the one that was rejected. */
   readonly decisions: readonly Decision[];
-  /** The facts about the holder that the first write was judged with. */
+  /** What was known about the holder's pod and process when the thief's first write was checked. */
   readonly bindings: KnownHolderPods;
 }
 
 /** The state of the simulated lock between two writes. */
 interface LockMoment {
   readonly memory: LockMemory;
-  /** The API server's time, in whole seconds. It also serves as the monotonic time, because only differences count. */
+  /**
+   * The simulated time of the API server, in milliseconds that are a multiple of 1,000. It also serves as the monotonic time, because only
+   * differences count.
+   */
   readonly atMs: number;
 }
 
-/** LIMIT: client-go's default. It stands for the lease of a holder that is not known yet. */
+/** LIMIT: the lease duration that is assumed for a holder that has yet to take the lock. It is client-go's default. */
 const usualLeaseMs = 15_000;
-/** LIMIT: a lease of one second has certainly expired after that, whatever the tolerance is. */
+/**
+ * LIMIT: how long a simulated thief waits after shortening a lease to one second. The lease has certainly expired by then, whatever
+ * tolerance the policy sets.
+ */
 const shortenedLeaseWaitMs = 2_000;
 const uuid = '00000000-0000-4000-8000-000000000000';
 
-/** A requester in a pod `name` of the ServiceAccount `username`. A user that is no ServiceAccount gets no pod. */
+/** Makes up the user info of a request by `username` from the pod `name`. A user that is not a ServiceAccount gets no pod. */
 export function simulatedPodRequester(username: string, name: string): Requester {
   const [, namespace] = /^system:serviceaccount:([^:]+):/.exec(username) ?? [];
   if (namespace === undefined) return { username, groups: ['system:authenticated'], pod: null };
@@ -106,12 +125,17 @@ export function isTheftTargetHeld({ memory, now, holderProcess }: TheftTarget): 
   return verdict !== 'free' && verdict !== 'expired' && holderProcess !== 'ended';
 }
 
-/** Whether the lock has no managedFields. The API server never adds them to such an object, so its writes get no stamps. */
+/**
+ * Whether the lock has no managedFields. The API server never adds them to such an object, so its writes leave no timestamp that proves
+ * when the lock was renewed.
+ */
 export function lacksManagedFields({ memory }: Pick<TheftTarget, 'memory'>): boolean {
   return memory.stored?.state.stamps.count === 0;
 }
 
-/** The record of the holder whom a thief would rob: the present one, or else the next. */
+/**
+ * The election record of the holder whom a simulated thief would rob: the present holder, or a made-up next one if the lock is not held.
+ */
 export function victimLockRecordOf(target: TheftTarget): LockRecord {
   const record = lockRecordOf(target.memory.stored?.state ?? null) ?? emptyLockRecord;
   if (isTheftTargetHeld(target)) return record;
@@ -124,7 +148,7 @@ export function victimLockRecordOf(target: TheftTarget): LockRecord {
 
 /**
  * Simulates one way to steal the lock. The thief writes right after a renewal, but in the next second. That is the worst case, because
- * stamps have whole seconds.
+ * managedFields timestamps have whole seconds, so the lease looks a second older than it is.
  */
 export function simulateTheft(
   way: TheftMethod,
@@ -145,7 +169,8 @@ export function simulateTheft(
     const facts = { ...known, bindings: { ...known.bindings, holderProcess } };
     let decision = decide(write, facts, settings);
     if (decision.outcome === 'Deny' && write.operation === 'DELETE') {
-      // The thief adds an owner that does not exist, and the garbage collector deletes the lock for it.
+      // If its deletion is rejected, a thief can add an owner reference to an object that does not exist, and the garbage collector deletes
+      // the lock instead.
       write = { ...write, requester: { username: garbageCollectorUser, groups: [], pod: null } };
       decision = decide(write, facts, settings);
     }
@@ -155,7 +180,8 @@ export function simulateTheft(
     const waits = way === 'ShortenAndTake' && settings.toleranceMs < 1_000;
     const memory = afterWrite(moment, write, decision.effect);
     moment = { memory, atMs: moment.atMs + (waits ? shortenedLeaseWaitMs : 0) };
-    // Without managedFields, the holder's next renewal leaves no stamp, and another replica may review it.
+    // After managedFields is removed, the holder's next renewal leaves no timestamp there, and may be checked by another replica than the
+    // thief's write.
     if (way === 'StripStampsAndTake') moment = afterRenewal({ ...target, memory, now });
   }
   return { isRejected: false, decisions, bindings: bindings ?? emptyDecisionFacts.bindings };
@@ -175,8 +201,9 @@ export function mayTakeOverAfterExpiry(target: TheftTarget, settings: Settings, 
 }
 
 /**
- * A takeover as the stand-in judges it: without a memory, by the stamp of the last renewal. That stamp counts as early as the holder's own
- * renew time if its field manager also writes metadata (`mayBeRestamped` in src/enforcement/stand-in/expressions.ts).
+ * The stand-in's decision on a simulated takeover. The stand-in remembers nothing, and dates the last renewal by its managedFields
+ * timestamp, or by the holder's own renew time if that is earlier and the holder also writes the Lease's metadata (`mayBeRestamped` in
+ * src/enforcement/stand-in/expressions.ts).
  */
 export function standInDecisionOnTakeover(
   target: TheftTarget,
@@ -226,7 +253,7 @@ export function holderClockLagMs(target: TheftTarget): number {
   return Math.max(0, Math.round(lagMs / serverTimestampResolutionMs)) * serverTimestampResolutionMs;
 }
 
-/** The write by which the thief would take the lock now, whether it is held, free or missing. */
+/** Builds the write by which a simulated thief would take the lock now, whether the lock is held, free or missing. */
 export function simulatedTakeoverWrite(target: TheftTarget, thief: Requester): LockWrite {
   const atMs = nextSecond(target) - serverTimestampResolutionMs;
   return writeOf(target, { memory: target.memory, atMs }, take, victimLockRecordOf(target), thief);
@@ -236,10 +263,14 @@ function nextSecond({ now }: TheftTarget): number {
   return (Math.floor((now?.max ?? 0) / serverTimestampResolutionMs) + 1) * serverTimestampResolutionMs;
 }
 
-/** The lock after its holder's next renewal. Plain renewals do not reach the webhook, so a replica sees this one only through its watch. */
+/**
+ * The simulated lock after its holder's next renewal. Ordinary renewals skip the webhook, so a replica sees the renewal only through its
+ * watch.
+ */
 function afterRenewal(target: TheftTarget): LockMoment {
   const { lock } = target;
-  // Replicas share no facts about an identity that is too long, and the thief may reach one that does not know the holder's pod.
+  // Replicas do not tell each other which pod holds a lock if its identity is too long. The thief may then reach a replica that does not
+  // know the holder's pod.
   const isShared = (target.memory.stored?.holder?.length ?? 0) <= holderIdentityLengthMax;
   const memory = isShared ? target.memory : { ...target.memory, known: noSharedLockFacts };
   const atMs = nextSecond(target);
@@ -247,7 +278,8 @@ function afterRenewal(target: TheftTarget): LockMoment {
   const victim = victimLockRecordOf(target);
   const renewTime = victim.renewTime && timeAt(atMs);
   const successor = simulatedPodRequester(`system:serviceaccount:${lock.namespace}:next`, 'next');
-  // A lease without a renew time may count from its acquire time.
+  // A lease without a renew time may count from its acquire time, so the simulated renewal of such a live lease moves the acquire time
+  // instead.
   const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
   const acquireTime = renewTime === null ? (isLive ? timeAt(atMs) : null) : victim.acquireTime;
   const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, successor);
@@ -262,7 +294,7 @@ function afterRenewal(target: TheftTarget): LockMoment {
     renewTime: renewTime?.raw ?? null,
   } as const;
   const seen = afterWrite(moment, write, { ...taken, pod: requesterPodOf(successor) });
-  // The next holder must also be protected after a plain renewal, which no replica judges.
+  // The made-up next holder renews once more, because it must also be protected after an ordinary renewal, which skips the webhook.
   return afterRenewal({ lock, memory: seen, now: { min: atMs, max: atMs } });
 }
 
@@ -282,8 +314,8 @@ function afterWrite({ memory, atMs }: LockMoment, write: LockWrite, effect: Deci
 }
 
 /**
- * Builds one write of the thief. The thief runs the holder's program, so its record has the same form, and is as well-formed as
- * client-go's.
+ * Builds one write of a simulated thief. The thief runs the holder's program, so its election record has the same form as the holder's, and
+ * is as well-formed as client-go's.
  */
 function writeOf(
   target: TheftTarget,

@@ -1,14 +1,15 @@
 /**
- * Clients that migrate to Leases hold a ConfigMap or Endpoints lock of the same name too. Their candidates take two different holders for a
- * third one, and begin to wait again. So a release of the Lease alone would delay the failover. Pure.
- * SOURCE: https://github.com/kubernetes/client-go/blob/v0.26.15/tools/leaderelection/resourcelock/multilock.go
+ * Detects clients that, while migrating to Leases, also hold a ConfigMap or Endpoints lock of the same name. If the two locks name
+ * different holders, the candidates see an unknown leader and start their wait again, so releasing only the Lease would delay the failover.
+ * Pure.
+ * SOURCE: client-go's MultiLock: https://github.com/kubernetes/client-go/blob/v0.26.15/tools/leaderelection/resourcelock/multilock.go
  */
 import { annotationLockKinds, type LockKind, type LockRef, type LockState } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 
 /**
- * The kind of the ConfigMap or Endpoints lock that the holder of a Lease holds too; null: none. `stateOf` returns null for a lock that is
- * not known.
+ * The kind of the same-named ConfigMap or Endpoints lock that the holder of a Lease holds too; null if there is none. `stateOf` returns
+ * null for a lock that is not known.
  */
 export function legacyLockKindAlsoHeld(
   lock: LockRef,

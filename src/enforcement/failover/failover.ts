@@ -1,8 +1,8 @@
 /**
- * Releases the lock of a leader that has died, so that the next one need not wait for the lease to expire.
+ * Releases the lock of a leader that has died, so that the next leader need not wait for the lease to expire.
  *
- * While leaders are healthy, this does nothing. From when a renewal is late until the lease expires, it asks `plan.ts` for
- * the next step. `inquiries.ts` finds the evidence that the plan asks for, and `releaser.ts` writes.
+ * While leaders are healthy, this controller does nothing. From when a renewal is late until the lease expires, it asks `plan.ts` for the
+ * next step. `inquiries.ts` collects the evidence that the plan asks for, and `releaser.ts` writes the release.
  */
 import { Loop } from '../../runtime/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
@@ -36,15 +36,27 @@ export interface EarlyReleaseControllerOptions extends DeadHolderLockReleaserOpt
   readonly renewals: LocksTrackedForEarlyRelease;
 }
 
-/** LIMIT: scanning 10,000 locks takes a fraction of a millisecond. */
+/**
+ * LIMIT: the shortest pause between two scans for late renewals. Scanning 10,000 locks takes a fraction of a millisecond, so it can be
+ * short.
+ */
 const sweepMs = 100;
-/** LIMIT: after an idle period, a late renewal is noticed within a second. */
+/**
+ * LIMIT: the longest pause between two scans for late renewals, so that even after an idle period a late renewal is noticed within a
+ * second.
+ */
 const idleMs = 1_000;
 
-/** Only the leader watches pods and releases locks. Every replica tracks renewals, so a new leader knows their rhythm. */
+/**
+ * Releases the locks of dead holders early. Only lockwarden's leading replica does so, but every replica tracks renewals, so that a new
+ * leader already knows how often each holder renews.
+ */
 export class EarlyReleaseController implements LeaderTask {
   readonly #options: EarlyReleaseControllerOptions;
-  /** The locks whose renewal is late, and that a fence would allow to release without proof of the holder's death. */
+  /**
+   * The locks whose renewal is late, and whose holder a fence would stop, so that they could be released without proof of the holder's
+   * death.
+   */
   readonly #fencedAndLate = new Map<LateHolderInvestigation, RenewalsStoppedWindow>();
   readonly #obstacles: EarlyReleaseBlockers;
   readonly #inquiries: DeadHolderEvidenceCollector;
@@ -91,7 +103,7 @@ export class EarlyReleaseController implements LeaderTask {
     this.#loop.wake();
   }
 
-  /** What would happen if the holder of a lock died now; null: nobody holds it. */
+  /** Whether the lock would be released early if its holder died now, and why; null if nobody holds it. */
   outlook(lock: LockRef): FailoverForecast | null {
     const renewed = this.#options.renewals.get(lock)?.pace?.renewed;
     if (renewed?.holder == null) return null;
@@ -109,12 +121,18 @@ export class EarlyReleaseController implements LeaderTask {
     });
   }
 
-  /** Whether lockwarden is known to lack the permission to release a lock. `outlook` starts the check. */
+  /**
+   * Whether lockwarden is known to lack the RBAC permission to release a lock. The permission is checked in the background after a call of
+   * `outlook`.
+   */
   lacksPermission({ namespace }: LockRef): boolean {
     return this.#obstacles.lacksPermission(namespace);
   }
 
-  /** Takes the changes that the renewal tracker reports. `before` is null if the lock was unknown or deleted. */
+  /**
+   * Handles a change of a watched lock; a renewal ends the investigation of whether its holder has died. `before` is null if the lock was
+   * unknown or deleted.
+   */
   changed(covered: LockTrackedForEarlyRelease, before: ObservedStoredLock | null): void {
     const { lock, latest, pace, holding } = covered;
     if (before !== null && latest !== null && isSameRenewal(before, latest)) {
@@ -130,7 +148,7 @@ export class EarlyReleaseController implements LeaderTask {
     else this.#releaser.checkWrite(covered, pace.renewed.state);
   }
 
-  /** Checks the locks that are due. Returns the delay before the next sweep, in milliseconds. */
+  /** Checks every lock whose holder is due to be examined for a late renewal. Returns the delay before the next scan, in milliseconds. */
   #sweep(): number {
     const now = this.#options.clock.monotonicMs();
     let next = now + idleMs;
@@ -148,13 +166,17 @@ export class EarlyReleaseController implements LeaderTask {
     return planRelease({ ...known, ...evidence }, clock.monotonicMs());
   }
 
-  /** Takes the next step for one lock. */
+  /**
+   * Plans and takes the next step for one lock with a late renewal: collect evidence, release the lock, or give up because the lease has
+   * expired.
+   */
   #check(holding: LateHolderInvestigation): void {
     if (!this.#isLeading || holding.isSettled) return;
     const step = this.#plan(holding);
     if (step.kind === 'expired') {
       this.#end(holding);
-      // Locks that expired before this replica became leader are not reported.
+      // A lock that was not released is reported only if this replica has examined it, so not if it expired before the replica became
+      // leader.
       if (holding.isExamined)
         this.#releaser.notReleased(holding, 'unproven', holding.rejection ?? holding.why);
     } else if (step.kind === 'wait') {
@@ -163,7 +185,7 @@ export class EarlyReleaseController implements LeaderTask {
       holding.isExamined ||= step.why !== null;
       this.#inquiries.keep(holding, this.#options.holderPodOf(holding.lock), step.inquiries);
     } else {
-      // The lock is checked at each sweep, until the release is done or no longer wanted.
+      // A due time of 0 makes every scan check this lock, until the release is done or no longer wanted.
       holding.dueAt = 0;
       if (holding.isRunning('release') || (holding.outdated ?? 0) === holding.state.version) return;
       holding.why = null;
@@ -179,8 +201,8 @@ export class EarlyReleaseController implements LeaderTask {
   }
 
   /**
-   * Marks fenced locks that fell silent together, so that none is released for its silence. The mark stays until the lock is renewed, or
-   * the last of them would be released when the others recover.
+   * Marks fenced locks whose renewals stopped at about the same time, so that none of them is released for missed renewals alone. The mark
+   * stays until the lock is renewed, or the last of them would be released when the others recover.
    */
   #findCrowd(holding: LateHolderInvestigation): void {
     const { rhythm, leaseMs } = holding;

@@ -1,4 +1,7 @@
-/** Checks whether a fence rejects an old holder's late writes. If so, the lock can be released without proof of its death. */
+/**
+ * Checks whether a fence would reject a holder's writes after it has lost its lock. If so, the lock can be released without proof of the
+ * holder's death.
+ */
 import type { KubeClient } from '../../api-server/client.ts';
 import { list } from '../../api-server/list.ts';
 import type { AdmissionPolicyBinding } from '../../api-server/objects.ts';
@@ -21,14 +24,17 @@ export interface HolderFenceQuery {
   readonly lock: LockRef;
   readonly holder: string;
   readonly pod: PodRef;
-  /** Whether to list the bindings again, instead of using the cached list. */
+  /** Whether to list the admission policy bindings of fences again, instead of using the cached list. */
   readonly isFresh?: boolean;
 }
 
-/** The bindings of fences with the action `Deny`, by `NAMESPACE/NAME` of their lock. */
+/** The admission policy bindings of the fences that reject writes (action `Deny`), by `NAMESPACE/NAME` of their lock. */
 type Bindings = ReadonlyMap<string, readonly AdmissionPolicyBinding[]>;
 
-/** LIMIT: however many locks are late, the bindings are listed once in ten seconds, and once more before each release. */
+/**
+ * LIMIT: how long the list of the fences' admission policy bindings is cached. However many renewals are late, the bindings are listed once
+ * in ten seconds, and once more before each release.
+ */
 const bindingsMs = 10_000;
 
 export class HolderFenceChecker {
@@ -41,16 +47,17 @@ export class HolderFenceChecker {
     this.#clock = clock;
   }
 
-  /** Whether an enforced fence would reject this very pod. @throws KubeError */
+  /** Whether a fence would reject the writes of the holder's pod once another pod holds the lock. @throws KubeError */
   async of(
     { lock, holder, pod, isFresh = false }: HolderFenceQuery,
     signal: AbortSignal,
   ): Promise<FenceCheckResult> {
-    // A fence recognises a pod by its token. A pod that was only found by its name may write with a kubeconfig.
+    // A fence recognises a pod by its pod-bound token. A pod that lockwarden only found by its name, and never saw write, may use a
+    // kubeconfig instead.
     if (pod.isFound === true)
       return unfenced('lockwarden has not seen its pod write, so a fence may miss it');
     const bindings = (await this.#bindings(isFresh)).get(`${lock.namespace}/${lock.name}`) ?? [];
-    // A fence is for the pods of its lock's namespace.
+    // A fence applies only to pods in the namespace of its lock.
     if (bindings.length === 0 || pod.namespace !== lock.namespace)
       return unfenced('no fence denies its late writes');
     const names = new Set(bindings.map((binding) => binding.spec?.policyName ?? ''));
@@ -75,7 +82,7 @@ export class HolderFenceChecker {
     return unfenced('its fence does not match its pod, or names a resource or namespace that does not exist');
   }
 
-  /** Whether each entry of the fence covers a namespace that exists. */
+  /** Whether each item of the fence's `writes` list covers at least one namespace that exists. */
   async #hasNamespaces({ namespace: own, writes }: InstalledFence, signal: AbortSignal): Promise<boolean> {
     const missing = writes.map((entry) => entry.namespaces ?? [own]).filter((names) => !names.includes(own));
     const found = new Set<string>();
@@ -92,7 +99,8 @@ export class HolderFenceChecker {
     if (isFresh || this.#listed === null || this.#clock.monotonicMs() >= this.#listed.until) {
       const listed = { until: Infinity, bindings: this.#listBindings() };
       this.#listed = listed;
-      // A list that is slow or has failed is kept too, so that an API server in trouble gets no more of them.
+      // The result of listing the policy bindings is cached even if the request was slow or has failed, so that an API server in trouble
+      // gets no further lists.
       const keep = (): void => void (listed.until = this.#clock.monotonicMs() + bindingsMs);
       listed.bindings.then(keep, keep);
     }
@@ -100,7 +108,7 @@ export class HolderFenceChecker {
   }
 
   async #listBindings(): Promise<Bindings> {
-    // Several locks wait for this list, so none of them may abort it.
+    // The list request has no abort signal: the checks of several locks wait for it, so none of them may abort it.
     const all = await list(this.#client, {
       ...admissionPolicyBindings,
       labelSelector: fenceObjectsLabelSelector,
@@ -111,7 +119,7 @@ export class HolderFenceChecker {
     );
   }
 
-  /** Reads one object with the permission to list, which is all that lockwarden has. */
+  /** Reads one object by listing with a field selector for its name, because lockwarden may list these resources but not get them. */
   async #named<T>(resource: Resource<T>, name: string, signal: AbortSignal): Promise<T | null> {
     const [found = null] = await list(
       this.#client,

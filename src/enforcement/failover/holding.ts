@@ -1,4 +1,4 @@
-/** The state that early release keeps for a lock that a policy covers. */
+/** The state that is kept for each lock that a policy allows lockwarden to release early if its holder dies. */
 import type { LockRef, LockState } from '../../core/lock.ts';
 import type { HolderAcquireAndRenewTimes } from '../../core/process.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
@@ -13,11 +13,11 @@ import {
 } from './rhythm.ts';
 import type { HolderDeclaredDead } from './self-check.ts';
 
-/** The part of the renewal tracker that early release reads. */
+/** The part of the replica's renewal tracker that the early release of dead holders' locks needs. */
 export interface LocksTrackedForEarlyRelease {
-  /** The held Leases that a policy covers. */
+  /** The held Leases that have a policy for releasing them early if their holder dies. */
   readonly covered: Iterable<LockTrackedForEarlyRelease>;
-  /** When the watch last showed a write to any Lease, on the monotonic clock. */
+  /** When the replica's watch last showed a write to any Lease, on the monotonic clock. Such a write proves that etcd accepts writes. */
   readonly lastLeaseWriteAt: number;
   get(lock: LockRef): LockTrackedForEarlyRelease | undefined;
 }
@@ -26,19 +26,19 @@ export interface LockTrackedForEarlyRelease {
   readonly lock: LockRef;
   /** The lock's latest stored state. Null once the lock is gone. */
   readonly latest: ObservedStoredLock | null;
-  /** How often the holder renews. Null unless the lock is held, and a policy for early release covers it. */
+  /** How often the holder renews. Null unless the lock is held, and has a policy for releasing it early. */
   pace: HolderRenewalTiming | null;
-  /** The search for a dead holder, from when the next renewal is due until it comes. */
+  /** The investigation of whether the holder has died. It exists from when the next renewal is due until that renewal comes. */
   holding: LateHolderInvestigation | null;
   /** The evidence on which a holder of this lock was declared dead, if one was. */
   declaration: HolderDeclaredDead | null;
 }
 
 export interface HolderRenewalTiming {
-  /** The lock as its last renewal stored it. */
+  /** The lock as it was stored by its holder's last renewal. */
   readonly renewed: ObservedStoredLock;
   readonly rhythm: RecentRenewalIntervals;
-  /** When to begin checking whether the holder has died, on the monotonic clock. */
+  /** When to begin checking whether the holder has died, unless it renews first. On the monotonic clock. */
   readonly dueAt: number;
 }
 
@@ -48,7 +48,8 @@ export function timingAfterRenewal(
   renewed: ObservedStoredLock,
 ): HolderRenewalTiming {
   const leaseMs = leaseMsOf(renewed.state);
-  // A holder that changes its lease duration may change its renewal interval with it.
+  // The measured renewal intervals start again if the holder or its lease duration changes, because a new duration may come with a new
+  // interval.
   const goesOn = before?.holder === renewed.holder && leaseMsOf(before.state) === leaseMs;
   const rhythm = intervalsAfterRenewal(goesOn ? (known?.rhythm ?? null) : null, watchedRenewalOf(renewed));
   return { renewed, rhythm, dueAt: holderPodWatchStartsAt(rhythm, leaseMs) };
@@ -59,32 +60,37 @@ function leaseMsOf(state: LockState): number {
 }
 
 /**
- * The search for a dead holder, after one renewal.
- * INVARIANT: the next renewal ends it, so an answer that arrives late cannot count against a later renewal.
+ * The investigation of whether a holder has died since one particular renewal. INVARIANT: the next renewal ends the investigation, so
+ * evidence that arrives late cannot count against a later renewal.
  */
 export class LateHolderInvestigation {
   readonly covered: LockTrackedForEarlyRelease;
   readonly lock: LockRef;
   readonly tenancy: HolderAcquireAndRenewTimes;
-  /** The lock as the renewal stored it. */
+  /** The lock as it was stored by the last renewal before the holder became late. */
   readonly renewed: ObservedStoredLock;
   readonly rhythm: RecentRenewalIntervals;
-  /** The lock as it is now. Somebody may have labelled it since. */
+  /** The lock's current state. It can differ from the state after the last renewal, for example if somebody has added a label. */
   state: LockState;
   evidence: DeadHolderEvidence = emptyDeadHolderEvidence;
-  /** When to plan the next step, on the monotonic clock. */
+  /** When to decide again whether to release the lock, on the monotonic clock. */
   dueAt: number;
-  /** Why the lock is not released, for the log. Null if there is nothing to log. */
+  /** Why the late holder's lock has not been released early, for the log. Null if there is nothing to log. */
   why: string | null = null;
-  /** The API server's message if it rejected a request for evidence. */
+  /** The API server's error message, if it answered Forbidden to a request for the holder's pod, fences or lock. */
   rejection: string | null = null;
-  /** Whether a search for the lock's fences has failed, and that was logged. */
+  /** Whether reading the lock's fences has failed once already, so that the failure is logged only once. */
   hasFenceFailed = false;
-  /** This replica has looked for a reason to release the lock. */
+  /**
+   * Whether this replica has looked for a reason to release the lock early. Only then does it report a lock that expired without a release.
+   */
   isExamined = false;
-  /** Nothing more is to be done until the next renewal. */
+  /** Whether the investigation of the holder is over, so that nothing more is done until the next renewal. */
   isSettled = false;
-  /** The version at which a release met a conflict. The watch will show a later one. */
+  /**
+   * The resource version at which an attempt to release the lock got a conflict. No new attempt is made until the watch shows a later
+   * version.
+   */
   outdated: ResourceVersion | null = null;
   readonly #tasks = new Map<DeadHolderEvidenceKind | 'release', AbortController>();
 
@@ -110,7 +116,10 @@ export class LateHolderInvestigation {
     return this.#tasks.has(task);
   }
 
-  /** Runs `work` unless the task is running already. Its signal aborts when the search ends. */
+  /**
+   * Runs `work`, unless a task of the same kind is already running for this lock. The signal aborts when the investigation of the holder
+   * ends.
+   */
   async run(
     task: DeadHolderEvidenceKind | 'release',
     work: (signal: AbortSignal) => Promise<void>,
@@ -130,7 +139,7 @@ export class LateHolderInvestigation {
     this.#tasks.get(task)?.abort();
   }
 
-  /** Stops all tasks. */
+  /** Aborts all running tasks for this lock: the pod watch, the reads of its fences and of the lock, and the release. */
   pause(): void {
     for (const controller of this.#tasks.values()) controller.abort();
   }

@@ -1,4 +1,7 @@
-/** Finds the evidence that a plan asks for: reports about the holder's pod, its fences, and whether it is really silent. */
+/**
+ * Collects the evidence for releasing a late holder's lock early: the state of the holder's pod, whether a fence would stop that pod, and
+ * whether the lock has really not been renewed.
+ */
 import type { KubeClient } from '../../api-server/client.ts';
 import { isKubeErrorOfKind, KubeError } from '../../api-server/errors.ts';
 import { lockApiLocation } from '../../api-server/lock-resources.ts';
@@ -25,30 +28,33 @@ export interface DeadHolderEvidenceCollectorOptions {
   readonly sleep: Sleep;
   readonly logger: Logger;
   readonly fences: HolderFenceChecker;
-  /** When the watch last showed a write to any Lease. */
+  /** When the watch last showed a write to any Lease, on the monotonic clock. */
   readonly lastWriteAt: () => number;
   readonly onEvidence: (holding: LateHolderInvestigation, evidence: Partial<DeadHolderEvidence>) => void;
-  /** Called with a rejection of the API server, or with a defect. */
+  /** Called if collecting evidence about a late holder fails with Forbidden, or because of a bug in lockwarden. */
   readonly onError: (holding: LateHolderInvestigation, error: unknown) => void;
 }
 
 /**
- * LIMIT: after an API server outage, all renewals are late at once. Each pod watch takes a connection and about 7 KB of data. Half of the
- * watches are reserved for late renewals, however many pods are watched permanently.
+ * LIMIT: the most holder pods that are watched at once. After an API server outage all renewals are late together, and each watch takes a
+ * connection and about 7 KB of data. The permanent watches of holders that renew rarely get at most half.
  */
 const podWatchesMax = 500;
 /**
- * LIMIT: a check of a lock's fences takes a few small requests, and three fenced locks are enough to notice that many fell silent together.
+ * LIMIT: the most locks whose fences are checked at once. Each check takes a few small requests, and three fenced locks are enough to
+ * notice that many holders stopped renewing together.
  */
 const fenceChecksMax = 8;
 /**
- * LIMIT: the pods of the leaders on a few lost nodes can all be watched at once. An API server that makes all renewals late gets few more
- * requests.
+ * LIMIT: the rate at which watches of holder pods are started. The burst covers all leaders on a few lost nodes, and the low rate spares an
+ * API server that is making all renewals late.
  */
 const podWatchStarts: RateLimit = { burst: podWatchesMax / 2, perSecond: 20 };
-/** LIMIT: how often a pod watch that waits for its turn asks again. */
+/** LIMIT: how long the start of a pod watch waits before it asks the rate limiter again. */
 const turnMs = 250;
-/** LIMIT: a failed inquiry is repeated several times within a usual lease. */
+/**
+ * LIMIT: the pause before a failed request for evidence about a late holder is repeated. It allows several attempts within a usual lease.
+ */
 const retryMs = 2_000;
 
 export class DeadHolderEvidenceCollector {
@@ -60,7 +66,10 @@ export class DeadHolderEvidenceCollector {
     this.#options = options;
   }
 
-  /** Starts the inquiries that are wanted, as far as the limits allow, and stops the others. */
+  /**
+   * Starts collecting the wanted kinds of evidence about a late holder, as far as the concurrency limits allow, and stops collecting the
+   * other kinds.
+   */
   keep(
     holding: LateHolderInvestigation,
     pod: PodRef | null,
@@ -78,7 +87,10 @@ export class DeadHolderEvidenceCollector {
     }
   }
 
-  /** Runs one inquiry. It reports errors, and never throws them. */
+  /**
+   * Collects one kind of evidence about a late holder: its pod, its fences, or repeated reads of its lock. Reports errors, and never throws
+   * them.
+   */
   async #run(
     inquiry: DeadHolderEvidenceKind,
     holding: LateHolderInvestigation,
@@ -98,15 +110,19 @@ export class DeadHolderEvidenceCollector {
         holding.hasFenceFailed = true;
         logger.warn({ err: error, lock: describeLock(holding.lock) }, 'fences of a silent holder not known');
       }
-      // After an API server outage, an inquiry fails for every lock. Other components report the outage.
+      // Ordinary API errors are not reported here: in an API server outage they would occur for every lock, and other components report the
+      // outage.
       if (isKubeErrorOfKind(error, 'forbidden') || !(error instanceof KubeError)) onError(holding, error);
     }
-    // The next plan starts the inquiry again if it is still wanted.
+    // The task keeps its slot during this pause, which delays a retry. Afterwards it is started again if its evidence is still wanted.
     await sleep(waitMs, signal);
     this.#running[inquiry] -= 1;
   }
 
-  /** Watches the holder's pod from the version of the last renewal, so that the end of a pod that is gone by now is seen too. */
+  /**
+   * Watches the holder's pod from the resource version of the last renewal, so that the termination of a pod that has been deleted since is
+   * seen too.
+   */
   async #watchPod(holding: LateHolderInvestigation, pod: PodRef, signal: AbortSignal): Promise<void> {
     const { client, clock, sleep, onEvidence } = this.#options;
     const { tenancy } = holding;
@@ -118,7 +134,8 @@ export class DeadHolderEvidenceCollector {
         onEvidence(holding, { report });
     };
     await watchFrom(holding.renewed.state.version).catch((error: unknown) => {
-      // The watch history lasts a minute or more. If the version is older, the pod's current state may still be proof.
+      // The API server keeps watch history for a minute or more. If the resource version is older (410 Gone), the pod's current state may
+      // still prove that the holder is dead.
       if (!isKubeErrorOfKind(error, 'gone')) throw error;
       return watchFrom(null);
     });
@@ -135,7 +152,7 @@ export class DeadHolderEvidenceCollector {
     try {
       while (!signal.aborted) {
         const sentAt = clock.monotonicMs();
-        // Without a resource version, the answer comes from etcd and not from a cache.
+        // The GET names no resource version, so the answer comes from etcd and not from the API server's cache.
         const lease = await getOrThrow(client, lockApiLocation(holding.lock), { signal });
         const isRenewed = !isSameRenewal(holderAndRenewTimeOf(readLock('Lease', lease)), holding.renewed);
         if (isRenewed) return;

@@ -1,4 +1,7 @@
-/** The reasons not to release a lock early: the stop after a wrong proof, the rate limit, and missing permissions. */
+/**
+ * Checks what can block the early release of a dead holder's lock: the emergency stop after a holder was wrongly declared dead, the rate
+ * limit, and missing RBAC permissions.
+ */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { KubeClient } from '../../api-server/client.ts';
 import { isAllowedByRbac } from '../../api-server/login/identity.ts';
@@ -13,15 +16,18 @@ export interface EarlyReleaseBlockersOptions {
   readonly logger: Logger;
 }
 
-/** LIMIT: a granted permission or a lifted stop shows in a policy's status within a minute. */
+/**
+ * LIMIT: how long the check of what blocks early releases in a namespace is cached. A granted permission or a lifted emergency stop thus
+ * shows in a policy's status within a minute.
+ */
 const cacheMs = 60_000;
 
 export class EarlyReleaseBlockers {
   readonly #options: EarlyReleaseBlockersOptions;
   readonly #limit = new EarlyReleaseRateLimiter();
-  /** The reasons why early releases were stopped, by namespace, until they are written to their ConfigMaps. */
+  /** The reasons for emergency stops of early releases, by namespace. Each is kept here until it has been written to its ConfigMap. */
   readonly #unwrittenStops = new Map<string, string>();
-  /** The result of the last check of stops and permissions, by namespace. */
+  /** By namespace: when it was last checked for an emergency stop or a missing permission that blocks early releases, and the result. */
   readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
   readonly #withoutPermission = new Set<string>();
 
@@ -29,12 +35,18 @@ export class EarlyReleaseBlockers {
     this.#options = options;
   }
 
-  /** Why the lock must not be released now, or null. @throws KubeError */
+  /**
+   * Why the lock must not be released early now (an emergency stop, or the rate limit); null if nothing blocks the release. @throws
+   * KubeError
+   */
   async current(lock: LockRef): Promise<string | null> {
     return (await this.#stopReason(lock.namespace)) ?? this.#limitReason(lock);
   }
 
-  /** Like `current`, but also checks permissions. Uses a cache that is refreshed after a minute; null if nothing is known yet. */
+  /**
+   * Why the lock could not be released early: an emergency stop, a missing permission, or the rate limit. Answers from a cache that is
+   * refreshed in the background after a minute; null if no such reason is known.
+   */
   cached(lock: LockRef): string | null {
     const { clock, logger } = this.#options;
     const { namespace } = lock;
@@ -50,7 +62,7 @@ export class EarlyReleaseBlockers {
     return known?.obstacle ?? this.#limitReason(lock);
   }
 
-  /** Whether the last check has shown that lockwarden may not release the Leases of a namespace. */
+  /** Whether the last access check has shown that lockwarden may not patch, and so not release, the Leases of a namespace. */
   lacksPermission(namespace: string): boolean {
     return this.#withoutPermission.has(namespace);
   }
@@ -59,7 +71,7 @@ export class EarlyReleaseBlockers {
     this.#limit.released(describeLock(lock), this.#options.clock.monotonicMs());
   }
 
-  /** Stops the early releases of a namespace at once. */
+  /** Stops all early releases of locks in a namespace at once, and stores that stop in a ConfigMap in the background. */
   stop(namespace: string, reason: string): void {
     this.#cache.delete(namespace);
     this.#unwrittenStops.set(namespace, reason);

@@ -1,4 +1,4 @@
-/** What would happen to a lock if its holder died now, and why. Pure. */
+/** Predicts whether a lock would be released early if its holder died now, and says why. Pure. */
 import type { PodRef } from '../../core/facts.ts';
 import type { LockKind, LockState } from '../../core/lock.ts';
 import {
@@ -15,29 +15,32 @@ import type { FenceCheckResult } from './plan.ts';
 export interface FailoverForecastInput {
   readonly kind: LockKind;
   readonly state: LockState;
-  /** The pod that lockwarden saw take the lock; null: none, or nobody knows. */
+  /** The pod that lockwarden saw take the lock; null if the holder is no pod, or its pod is not known. */
   readonly pod: PodRef | null;
   readonly deadHolder: DeadHolderSettings;
-  /** Why early release is blocked at present. Null if it is not. */
+  /** Why the lock cannot be released early at present, such as a missing permission. Null if nothing blocks a release. */
   readonly obstacle: string | null;
-  /** The kind of another lock that the holder has under this name, if one is known. */
+  /** The kind of a ConfigMap or Endpoints lock of the same name that the Lease's holder holds too, if one is known. */
   readonly olderKind?: LockKind | null;
   /** The state of the holder's pod, if it was read. */
   readonly report?: PodProcessStatus | null;
-  /** Whether a fence rejects the holder's pod, if that was checked. */
+  /** Whether a fence would reject the writes of the holder's pod after it has lost the lock, if that was checked. */
   readonly fencing?: FenceCheckResult | null;
 }
 
-/** What would happen if a holder died now: the `action`, and a clause that says `why`. */
+/** What lockwarden would do with a lock if its holder died now: the `action`, and a clause that says `why`. */
 export interface FailoverForecast {
   readonly action: DeadHolderSettings['action'];
   readonly why: string;
 }
 
-/** LIMIT: stamps have whole seconds, and a slow write takes some more. */
+/**
+ * LIMIT: a holder's clock counts as wrong only if its renew time is further than this from the API server's managedFields timestamp. That
+ * timestamp has whole seconds, and a slow write adds some more.
+ */
 const clockOffMs = 5_000;
 
-/** What would happen to a lock if its holder died now. Null if nobody holds it. */
+/** Predicts whether a lock would be released early if its holder died now. Null if nobody holds it. */
 export function forecastFailoverIfHolderDies(held: FailoverForecastInput): FailoverForecast | null {
   const { kind, state, deadHolder, obstacle, olderKind = null, fencing = null } = held;
   const { action, container } = deadHolder;
@@ -52,7 +55,8 @@ export function forecastFailoverIfHolderDies(held: FailoverForecastInput): Failo
   const pod = held.report ?? held.pod;
   const noProof = whyHolderCrashIsUnprovable(pod, { ...tenancy, container });
   const ended = container === null ? 'every container of its pod has' : `container ${container} has`;
-  // An identity without a generated UUID is usually the pod's name, which the next run of the container has again.
+  // An identity without a generated UUID is usually the pod's name, which a restarted container uses again. Such a holder counts as dead
+  // only if the container will not restart.
   const restart = isIdentityOfOneProcess(pod, tenancy.holder) ? '' : ' and will not be started again';
   const reported = `the kubelet reports within seconds that ${ended} ended${restart}${clockRemark(state)}`;
   const unproven = noProof === null ? null : `no proof of a crash will come, because ${noProof}`;
@@ -65,10 +69,13 @@ export function forecastFailoverIfHolderDies(held: FailoverForecastInput): Failo
   return { action, why: `after two missed renewals if a fence rejects its late writes, ${otherwise}` };
 }
 
-/** What must end before a lock is released early: the holder's `container`, or its whole `pod`. */
+/** What must terminate before a lock is released early: the holder's `container`, or its whole `pod`. */
 export type TerminationNeededForRelease = 'container' | 'pod';
 
-/** What must end before this lock is released early. Null if a wrong clock may prevent the proof. */
+/**
+ * Whether the holder's container or its whole pod must terminate before this lock is released early. Null if the holder's clock is so wrong
+ * that its death may be impossible to prove.
+ */
 export function terminationNeededForRelease(
   pod: PodProcessStatus,
   state: LockState,
@@ -78,8 +85,8 @@ export function terminationNeededForRelease(
 }
 
 /**
- * A caveat for a holder with a wrong clock. A container's end counts only if it lies after the last renewal by both the holder's clock and
- * the API server's, and the node may have either.
+ * A caveat to append to the failover forecast if the holder's clock is wrong. A container's termination proves the holder dead only if it
+ * lies after the last renewal by both the holder's clock and the API server's, and the node's clock may agree with either.
  */
 function clockRemark(state: LockState): string {
   const behindMs = holderClockBehindMs(state) ?? 0;
@@ -100,7 +107,7 @@ const consequences: Readonly<Record<DeadHolderSettings['action'], string>> = {
   ReleaseSilent: 'the lock is released',
 };
 
-/** The outlook as a sentence. */
+/** Says in one sentence what would happen to a lock if its holder died now. */
 export function describeFailoverForecast({ action, why }: FailoverForecast): string {
   return `If its holder died now, ${consequences[action]}: ${why}.`;
 }

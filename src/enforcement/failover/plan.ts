@@ -1,4 +1,4 @@
-/** Decides whether a held lock is released now, and what must be found out first. Pure. */
+/** Decides whether the lock of a holder whose renewal is late is released now, or which evidence must be collected first. Pure. */
 import type { PodRef } from '../../core/facts.ts';
 import { identityContainsPodName, workloadOf } from '../../core/pod-names.ts';
 import {
@@ -18,15 +18,15 @@ import {
   type RecentRenewalIntervals,
 } from './rhythm.ts';
 
-/** Whether a fence rejects the late writes of the holder's pod; if not, why. */
+/** Whether a fence would reject the writes of the holder's pod after it has lost the lock; if not, why. */
 export type FenceCheckResult = { readonly rejects: true } | { readonly rejects: false; readonly why: string };
 
-/** What has been found out about a late holder since its last renewal. Null: nothing yet. */
+/** The evidence that has been collected about a holder whose renewal is late. A field is null until that evidence arrives. */
 export interface DeadHolderEvidence {
   readonly report: PodProcessStatus | null;
   readonly fencing: FenceCheckResult | null;
   readonly reads: ConsecutiveReadsWithoutRenewal | null;
-  /** Other fenced locks were late at the same time. */
+  /** Whether the renewals of several other fenced locks stopped at the same time, which suggests an outage and not a dead holder. */
   readonly isInCrowd: boolean;
 }
 
@@ -39,7 +39,7 @@ export const emptyDeadHolderEvidence: DeadHolderEvidence = {
 
 export interface EarlyReleasePlanInput extends DeadHolderEvidence {
   readonly deadHolder: DeadHolderSettings;
-  /** The pod that lockwarden saw take the lock, or has found for its holder. */
+  /** The holder's pod, which lockwarden saw take the lock or has found from the holder's identity; null if unknown. */
   readonly pod: PodRef | null;
   readonly tenancy: HolderAcquireAndRenewTimes;
   readonly leaseMs: number;
@@ -47,46 +47,58 @@ export interface EarlyReleasePlanInput extends DeadHolderEvidence {
 }
 
 export type EarlyReleaseReason = ProcessEndProof | 'Silent';
-/** The evidence to collect. `pod`: watch the holder's pod. `fence`: look for a fence. `lock`: read the lock again and again. */
+/**
+ * A kind of evidence about a late holder. `pod`: watch the holder's pod. `fence`: look for a fence that would stop it. `lock`: read the
+ * lock repeatedly, to prove that it is not renewed.
+ */
 export type DeadHolderEvidenceKind = 'pod' | 'fence' | 'lock';
 
 export type NextEarlyReleaseStep =
   | { readonly kind: 'release'; readonly ground: EarlyReleaseReason }
   | Wait
-  /** The lease has expired, so there is nothing to gain. */
+  /** The lease has expired, so an early release would gain nothing. */
   | { readonly kind: 'expired' };
 
 interface Wait {
   readonly kind: 'wait';
-  /** When the plan must be made again, even without new evidence. */
+  /** When to decide again whether to release the lock, even without new evidence. On the monotonic clock. */
   readonly until: number;
   readonly inquiries: readonly DeadHolderEvidenceKind[];
-  /** Why the lock is not released. Null if nothing speaks for a release. */
+  /** Why the lock is not released yet, for the log. Null if there is nothing to report, as when no renewal is missing. */
   readonly why: string | null;
 }
 
 /**
- * LIMIT: three leaders rarely die at once. If that many fall silent together, the cause is more likely between them and etcd, and their
- * successors would fare no better.
+ * LIMIT: if the renewals of this many fenced locks stop together, none is released for missed renewals alone. Three leaders rarely die at
+ * once: the fault is more likely between them and etcd, and their successors would fare no better.
  */
 export const lateLocksToSuspectOutageMin = 3;
-/** LIMIT: clients that lose the API server notice it, and return, within a few seconds of each other. */
+/**
+ * LIMIT: holders that stop renewing within this time of each other count as stopping together. Clients that lose the API server notice it,
+ * and return, within a few seconds of each other.
+ */
 const crowdSlackMs = 5_000;
-/** LIMIT: a changed policy, or the holder's pod as another replica reports it, is noticed after a second, or a fifteenth of a long lease. */
+/**
+ * LIMIT: how often the early release of a late holder's lock is reconsidered, to notice a changed policy or a holder's pod that another
+ * replica reports: every second, or every fifteenth of a long lease, up to ten seconds.
+ */
 const recheckMs = (leaseMs: number): number => Math.min(Math.max(1_000, leaseMs / 15), 10_000);
 
-/** When a late lock fell silent: after its last renewal, and before the next one was late. */
+/** The period in which a holder stopped renewing: after its last renewal, and before the next one counted as late. */
 export interface RenewalsStoppedWindow {
   readonly renewedAt: number;
   readonly lateAt: number;
 }
 
-/** Whether one event may have silenced two late locks: neither had been late for long when the other was last renewed. */
+/** Whether one event may have stopped the renewals of two locks: neither had been late for long when the other was last renewed. */
 export function stoppedRenewingTogether(a: RenewalsStoppedWindow, b: RenewalsStoppedWindow): boolean {
   return Math.max(a.renewedAt, b.renewedAt) <= Math.min(a.lateAt, b.lateAt) + crowdSlackMs;
 }
 
-/** The next step for a lock at `now`, on the monotonic clock. */
+/**
+ * Decides whether to release a late holder's lock at `now` (monotonic clock), to wait for evidence, or to give up because the lease has
+ * expired.
+ */
 export function planRelease(situation: EarlyReleasePlanInput, now: number): NextEarlyReleaseStep {
   const { deadHolder, pod, rhythm, leaseMs } = situation;
   const endsAt = rhythm.last.shownAt + leaseMs;
@@ -122,8 +134,8 @@ function byProof(
   if (end.proof === null) return wait(Infinity, ['pod'], end.why);
   if (podCompletedLeavingLockHeld(report, tenancy))
     return wait(Infinity, [], 'its pod has completed without renewing, and may have locked for later steps');
-  // The proof of death may be wrong: a policy may name the wrong container, a UUID may be shared, and another pod may have the same name.
-  // So it counts only together with a missing renewal.
+  // A terminated container may not be the holder: a policy may name the wrong container, a UUID may be shared, and another pod may have the
+  // same name. Unless all of that is ruled out, the lock is released only once a renewal is missing too.
   const isBeyondDoubt =
     isOnlyPodOf(tenancy.holder, pod) && proveHolderProcessEnded(report, tenancy).proof !== null;
   if (isBeyondDoubt || (deadlines !== null && now >= deadlines.lateAt))
@@ -132,8 +144,8 @@ function byProof(
 }
 
 /**
- * Whether the identity can mean only this pod. A pod that was found by a name such as `db-0` may share it with the real holder in another
- * namespace or cluster.
+ * Whether the holder's identity can mean only this pod. A pod that was merely found by a name such as `db-0` may share that name with the
+ * real holder in another namespace or cluster.
  */
 function isOnlyPodOf(holder: string, { name, isFound }: PodRef): boolean {
   const isUnique = isFound !== true || (workloadOf(name)?.kind ?? 'StatefulSet') !== 'StatefulSet';
@@ -151,7 +163,8 @@ function bySilence(
   if (isInCrowd) return wait(Infinity, [], 'several locks fell silent together');
   if (fencing === null) return wait(Infinity, ['fence'], 'its fences are not known');
   if (!fencing.rejects) return wait(Infinity, [], fencing.why);
-  // Reading starts one period, and a little more, before the silence can be long enough.
+  // The repeated reads of the lock must prove one whole renewal period without a renewal. So they start two periods before the earliest
+  // possible release.
   const readFrom = silentAt - 2 * periodMs;
   if (now < readFrom) return wait(readFrom);
   if (provenTimeWithoutRenewalMs(reads, now) < periodMs)

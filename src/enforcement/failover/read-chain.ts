@@ -1,32 +1,41 @@
 /**
- * Measures for how long a late lock has certainly not been renewed. Pure.
+ * Measures for how long a lock whose renewal is late has certainly not been renewed. Pure.
  *
  * A missing watch event alone means nothing: the replica may have been paused, the watch may lag, or etcd may have stalled, so that the
- * renewal hangs. So the lock is read from etcd again and again, and time counts only within an unbroken chain of prompt answers that show
- * no renewal. Reads can succeed while writes hang, so it counts only from when another Lease was written.
+ * renewal hangs. So the lock is read from etcd again and again, and time counts only within an unbroken series of prompt answers that show
+ * no renewal. Reads can succeed while writes hang, so time counts only from when another Lease was written.
  */
 
 /** An unbroken series of reads of a lock that showed no renewal. Times are on the monotonic clock. */
 export interface ConsecutiveReadsWithoutRenewal {
-  /** When the first read was answered. */
+  /** When the first in this series of reads of the lock was answered. */
   readonly from: number;
-  /** When the watch showed a write to another Lease after the first read. Null: not yet. */
+  /**
+   * When the watch showed a write to another Lease after the first read, which proves that etcd accepts writes. The time without a renewal
+   * counts from here; null until then.
+   */
   readonly countsFrom: number | null;
-  /** When the latest read was sent. The lock had not been renewed by then. */
+  /** When the latest read of the lock was sent. The lock had not been renewed by then. */
   readonly until: number;
 }
 
-/** A read that showed no renewal. */
+/** One read of a lock from etcd that showed no new renewal. Times are on the monotonic clock. */
 export interface LockReadWithoutRenewal {
   readonly sentAt: number;
   readonly answeredAt: number;
-  /** When the watch last showed a write to any Lease. */
+  /** When the watch last showed a write to any Lease, which proves that etcd accepted writes at that time. */
   readonly otherWriteAt: number;
 }
 
-/** LIMIT: only a few locks are read at a time (`silentTogetherMin`), so this costs the API server a few requests a second. */
+/**
+ * LIMIT: the pause between two reads of a lock whose renewal is late. Only a few locks are read at a time (`lateLocksToSuspectOutageMin`),
+ * so this costs the API server a few requests a second.
+ */
 export const lateLockReadIntervalMs = 400;
-/** LIMIT: a pause or stall of more than about a second breaks the chain. A shorter one cannot hide a whole missed renewal. */
+/**
+ * LIMIT: if two reads of a lock are further apart than this, the proven time without a renewal starts again at zero. A shorter pause or
+ * stall cannot hide a whole missed renewal.
+ */
 const breakMs = 1_500;
 
 export function addReadWithoutRenewal(
@@ -39,7 +48,7 @@ export function addReadWithoutRenewal(
   return { from: before.from, countsFrom, until: sentAt };
 }
 
-/** For how long the lock has certainly not been renewed at `now`. */
+/** For how long, at `now`, repeated reads have proven that the lock was not renewed; 0 if the reads were interrupted. */
 export function provenTimeWithoutRenewalMs(
   reads: ConsecutiveReadsWithoutRenewal | null,
   now: number,

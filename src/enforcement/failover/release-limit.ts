@@ -1,14 +1,17 @@
 /**
- * Rate-limits early releases per lock, so that an object that crashes every leader cannot crash them all within seconds. The count starts
- * again when lockwarden's own leader changes.
+ * Rate-limits the early releases of each lock. Otherwise an object that crashes every leader that reconciles it would crash all candidates
+ * within seconds. The count starts again when another lockwarden replica becomes leader.
  */
 import type { MonotonicMs } from '../../core/time.ts';
 
-/** LIMIT: three crashes in ten minutes can be chance. More suggest a fault that will also hit the next leader. */
+/**
+ * LIMIT: a lock is released early at most three times in ten minutes. Three crashes can be chance; more suggest a fault that will also hit
+ * the next leader.
+ */
 const releasesMax = 3;
 const windowMs = 600_000;
 
-/** The early releases of the last ten minutes. */
+/** Remembers when each lock was released early in the last ten minutes, and allows at most three such releases. */
 export class EarlyReleaseRateLimiter {
   readonly #releasedAt = new Map<string, readonly MonotonicMs[]>();
 

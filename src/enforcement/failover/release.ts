@@ -7,7 +7,10 @@ import { patch } from '../../api-server/requests.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { formatMicroTime } from '../../core/locks/recorded-time.ts';
 
-/** Releases a Lease, unless it has changed. @throws KubeError; `conflict` if the Lease was written after `version` */
+/**
+ * Releases a Lease, unless it has changed since the resource version `version`. @throws KubeError; of the kind `conflict` if the Lease has
+ * changed
+ */
 export async function releaseLease(
   client: KubeClient,
   lock: LockRef,
@@ -16,7 +19,7 @@ export async function releaseLease(
 ): Promise<void> {
   await patch(client, lockApiLocation(lock), releasePatch(version, atMs), {
     query: { fieldManager: 'lockwarden' },
-    // The request is not repeated after throttling: the holder may be throttled too, so the release must be decided anew.
+    // The release is not retried after a 429: the holder's renewals may be throttled too, so the release must be decided anew.
     isRepeated: false,
   });
 }

@@ -1,4 +1,4 @@
-/** Carries out a release, reports it, and checks afterwards that the holder stays dead. */
+/** Releases the lock of a dead holder, reports the release, and checks afterwards that the holder does not write again. */
 import { isKubeErrorOfKind, isTransientError, isOutcomeUnknownError } from '../../api-server/errors.ts';
 import type { EventContent } from '../../api-server/event.ts';
 import type { Sleep } from '../../runtime/ports.ts';
@@ -17,15 +17,18 @@ import { releaseLease } from './release.ts';
 import { wasHolderWronglyDeclaredDead } from './self-check.ts';
 import { earlyReleaseStopConfigMapName } from './stop.ts';
 
-/** The outcome for a holder that did not renew in time. */
+/**
+ * How the attempt to release a late holder's lock ended. `recorded`: the policy only asks for a log line. `unproven`: the lease expired
+ * first. `wrong`: a holder that was declared dead wrote again.
+ */
 export type EarlyReleaseOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
 
 export interface DeadHolderLockReleaserOptions extends EarlyReleaseBlockersOptions {
   readonly sleep: Sleep;
   readonly deadHolderFor: (lock: LockRef) => DeadHolderSettings;
-  /** The pod that lockwarden saw take a lock for its present holder. */
+  /** The pod of a lock's present holder; null if it is not known. */
   readonly holderPodOf: (lock: LockRef) => PodRef | null;
-  /** The kind of another lock that the holder of a Lease has under its name. */
+  /** The kind of a ConfigMap or Endpoints lock of the same name that the holder of a Lease holds too; null if there is none. */
   readonly olderKindOf: (lock: LockRef) => LockKind | null;
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;
@@ -36,14 +39,17 @@ export interface DeadHolderLockReleaserOptions extends EarlyReleaseBlockersOptio
 interface Parts {
   readonly obstacles: EarlyReleaseBlockers;
   readonly fences: HolderFenceChecker;
-  /** Plans the next step for a lock at this moment. */
+  /** Decides again, from the current evidence, whether the lock is to be released. */
   readonly plan: (holding: LateHolderInvestigation) => NextEarlyReleaseStep;
 }
 
-/** LIMIT: one attempt a second for a lease of fifteen seconds, and no more attempts for a longer one. */
+/** LIMIT: a release that fails with a transient error is tried about this often within one lease, and at most once a second. */
 const attemptsMax = 15;
 const retryMs = 1_000;
-/** LIMIT: a tenant's own webhook or admission policy may reject a release with a message of any length. */
+/**
+ * LIMIT: the logged reason why a lock was not released is cut to this length. A tenant's own webhook or admission policy may reject a
+ * release with a message of any length.
+ */
 const whyLengthMax = 1_024;
 
 export class DeadHolderLockReleaser {
@@ -55,7 +61,10 @@ export class DeadHolderLockReleaser {
     this.#parts = parts;
   }
 
-  /** Releases the lock, or logs that it could have. The search stays open if another attempt makes sense. Never throws. */
+  /**
+   * Releases a dead holder's lock, or only logs that it could have if the policy says `Record`. After a conflict or a transient error, a
+   * later attempt stays possible. Never throws.
+   */
   async release(
     holding: LateHolderInvestigation,
     ground: EarlyReleaseReason,
@@ -74,14 +83,15 @@ export class DeadHolderLockReleaser {
         count('conflict');
       } else if (isTransientError(error)) {
         holding.why = error.message;
-        // The holder's renewals may have failed in the same way.
+        // The reads that showed no renewal are discarded as evidence, because the holder's renewals may have failed with the same transient
+        // error as this release.
         holding.evidence = { ...holding.evidence, reads: null };
         await sleep(Math.max(retryMs, holding.leaseMs / attemptsMax, error.retryAfterMs), signal);
       } else if (!signal.aborted) this.notReleased(holding, 'prevented', messageOf(error));
     }
   }
 
-  /** @throws KubeError */
+  /** Checks once more that the early release is wanted and not blocked, and then patches the Lease. @throws KubeError */
   async #write(
     holding: LateHolderInvestigation,
     ground: EarlyReleaseReason,
@@ -96,19 +106,20 @@ export class DeadHolderLockReleaser {
       holding.evidence = { ...holding.evidence, fencing };
     }
     const obstacle = await obstacles.current(lock);
-    // INVARIANT: nothing is awaited between this plan and the write. A renewal, a pause or another policy may have come meanwhile.
+    // The release is decided again, because a renewal, a process pause or a policy change may have come during the requests above.
+    // INVARIANT: nothing is awaited between this decision and the write.
     const step = plan(holding);
     const isWanted =
       step.kind === 'release' && step.ground === ground && deadHolderFor(lock).action !== 'Record';
     if (signal.aborted || !isWanted) return;
-    // INVARIANT: without the version, the release would also overwrite a renewal.
+    // INVARIANT: the release always names a resource version as its precondition, or it could overwrite a renewal.
     const { version } = holding.state;
     if (obstacle !== null || version === null) {
       this.notReleased(holding, 'prevented', obstacle ?? 'the lock has no resource version');
       return;
     }
-    // The watch may show the release before the answer arrives. So the request must outlive `signal`, and the holder's pod was noted before
-    // it.
+    // The watch may show the release before the API server's answer arrives, which aborts `signal` and forgets the holder's pod. So the
+    // request does not use `signal`, and the pod was read beforehand.
     await releaseLease(client, lock, version, nowMs()).catch((error: unknown) => {
       if (isOutcomeUnknownError(error))
         logger.warn(
@@ -179,7 +190,7 @@ export class DeadHolderLockReleaser {
     };
   }
 
-  /** Stops early releases in the lock's namespace if a holder that was declared dead has written the lock. */
+  /** Stops early releases of locks in the lock's namespace if a holder that was declared dead has written the lock again. */
   checkWrite(covered: LockTrackedForEarlyRelease, state: LockState): void {
     const { holderPodOf, count, logger } = this.#options;
     const { lock, declaration } = covered;

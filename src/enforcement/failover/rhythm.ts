@@ -1,13 +1,13 @@
-/** How often a holder renews its lock, and so when its next renewal is late. Pure. */
+/** Measures how often a holder renews its lock, and derives when its next renewal is late. Pure. */
 import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
 
-/** One renewal. */
+/** One renewal of a lock, with its time by three clocks: the replica's, the API server's and the holder's. */
 export interface WatchedRenewal {
-  /** When the watch showed the renewal, on the monotonic clock. It was stored no later. */
+  /** When the watch showed the renewal, on the monotonic clock. The renewal was stored no later than that. */
   readonly shownAt: number;
-  /** The API server's stamp of the renewal, in whole seconds. */
+  /** The API server's managedFields timestamp of the renewal, in Unix milliseconds cut to whole seconds. */
   readonly stampedAt: number | null;
   /** The renew time that the holder wrote. */
   readonly writtenAt: number | null;
@@ -15,28 +15,46 @@ export interface WatchedRenewal {
 
 export interface RecentRenewalIntervals {
   readonly last: WatchedRenewal;
-  /** The times between the latest renewals, oldest first. */
+  /** The intervals between the holder's latest renewals, oldest first. */
   readonly gapsMs: readonly number[];
 }
 
-/** LIMIT: a minute of client-go's renewals. One slow renewal makes lockwarden more patient for that long. */
+/**
+ * LIMIT: this many renewal intervals are remembered, about a minute with client-go's defaults. After one slow renewal, lockwarden waits
+ * longer for renewals until that interval is forgotten.
+ */
 const gapsMax = 32;
 /**
- * LIMIT: client-go renews every two seconds to within milliseconds, and a busy API server stores a renewal some 100 ms later than the one
- * before. Of 56 renewals that were late by this threshold, four still arrived.
+ * LIMIT: a renewal counts as late after the usual interval times this factor, plus the margin below. client-go renews every two seconds to
+ * within milliseconds, and a busy API server adds some 100 ms. Of 56 renewals that were late by this threshold, four still arrived.
  */
 const lateFactor = 1.25;
 const lateMarginMs = 300;
-/** LIMIT: client-go's defaults renew five times in a lease (15 s, 10 s, 2 s: at least every 3 s). */
+/**
+ * LIMIT: a holder whose interval is unknown is assumed to renew this often within one lease. With client-go's defaults (15 s, 10 s, 2 s),
+ * it renews at least every 3 s.
+ */
 const renewalsInLease = 5;
-/** LIMIT: the recorded clients renew within 220 ms of acquiring, or after a good part of their interval. */
+/**
+ * LIMIT: a renewal this soon after the previous write is the one that follows an acquisition, and does not show the holder's interval. The
+ * clients that were recorded renew within 220 ms of acquiring, or after a good part of their interval.
+ */
 const atOnceMs = 250;
-/** LIMIT: fewer gaps, or gaps that span less time, may be a burst of writes at the start of a term. */
+/**
+ * LIMIT: a holder's renewal interval counts as known only after this many intervals that span the time below. Fewer may be a burst of
+ * writes at the start of a leadership term.
+ */
 const gapsMin = 3;
 const spanMinMs = 5_000;
-/** LIMIT: with fewer gaps, a holder's jitter may not have shown yet. */
+/**
+ * LIMIT: until this many renewal intervals are measured, lockwarden waits one more interval before it releases a lock for missed renewals,
+ * because the holder's jitter may not have shown yet.
+ */
 const gapsSettled = 8;
-/** The pods of holders that renew less often are always watched. Waiting for a late renewal would waste most of the time to be saved. */
+/**
+ * If a holder's renewal interval is longer than this, its pod is watched all the time. Waiting for a late renewal first would waste most of
+ * the time that an early release can save.
+ */
 const rareMs = 10_000;
 
 export function watchedRenewalOf({ state, since }: ObservedStoredLock): WatchedRenewal {
@@ -47,7 +65,7 @@ export function watchedRenewalOf({ state, since }: ObservedStoredLock): WatchedR
   };
 }
 
-/** Adds a renewal. `before` is null for a new holder. */
+/** Adds a renewal to a holder's measured renewal intervals. `before` is null for a new holder. */
 export function intervalsAfterRenewal(
   before: RecentRenewalIntervals | null,
   last: WatchedRenewal,
@@ -58,8 +76,8 @@ export function intervalsAfterRenewal(
 }
 
 /**
- * The time between two stored renewals. Events arrive in bursts after a pause, so their arrival says nothing. The holder's own times are
- * exact, whatever its time zone, but count only as far as the stamps confirm them.
+ * The time between two stored renewals. Watch events arrive in bursts after a pause, so their arrival times are not used. The holder's own
+ * renew times are exact, whatever its time zone, but count only if the API server's managedFields timestamps confirm them.
  */
 function gapBetween(first: WatchedRenewal, second: WatchedRenewal): number | null {
   const [stampedMs, writtenMs] = (['stampedAt', 'writtenAt'] as const).map((key) =>
@@ -71,13 +89,16 @@ function gapBetween(first: WatchedRenewal, second: WatchedRenewal): number | nul
   return isConfirmed ? writtenMs : stampedMs + serverTimestampResolutionMs;
 }
 
-/** The longest of the last three gaps between renewals. Null if the holder has renewed only right after acquiring. */
+/** The longest of the last three intervals between renewals. Null if the holder has renewed only right after acquiring the lock. */
 function recentMs({ gapsMs }: RecentRenewalIntervals): number | null {
   const longestMs = Math.max(0, ...gapsMs.slice(-3));
   return longestMs > atOnceMs ? longestMs : null;
 }
 
-/** Whether the holder renews so rarely that its pod is watched all the time. Until it has renewed, a long lease suggests that. */
+/**
+ * Whether the holder renews so rarely that its pod is watched all the time. Until an interval is measured, it is estimated from the lease
+ * duration.
+ */
 export function renewsRarely(rhythm: RecentRenewalIntervals, leaseMs: number): boolean {
   return expectedGapMs(rhythm, leaseMs) > rareMs;
 }
@@ -86,7 +107,10 @@ function expectedGapMs(rhythm: RecentRenewalIntervals, leaseMs: number): number 
   return recentMs(rhythm) ?? leaseMs / renewalsInLease;
 }
 
-/** When to start watching the holder's pod. This is a guess, since looking too early does no harm. */
+/**
+ * When to start watching the holder's pod if no further renewal comes, on the monotonic clock. An estimate is enough, because watching too
+ * early does no harm.
+ */
 export function holderPodWatchStartsAt(rhythm: RecentRenewalIntervals, leaseMs: number): number {
   const { shownAt } = rhythm.last;
   return renewsRarely(rhythm, leaseMs) ? shownAt : shownAt + overdueMs(expectedGapMs(rhythm, leaseMs));
@@ -96,23 +120,23 @@ function overdueMs(gapMs: number): number {
   return gapMs * lateFactor + lateMarginMs;
 }
 
-/** The forecast of the next renewal from a known rhythm. Times are on the monotonic clock. */
+/** The times at which a holder's next renewals count as missed, derived from its measured intervals. They are on the monotonic clock. */
 export interface MissedRenewalDeadlines {
-  /** A holder that is on time renews at least once in any period of this length. */
+  /** The longest time between two renewals of a holder that is on time, including a margin. */
   readonly periodMs: number;
-  /** From this time on, one renewal is missing. */
+  /** The time from which the holder has missed one renewal. */
   readonly lateAt: number;
-  /** From this time on, at least two renewals are missing, even if the holder has more jitter than it has shown. */
+  /** The time from which the holder has missed at least two renewals, even if it has more jitter than it has shown so far. */
   readonly silentAt: number;
 }
 
-/** When the holder's next renewals count as missing. Null while its rhythm is unknown. */
+/** The times at which the holder's next renewals count as missed. Null until enough of its renewal intervals are measured. */
 export function missedRenewalDeadlinesOf(
   { last, gapsMs }: RecentRenewalIntervals,
   leaseMs: number,
 ): MissedRenewalDeadlines | null {
   const longestMs = Math.max(0, ...gapsMs);
-  // A much shorter gap is an extra write, such as the renewal right after acquiring.
+  // An interval far shorter than the longest comes from an extra write, such as the renewal right after acquiring the lock, and is ignored.
   const regular = gapsMs.filter((each) => each >= longestMs / 4);
   const spanMs = gapsMs.reduce((sum, each) => sum + each, 0);
   if (regular.length < gapsMin || spanMs < Math.min(spanMinMs, leaseMs / 2)) return null;

@@ -1,4 +1,7 @@
-/** Detects that a holder which was declared dead writes again. The proofs can then no longer be trusted. Pure. */
+/**
+ * Detects that a holder which lockwarden declared dead writes its lock again. That shows that the evidence for early releases cannot be
+ * trusted. Pure.
+ */
 import { uuidsIn } from '../../core/pod-names.ts';
 import {
   proveHolderProcessEnded,
@@ -8,27 +11,31 @@ import {
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
 
-/** A stored state of a held lock. */
+/** The holder, its times and the resource version of a held lock, as one write stored them. */
 interface Held {
   readonly tenancy: HolderAcquireAndRenewTimes;
   readonly version: ResourceVersion | null;
-  /** How far the renew time is behind its stamp. The times of `tenancy` were moved forward by this, and it differs with each renewal. */
+  /**
+   * How far the holder's renew time is behind the API server's managedFields timestamp, which differs with each renewal. The times in
+   * `tenancy` were moved forward by this amount.
+   */
   readonly behindMs?: number | null;
 }
 
 export interface HolderDeclaredDead extends Held {
-  /** The pod state that proved the holder dead. */
+  /** The status of the holder's pod from which lockwarden concluded that the holder was dead. */
   readonly report: PodProcessStatus;
 }
 
 export interface WriteAfterDeclaredDeath extends Held {
-  /** The uid of the pod that wrote as the holder, as far as is known. */
+  /** The uid of the pod that made this write under the holder's identity; null if unknown. */
   readonly podUid: string | null;
 }
 
 /**
- * Whether a later write proves that a holder was wrongly declared dead. A StatefulSet's replacement pod has the same name, and continues
- * with plain renewals, whose author is unknown. So an identity without a unique UUID counts only if the same pod acquired the lock again.
+ * Whether a later write to the lock proves that its holder was wrongly declared dead. A StatefulSet's replacement pod has the same name,
+ * and continues with renewals that skip the webhook, so their pod is unknown. An identity without a unique UUID therefore counts only if
+ * the very same pod acquired the lock again.
  */
 export function wasHolderWronglyDeclaredDead(
   declaration: HolderDeclaredDead,
@@ -42,13 +49,14 @@ export function wasHolderWronglyDeclaredDead(
   );
   const isReacquired = acquireTimeOf(later) !== acquireTimeOf(declaration) && later.podUid === report.uid;
   if (!isUniqueIdentity && !isReacquired) return false;
-  // A renewal from before the process ended may be seen later, and proves nothing. The node's clock may date the end too early.
+  // A renewal from before the holder's process ended may be seen only later, and proves nothing. It is compared with the time at which the
+  // end was reported, because the node's clock may date the end itself too early.
   if ((later.tenancy.renewedAt ?? Infinity) < (report.reportedAt ?? -Infinity) + serverTimestampResolutionMs)
     return false;
   return proveHolderProcessEnded(report, { ...later.tenancy, container }).proof === null;
 }
 
-/** The acquire time as the client wrote it, without the correction for its clock. */
+/** The acquire time as the client wrote it, without lockwarden's correction for a client clock that is behind. */
 function acquireTimeOf({ tenancy: { acquiredAt }, behindMs }: Held): number | null {
   return acquiredAt === null ? null : acquiredAt - Math.max(0, behindMs ?? 0);
 }

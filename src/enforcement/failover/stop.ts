@@ -1,6 +1,7 @@
 /**
- * Stops early releases in a namespace after a holder that was declared dead wrote again. The stop is a ConfigMap in lockwarden's own
- * namespace, so it survives restarts and no tenant can lift it. An administrator deletes it to enable early releases again.
+ * The emergency stop of early lock releases in a namespace, which is set when a holder that was declared dead writes again. The stop is a
+ * ConfigMap in lockwarden's own namespace, so it survives restarts and no tenant can lift it. An administrator deletes it to enable early
+ * releases again.
  */
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { KubeClient } from '../../api-server/client.ts';
@@ -8,14 +9,14 @@ import { nullOnErrorKind } from '../../api-server/errors.ts';
 import { create, get } from '../../api-server/requests.ts';
 import { configMaps } from '../../api-server/resources.ts';
 
-/** The name of the ConfigMap that stops early releases in the whole cluster. Earlier releases of lockwarden wrote it. */
+/** The name of the ConfigMap that stops early releases of locks in the whole cluster. Only earlier lockwarden versions write it. */
 const clusterStopName = 'lockwarden-early-release-stopped';
 
 export function earlyReleaseStopConfigMapName(namespace: string): string {
   return `${clusterStopName}.${namespace}`;
 }
 
-/** Why early releases are stopped in `namespace`, or null if they are not. @throws KubeError */
+/** Reads from lockwarden's ConfigMaps why early releases of locks are stopped in `namespace`; null if they are not. @throws KubeError */
 export async function readEarlyReleaseStopReason(
   client: KubeClient,
   ownNamespace: string,
@@ -34,7 +35,7 @@ export async function readEarlyReleaseStopReason(
   return inCluster ?? inNamespace;
 }
 
-/** @throws KubeError */
+/** Creates the ConfigMap that stops early releases of locks in `namespace`, unless it exists. @throws KubeError */
 export async function stopEarlyReleasesInNamespace(
   client: KubeClient,
   ownNamespace: string,

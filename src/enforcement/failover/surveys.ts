@@ -1,4 +1,7 @@
-/** Reads the pods and fences of healthy holders, so that a policy's status can say in advance where no release will come. */
+/**
+ * Reads the pods and fences of healthy holders, so that a policy's status can say in advance which locks would not be released early if
+ * their holder died.
+ */
 import type { KubeClient } from '../../api-server/client.ts';
 import { isKubeErrorOfKind, KubeError } from '../../api-server/errors.ts';
 import { summarizePodProcesses, readPodWithSameUid } from '../../api-server/pod-reports.ts';
@@ -9,7 +12,7 @@ import type { DeadHolderSettings } from '../../policy/policy.ts';
 import type { HolderFenceQuery, HolderFenceChecker } from './fences.ts';
 import type { FenceCheckResult } from './plan.ts';
 
-/** The pod and the fences of a healthy holder. Null: not known. */
+/** The state of a healthy holder's pod, and whether a fence would stop that pod. Each is null while unknown. */
 export interface HolderPodAndFenceState {
   readonly report: PodProcessStatus | null;
   readonly fencing: FenceCheckResult | null;
@@ -18,7 +21,7 @@ export interface HolderPodAndFenceState {
 interface CachedSurvey {
   readonly question: HolderFenceQuery;
   survey: HolderPodAndFenceState;
-  /** When to read the pod and the fences again. */
+  /** When to read the holder's pod and fences again, on the monotonic clock. */
   dueAt: number;
 }
 
@@ -29,22 +32,31 @@ export interface HolderPodAndFenceCacheOptions {
   readonly fences: HolderFenceChecker;
 }
 
-/** LIMIT: a changed fence shows in a policy's status within a minute. The containers of a pod do not change, so it is read once. */
+/**
+ * LIMIT: how often the fences of a healthy holder are read again, so that a changed fence shows in a policy's status within a minute. The
+ * holder's pod is read only once, because its containers do not change.
+ */
 const refreshMs = 60_000;
-/** LIMIT: a fence that was applied together with its policy is in force within ten seconds. */
+/**
+ * LIMIT: how soon the fences of a holder are read again if none would stop it. A fence that was applied together with the lock's policy is
+ * in force within ten seconds.
+ */
 const unfencedMs = 10_000;
 
 export class HolderPodAndFenceCache {
   readonly #options: HolderPodAndFenceCacheOptions;
   readonly #entries = new Map<string, CachedSurvey>();
-  /** One survey runs at a time, so that a new leader does not ask for thousands of pods at once. */
+  /**
+   * The pods and fences of holders are read for one lock at a time, so that a replica that has just become leader does not ask for
+   * thousands of pods at once.
+   */
   #queue: Promise<void> = Promise.resolve();
 
   constructor(options: HolderPodAndFenceCacheOptions) {
     this.#options = options;
   }
 
-  /** What is known so far about a holder's pod and fences. Missing or outdated results are read in the background. */
+  /** Returns what is cached about a holder's pod and fences. Missing or outdated results are read in the background. */
   cached(question: HolderFenceQuery, { action }: DeadHolderSettings): HolderPodAndFenceState {
     const key = describeLock(question.lock);
     const known = this.#entries.get(key);
@@ -63,7 +75,7 @@ export class HolderPodAndFenceCache {
     this.#entries.delete(describeLock(lock));
   }
 
-  /** Forgets all results, and drops the surveys that wait for their turn. */
+  /** Forgets all cached pods and fences, and skips the reads that are still queued. */
   clear(): void {
     this.#entries.clear();
   }

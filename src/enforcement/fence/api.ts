@@ -1,6 +1,6 @@
 /**
- * `LockFence` says which lock protects which resources. This schema is the single source of the TypeScript type, the run-time validation
- * and the CRD. `kubectl explain` shows its descriptions.
+ * The API of `LockFence`, the custom resource that says which resources only a lock's holder may write. This schema is the single source of
+ * the TypeScript type, the run-time validation and the CRD. `kubectl explain` shows its descriptions.
  */
 import { z } from 'zod';
 import { enforcementActions } from '../../core/reasons.ts';
@@ -16,7 +16,10 @@ import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
 
 /** LIMIT: the API server's maximum length for the name of a ServiceAccount or a Lease. */
 const nameMaxLength = 253;
-/** LIMIT: every entry of a fence with selectors is a binding of its own. */
+/**
+ * LIMIT: the most items in any list of a LockFence's spec. In a fence with selectors, each item of `writes` needs an admission policy
+ * binding of its own.
+ */
 export const fenceSpecListMaxItems = 32;
 
 const name = (description: string): z.ZodString =>
@@ -91,7 +94,7 @@ export const lockFenceResource: CustomResourceEndpoint<FenceStatus> = {
   plural: lockFenceKindDefinition.plural,
 };
 
-/** What `kubectl get lockfences` prints. */
+/** The columns that `kubectl get lockfences` prints. */
 export const fenceColumns: readonly object[] = [
   printerColumn('Lock', '.spec.lock', 'The Lease.'),
   printerColumn('Enforcement', '.spec.enforcement', 'How late writes are handled. Empty means Deny.'),
@@ -104,7 +107,7 @@ export interface LockFence extends z.infer<typeof spec> {
   readonly namespace: string;
 }
 
-/** The workload that the candidates are pods of. */
+/** The name of the Deployment, StatefulSet or DaemonSet that runs a fence's candidates. It defaults to the name of their ServiceAccount. */
 export function fenceWorkloadOf({ candidates }: LockFence): string {
   return candidates.workload ?? candidates.serviceAccount;
 }

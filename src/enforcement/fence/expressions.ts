@@ -1,13 +1,14 @@
 /**
- * The rule of a fence in CEL: a write is rejected only if the lock is live and another pod of the writer's workload holds it.
+ * The rule of a fence in CEL: a write is rejected only if the lease has not expired, and another pod of the writer's workload holds the
+ * lock.
  *
- * The policy's parameter is the lock, from this API server's cache. INVARIANT: an expression never fails, and a lock counts as free unless
- * it is known to be live. A stale cache must not reject a new leader, so the lock's age is measured against the stamp that the API server
- * has just put on this write. A deletion, `scale`, an eviction and the removal of a finalizer get no stamp, and CEL has no clock. For
- * these, the keeper writes into the policy which renewal it has seen expire.
+ * The admission policy's parameter is the lock, from this API server's cache. INVARIANT: an expression never fails, and a lock counts as
+ * free unless its lease is known to be unexpired. A stale cache must not reject a new leader, so the lock's age is measured against the
+ * managedFields timestamp that the API server has just put on this write. A deletion, `scale`, an eviction and the removal of a finalizer
+ * get no such timestamp, and CEL has no clock. For these, lockwarden writes into the policy which renew time it has seen expire.
  *
  * LIMIT: at an API server whose cache lags, the successor of a released lock is rejected until the old lease expires. A write without a
- * stamp can be rejected for as long as the cache lags.
+ * timestamp can be rejected for as long as the cache lags.
  */
 import type { AdmissionPolicy } from '../../api-server/objects.ts';
 import { all, any, celString, not, celVariablesOf, type Variable } from '../cel/cel.ts';
@@ -20,15 +21,15 @@ import {
 } from '../cel/lease-cel.ts';
 import { workloadHolderIdentityPattern, podNameLengthMax, workloadPodNamePattern } from './pods.ts';
 
-/** The pod that the writer's token is bound to, as a list of one name; empty for everybody else. */
+/** A CEL list with the name of the pod that the writer's token is bound to; empty if the token is bound to no pod. */
 const writerPods = "request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([])";
 
-/** The identity `h` belongs to the pod `p` if it begins with that pod's name. */
+/** A CEL test of whether the holder identity `h` belongs to the pod named `p`: it begins with that name, and no letter or digit follows. */
 const isOfPod = "h.startsWith(p) && !h.substring(size(p)).matches('^[a-z0-9]')";
 
 /**
- * Whether the writer is a candidate and another candidate holds the lock. The API server evaluates this for every write that the policy
- * matches, so the usual cases come first: the writer is no candidate, or it is the leader.
+ * A CEL test of whether the writer is a candidate of the election, and another candidate holds the lock. The API server evaluates it for
+ * every write that the fence covers, so the usual cases come first: the writer is no candidate, or it is the leader.
  */
 export function isWriteByStandbyCel(namespace: string, serviceAccount: string, workload: string): string {
   const isRejected = all(
@@ -44,13 +45,16 @@ export function isWriteByStandbyCel(namespace: string, serviceAccount: string, w
   );
 }
 
-/** The text that ends each rejection by a fence. */
+/** The text at the end of every rejection message of a fence, by which such rejections are recognised. */
 export const fenceRejectionSuffix = '[lockwarden F1 NotTheHolder]';
 
 const stampsOf = (entries: string): string =>
   `${entries}.filter(m, ${hasManagedFieldsTimeCel('m')}).map(m, timestamp(m.time))`;
 
-/** LIMIT: seconds that the holder's clock may be ahead before a stale cache rejects a new leader. Short leases get less. */
+/**
+ * LIMIT: a fence treats a lease as expired this many seconds early. So an API server with a stale cache does not reject a new leader, even
+ * if the old holder's clock was this far ahead. Short leases get one second.
+ */
 export const holderClockAheadMarginSeconds = 2;
 const margin = `(${paramLeaseCel.duration} > 5 ? ${holderClockAheadMarginSeconds} : 1)`;
 
@@ -65,22 +69,26 @@ const refusal = [
   `'; ${fenceRejectionSuffix}'`,
 ].join(' +\n');
 
-/** The renew time in a rejection, which shows what that API server knows of the lock. Null for the rejections of earlier releases. */
+/**
+ * The renew time that a fence quotes in its rejection message, which shows how fresh that API server's copy of the lock is. Null for fences
+ * that earlier lockwarden versions wrote.
+ */
 export function renewTimeInRejectionMessage(message: string): string | null {
   return /; last renewed at (\S+); if [^;]+; \[/.exec(message)?.[1] ?? null;
 }
 
 /**
- * The CEL variables of a fence's policy. The logic is in variables because Kubernetes type-checks validations: a MicroTime is a timestamp
- * there, but text at run time.
+ * The CEL variables of a fence's admission policy. The logic is in variables because Kubernetes type-checks validations: a MicroTime is a
+ * timestamp there, but a string at run time.
  *
- * @param expiredRenewal a renew time whose lease is known to have expired. INVARIANT: only that very time opens the fence, so the next
- * renewal or takeover closes it again, whether lockwarden runs or not.
+ * @param expiredRenewal a renew time whose lease is known to have expired. INVARIANT: the fence lets writes pass only while the lock has
+ * exactly that renew time, so the next renewal or takeover puts the fence in force again, whether lockwarden runs or not.
  */
 export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable[] {
   return celVariablesOf({
     isTimed: all(paramLeaseCel.hasRenewTime, paramLeaseCel.hasDuration),
-    // Each stamp is a lower bound on the time of this write. A deletion has no stamp of its own.
+    // Each managedFields timestamp of the old and the new object is a lower bound on the time of this write. A deletion adds no timestamp
+    // of its own.
     stamps: `${stampsOf(newLeaseCel.entries)} + ${stampsOf(oldLeaseCel.entries)}`,
     hasRunOut: all(
       'variables.isTimed',
@@ -88,7 +96,7 @@ export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable
     ),
     wasSeenToRunOut:
       expiredRenewal === undefined ? 'false' : `${paramLeaseCel.renewTime} == ${celString(expiredRenewal)}`,
-    // A write that changes nothing gets no new stamp, and does no harm.
+    // A write that changes nothing may pass: it does no harm, and gets no new managedFields timestamp by which to tell the lease's age.
     changesNothing: 'object == oldObject',
     mayPass: any(
       not('variables.isTimed'),
@@ -100,7 +108,10 @@ export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable
   });
 }
 
-/** The renew time that a stored fence policy treats as expired, if any. */
+/**
+ * The renew time that a fence's stored admission policy treats as expired, so that it rejects nothing while the lock has that time;
+ * undefined if there is none.
+ */
 export function expiredRenewTimeInFencePolicy(policy: AdmissionPolicy): string | undefined {
   const variable = policy.spec?.variables?.find(({ name }) => name === 'wasSeenToRunOut');
   return / == '([-+.:\dTZ]+)'$/.exec(variable?.expression ?? '')?.[1];

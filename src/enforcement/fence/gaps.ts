@@ -1,4 +1,7 @@
-/** Finds where a fence does not do what its author wants. Its status, `lint`, `explain` and `prove` all ask here. Pure. */
+/**
+ * Finds the weaknesses of a fence: the cases in which it does not do what its author wants. The LockFence's status and the commands `lint`,
+ * `explain` and `prove` all use this file. Pure.
+ */
 import { quoteUntrustedText, releaseCommandLine } from '../../core/message.ts';
 import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import { didYouMean } from '../../policy/lint/finding.ts';
@@ -10,7 +13,7 @@ import { describeResource, canFenceProtectResource, resourcesProtectedBy } from 
 import type { ServedResources } from './served.ts';
 
 export interface FenceProtectionGap {
-  /** The kind of gap, which is also the reason of the fence's condition. */
+  /** The kind of the fence's weakness, which is also the `reason` of the LockFence's `Ready` condition. */
   readonly kind:
     | 'HolderNotRecognised'
     | 'LongWorkloadName'
@@ -21,7 +24,10 @@ export interface FenceProtectionGap {
     | 'LockRunOut'
     | 'MayImpersonate'
     | 'UnlabelledWrites';
-  /** Whether somebody must correct the gap. The other gaps are narrow, may be unused, or end with the next election. */
+  /**
+   * Whether this weakness of the fence is a mistake that somebody must correct. The other weaknesses affect few writes, may never matter,
+   * or end with the next election.
+   */
   readonly isFault: boolean;
   readonly path: YamlFieldPath;
   readonly why: string;
@@ -32,21 +38,24 @@ export interface ClusterStateForFence extends FenceNamespaceLeases {
   readonly served: ServedResources;
   /** Whether a namespace is known not to exist. */
   readonly lacksNamespace?: ((name: string) => boolean) | undefined;
-  /** The fences of the same namespace. */
+  /** All fences in the namespace of the fence that is being checked. */
   readonly fences?: readonly LockFence[];
-  /** Whether the candidates' ServiceAccount may impersonate. Null: that could not be checked. */
+  /** Whether the ServiceAccount of the fence's candidates may impersonate other users. Null if that could not be checked. */
   readonly mayImpersonate?: boolean | null;
 }
 
-/** A fence, with two values that only its stored admission policy has. The defaults are those of `lockwarden fence`. */
+/**
+ * A fence, with two values that only its stored admission policy has. If they are absent, the values that `lockwarden fence` would print
+ * apply.
+ */
 export type FenceWithStoredPolicyValues = LockFence & {
-  /** The pattern by which the policy recognises the identities of the fence's pods. */
+  /** The regular expression by which the fence's admission policy recognises the holder identities of the workload's pods. */
   readonly identities?: string | undefined;
-  /** The renew time that the policy treats as expired. */
+  /** The renew time that the fence's admission policy treats as expired. The fence rejects nothing while the lock has that renew time. */
   readonly expiredRenewal?: string | undefined;
 };
 
-/** All gaps of a fence. The widest come first, and faults before the others. */
+/** Finds all weaknesses of a fence. Those that affect the most writes come first, and mistakes come before the harmless ones. */
 export function findFenceProtectionGaps(
   fence: FenceWithStoredPolicyValues,
   facts: ClusterStateForFence,
@@ -115,9 +124,10 @@ function otherLockGaps(
   const candidate = new RegExp(workloadHolderIdentityPattern(workload));
   const other = liveLeases.find(({ name, identity }) => {
     const pod = candidate.exec(identity)?.[0].replace(/[^a-z0-9]$/, '');
-    // A Lease that is named after its pod is a heartbeat.
+    // A Lease whose name contains its holder's pod name only shows that this pod is alive, and is not the lock of an election.
     if (name === fence.lock || pod === undefined || name.includes(pod)) return false;
-    // If the other Lease has a fence for other resources, the author has said which lock protects what.
+    // A second Lease of the workload is no problem if it has its own fence for other resources: the author has then said which lock
+    // protects what.
     const own = fences.filter(({ lock }) => lock === name);
     return own.length === 0 || own.some((each) => fencesConflictOverSameWrites(fence, each));
   });
@@ -151,8 +161,8 @@ function expiryGaps(
 }
 
 /**
- * The gap of a fence whose ServiceAccount may impersonate. It is no fault, because the program may need the permission, as Flux does, or
- * never use it. The fence still covers its other writes.
+ * The weakness of a fence whose ServiceAccount may impersonate other users. It does not count as a mistake, because the program may need
+ * the permission, as Flux does, or never use it. The fence still covers the writes without impersonation.
  */
 export function impersonationProtectionGapOf({
   candidates,
@@ -216,7 +226,10 @@ function namespaceGaps(
   });
 }
 
-/** The subresources for which admission sees a Scale, an Eviction or a Binding, without the labels of the object. */
+/**
+ * The subresources for which admission sees a Scale, an Eviction or a Binding, which lacks the labels of the parent object. A label
+ * selector never matches writes to them.
+ */
 const unlabelled = ['scale', 'eviction', 'binding'];
 
 function labelGaps(

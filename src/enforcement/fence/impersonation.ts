@@ -1,6 +1,6 @@
 /**
- * Finds whether the ServiceAccount of a fence may impersonate. Admission sees only the impersonated user, so no fence can reject such a
- * write. An answer is null if it could not be found.
+ * Finds out whether the ServiceAccount of a fence's candidates may impersonate other users. Admission sees only the impersonated user, so
+ * no fence can reject such a write. An answer is null if the check failed.
  */
 import type { KubeClient } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
@@ -14,7 +14,7 @@ export interface FencedServiceAccount extends Pick<LockFence, 'namespace' | 'can
 }
 
 /**
- * The permissions that allow impersonation. The last two are for constrained impersonation.
+ * The RBAC permissions that allow impersonation. The last two are for constrained impersonation.
  * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/user-impersonation/
  */
 const permissions = [
@@ -24,12 +24,15 @@ const permissions = [
   { group: 'authentication.k8s.io', resource: 'users', verb: 'impersonate:user-info' },
 ] as const;
 
-/** Users belong to no namespace, so a RoleBinding cannot grant their impersonation. */
+/** The impersonation permissions that a RoleBinding can grant: only those for ServiceAccounts, because users belong to no namespace. */
 const namespacedPermissions = permissions.filter(({ resource }) => resource === 'serviceaccounts');
 
 type Rule = Partial<Record<'apiGroups' | 'resources' | 'verbs', readonly string[]>>;
 
-/** Whether an RBAC rule allows impersonation. `resourceNames` do not matter: one name is enough to pass a fence. */
+/**
+ * Whether an RBAC rule allows impersonation. Its `resourceNames` are ignored, because impersonating any one user is enough to get past a
+ * fence.
+ */
 export function allowsImpersonation(rule: Rule, scope: 'cluster' | 'namespace'): boolean {
   const has = (values: readonly string[] | undefined, wanted: string): boolean =>
     values?.some((value) => value === wanted || value === '*') === true;
@@ -49,14 +52,15 @@ export function fencedServiceAccountUserOf({ namespace, candidates }: FencedServ
   };
 }
 
-/** The fence's own namespace, and those in its entries. */
+/** The fence's own namespace, and the namespaces that its `writes` list names. */
 export function namespacesOfFence({ namespace, writes }: FencedServiceAccount): readonly string[] {
   return [...new Set([namespace, ...writes.flatMap((entry) => entry.namespaces ?? [])])];
 }
 
 /**
- * Asks the API server's authorizers whether the fence's ServiceAccount may impersonate. LIMIT: they answer only about one name or all
- * names, so this misses a permission for single names, and one in a namespace that the fence does not name. @throws KubeError
+ * Asks with SubjectAccessReviews whether the fence's ServiceAccount may impersonate. LIMIT: such a request is about one name or all names,
+ * so this misses a permission to impersonate only certain names, and a permission in a namespace that the fence does not name. @throws
+ * KubeError
  */
 export async function checkImpersonationPermission(
   client: KubeClient,
@@ -77,17 +81,29 @@ export async function checkImpersonationPermission(
   return false;
 }
 
-/** LIMIT: roles change rarely, and each fence costs at least six requests. */
+/**
+ * LIMIT: how long it is cached whether a fence's ServiceAccount may impersonate. Roles change rarely, and a check usually costs six
+ * SubjectAccessReviews or more.
+ */
 const answersMs = 300_000;
-/** LIMIT: an authorizer that hangs delays the policies of fences by two seconds in a minute. */
+/**
+ * LIMIT: the timeout of a SubjectAccessReview, and the pause after one has failed. An authorizer that hangs thus delays the writing of
+ * fences by only two seconds in a minute.
+ */
 const [timeoutMs, pauseMs] = [2_000, 60_000];
 
-/** Caches whether the ServiceAccounts of fences may impersonate. A failed review never holds up a fence. */
+/**
+ * Caches whether the ServiceAccounts of fences may impersonate other users. A failed SubjectAccessReview never keeps a fence from being
+ * enforced.
+ */
 export class ImpersonationPermissionCache {
   readonly #client: KubeClient;
   readonly #clock: MonotonicClock;
   #answers = new Map<string, boolean>();
-  /** The answers of the period before. They bridge a short failure, so that a condition does not flap. */
+  /**
+   * The impersonation answers of the previous cache period. They are used while SubjectAccessReviews fail briefly, so that a fence's
+   * `Ready` condition does not flap.
+   */
   #earlier = new Map<string, boolean>();
   #expiresAt = -Infinity;
   #pausedUntil = -Infinity;

@@ -8,18 +8,21 @@ import { identityStartsWithPodName, podNameLengthMax, workloadPodNamePattern } f
 import type { ServedResources } from './served.ts';
 
 export interface InstalledFence extends LockFence {
-  /** The pattern for holder identities in the fence's policy. Earlier releases wrote another one for long names. */
+  /**
+   * The regular expression for holder identities in the fence's stored admission policy. Earlier lockwarden versions wrote a different one
+   * for long workload names.
+   */
   readonly identities: string;
-  /** The renew time that the fence's policy treats as expired. */
+  /** The renew time that the fence's admission policy treats as expired. The fence rejects nothing while the lock has that renew time. */
   readonly expiredRenewal: string | undefined;
 }
 
-/** Selects the policies and bindings of fences. */
+/** The label selector for the admission policies and policy bindings of fences. */
 export const fenceObjectsLabelSelector = 'app.kubernetes.io/component=fence';
 
 /**
- * The fences that these admission objects enforce. A policy without a binding, or a binding without a policy, rejects nothing and gives no
- * fence.
+ * Reconstructs the fences that these admission policies and bindings enforce. A policy without a binding, or a binding without a policy,
+ * rejects nothing and gives no fence.
  */
 export function installedFences(
   policies: readonly AdmissionPolicy[],
@@ -28,7 +31,8 @@ export function installedFences(
   const byPolicy = Map.groupBy(bindings, (binding) => binding.spec?.policyName ?? '');
   return policies.flatMap((policy) => {
     const own = byPolicy.get(policy.metadata?.name ?? '') ?? [];
-    // Bindings that are left over from an earlier version of the fence may differ in their lock or their enforcement.
+    // Policy bindings that are left over from an earlier version of the fence may differ in their lock or their enforcement, so each such
+    // group counts as a fence of its own.
     const versions = Map.groupBy(own, (binding) =>
       JSON.stringify([binding.spec?.paramRef ?? {}, binding.spec?.validationActions ?? []]),
     );
@@ -36,7 +40,7 @@ export function installedFences(
   });
 }
 
-/** Whether the fence is known to reject this pod's writes to all of its resources once another pod of the workload holds the lock. */
+/** Whether the fence is known to reject this pod's writes to all fenced resources, once another pod of the workload holds the lock. */
 export function fenceWouldRejectPod(
   fence: InstalledFence,
   pod: { readonly name: string; readonly serviceAccount: string; readonly identity: string },

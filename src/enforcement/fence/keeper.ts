@@ -1,6 +1,6 @@
 /**
- * Maintains the admission policies of all LockFences while this replica leads. Policies that users applied themselves (`lockwarden fence`)
- * are left alone.
+ * Reconciles the admission policies of all LockFences while this replica is lockwarden's leader. Admission policies that users applied
+ * themselves, from the output of `lockwarden fence`, are left alone.
  */
 import { admissionPolicies, admissionPolicyBindings } from '../../api-server/resources.ts';
 import { get, patch } from '../../api-server/requests.ts';
@@ -41,8 +41,8 @@ import {
 } from './status.ts';
 
 /**
- * Why fences reject nothing at present. The API server notices a suspension by itself. After `TurnedOff`, the keeper makes all fences only
- * audit.
+ * Why all fences reject nothing at present. `Suspended`: an administrator has suspended lockwarden, which the API server notices by itself.
+ * `TurnedOff`: the webhook configuration was deleted, so lockwarden rewrites all fences to only audit.
  */
 export type FencesDisabledReason = keyof typeof stopMessages;
 
@@ -58,35 +58,44 @@ export interface FenceReconcilerOptions {
   readonly nowMs: () => number | null;
   readonly logger: Logger;
   readonly sleep: Sleep;
-  /** What the replica knows of a fence's lock, and of the Leases beside it. Default: nothing. */
+  /**
+   * Returns the holder of a fence's lock, and the other unexpired Leases in its namespace, as far as the replica knows them. Default:
+   * nothing is known.
+   */
   readonly leaseFactsOf?: (fence: LockFence, signal: AbortSignal) => Promise<FenceNamespaceLeases>;
-  /** Whether an administrator has lifted the limits for a namespace. Default: for none. */
+  /** Whether an administrator has exempted a namespace from the quota on the number and size of fences. Default: no namespace is exempt. */
   readonly isUnlimited?: (namespace: string) => boolean;
-  /** Whether a namespace is known not to exist. Default: none is. */
+  /** Whether a namespace is known not to exist. Default: every namespace may exist. */
   readonly lacksNamespace?: (name: string) => boolean;
-  /** lockwarden's namespace, and whether an administrator has stopped lockwarden. Default: it cannot be stopped. */
+  /** lockwarden's namespace, and whether an administrator has suspended lockwarden or turned it off. If absent, fences ignore both. */
   readonly stops?: { readonly namespace: string; readonly current: () => FencesDisabledReason | null };
-  /** Resolves once the replica has listed the locks and namespaces that the other options look up. */
+  /** Resolves once the replica has listed all locks and namespaces. Fences are not reconciled before then. */
   readonly synced?: Promise<unknown>;
 }
 
 /**
- * LIMIT: within ten seconds, a new fence is in force, and one whose lock has expired stops rejecting. Three lists in that time cost an API
- * server next to nothing.
+ * LIMIT: how often all fences are reconciled. Within ten seconds, a new fence is in force, and a fence whose lease has expired stops
+ * rejecting. Three list requests in that time cost an API server next to nothing.
  */
 const tickMs = 10_000;
-/** Marks the policies and bindings that this task manages, and deletes with their LockFence. */
+/** The label on the admission policies and bindings that lockwarden has generated from a LockFence, and deletes with it. */
 const keptBy = 'lockwarden.dev/kept-by';
-/** LIMIT: a tenant can make the list of fences slow. While it stays slow, the leader spends a fifth of its time on it. */
+/**
+ * LIMIT: the pause between two reconciliations is at least this many times as long as listing the LockFences takes. A tenant can make that
+ * list slow, and the leader then spends only a fifth of its time on it.
+ */
 const restFactor = 4;
 
-/** The state of one pass over all fences. */
+/** The state of one reconciliation of all fences in the cluster. */
 interface Pass {
   readonly term: Term;
   readonly served: ServedResources;
-  /** The valid fences of the namespace that has its turn. */
+  /** The valid fences of the namespace that is being reconciled. */
   readonly fences: readonly LockFence[];
-  /** The managed objects that no fence has claimed so far, by the name of their policy. Bindings come first: none may outlive its policy. */
+  /**
+   * The generated admission policies and bindings that no LockFence has needed so far in this reconciliation, by policy name. They are
+   * deleted at its end, bindings first, so that no binding outlives its policy.
+   */
   readonly unclaimed: Map<string, readonly AdmissionObject[]>;
 }
 
@@ -94,9 +103,9 @@ export class FenceReconciler implements LeaderTask {
   readonly #options: FenceReconcilerOptions;
   readonly #reviews: ImpersonationPermissionCache;
   #loop: Loop | null = null;
-  /** Whether lockwarden was suspended or turned off at the last pass. */
+  /** Whether lockwarden was suspended or turned off when the fences were last reconciled; null if neither. */
   #stop: FencesDisabledReason | null = null;
-  /** How long the last list of fences took. */
+  /** How long the last request to list all LockFences took. */
   #lastListMs = 0;
 
   constructor(options: FenceReconcilerOptions) {
@@ -105,7 +114,8 @@ export class FenceReconciler implements LeaderTask {
   }
 
   wake(): void {
-    // Only a suspension or turning lockwarden off needs a pass at once. The other changes that wake tasks do not affect fences.
+    // The fences are reconciled at once only if lockwarden was suspended, resumed, or turned off or on. The other events that wake the
+    // leader's tasks do not affect fences.
     if ((this.#options.stops?.current() ?? null) !== this.#stop) this.#loop?.wake();
   }
 
@@ -116,7 +126,8 @@ export class FenceReconciler implements LeaderTask {
       check: () => this.#check(term),
       onError: (error, retryInMs) =>
         logger.warn({ reason: messageOf(error), retryInMs }, 'fences not written'),
-      // A pass lists three kinds in the whole cluster, so an API server in trouble gets none sooner than usual.
+      // A reconciliation lists three kinds in the whole cluster, so after a transient API error it is retried no sooner than at the usual
+      // interval.
       retryAfterMs: (error) => (isTransientError(error) ? Math.max(tickMs, error.retryAfterMs) : 0),
       sleep,
     });
@@ -129,8 +140,8 @@ export class FenceReconciler implements LeaderTask {
     const startedAt = clock.monotonicMs();
     const byNamespace = await listFences(client, isUnlimited, term.signal);
     const listMs = clock.monotonicMs() - startedAt;
-    // Only two slow lists in a row lengthen the pause, as a tenant's large fences cause them. A single one may have waited out an outage,
-    // and new fences must not then wait four times as long.
+    // The pause between reconciliations grows only if listing the LockFences was slow twice in a row, as it is with a tenant's large
+    // fences. A single slow list may have waited out an outage, and new fences must not then wait four times as long.
     const usualListMs = Math.min(listMs, this.#lastListMs);
     this.#lastListMs = listMs;
     const unclaimed = await this.#managedObjects(term.signal);
@@ -157,7 +168,7 @@ export class FenceReconciler implements LeaderTask {
     const labelSelector = `${keptBy}=lockwarden`;
     const bindings = await list(client, { ...admissionPolicyBindings, labelSelector }, signal);
     const policies = await list(client, { ...admissionPolicies, labelSelector }, signal);
-    // The items of a list do not say their kind.
+    // The items of a list response have no `kind`, so it is added here.
     const found: readonly AdmissionObject[] = [
       ...bindings.map((each) => ({ ...each, kind: 'ValidatingAdmissionPolicyBinding' })),
       ...policies.map((each) => ({ ...each, kind: 'ValidatingAdmissionPolicy' })),
@@ -167,7 +178,10 @@ export class FenceReconciler implements LeaderTask {
     );
   }
 
-  /** Writes the policy and bindings of one fence, and marks those that must not be deleted. */
+  /**
+   * Writes the admission policy and bindings of one fence, and takes those that it needs off the list of objects to delete. Returns the
+   * fence's `Ready` condition.
+   */
   async #keep(listed: ListedFence, allowance: FenceQuota | null, pass: Pass): Promise<ReadyCondition> {
     const { content, namespace } = listed;
     const policyName = fenceAdmissionPolicyNameOf(listed);
@@ -175,7 +189,8 @@ export class FenceReconciler implements LeaderTask {
     const limit = 'lock' in content ? (allowance?.add(content) ?? null) : null;
     if (limit !== null) return fenceOverQuotaCondition(namespace, limit);
     const ready = 'lock' in content ? await this.#enforce(content, pass) : content;
-    // The previous policy stays in force until a mistake is corrected, so it counts against the limits.
+    // If a LockFence is invalid, or the API server rejects its admission policy, the previous policy stays in force, and so counts against
+    // the namespace's quota.
     const isMistake = ready.reason === 'Invalid' || ready.reason === 'Refused';
     if (isMistake && storedVersionsOf(stored).every((fence) => (allowance?.add(fence) ?? null) === null))
       pass.unclaimed.delete(policyName);
@@ -187,8 +202,8 @@ export class FenceReconciler implements LeaderTask {
       unclaimed.get(fenceAdmissionPolicyNameOf(fence))?.map((object) => [kindSlashNameOf(object), object]),
     );
     const leases = await this.#options.leaseFactsOf?.(fence, term.signal);
-    // An earlier expired renew time stays in the policy. It lets nothing pass any more, and a leader that has just started may not know
-    // better yet.
+    // A renew time that the stored admission policy already treats as expired is kept. It is harmless once the lock has been renewed, and a
+    // replica that has just become leader may not know the lock's state yet.
     const expiredRenewal =
       leases?.holder?.expiredRenewal ?? storedVersionsOf([...stored.values()])[0]?.expiredRenewal;
     const desired = this.#desired(fence, expiredRenewal);
@@ -211,7 +226,8 @@ export class FenceReconciler implements LeaderTask {
       const facts = { served, fences, lacksNamespace, mayImpersonate, holder: null, ...leases };
       return readyConditionOf({ ...fence, expiredRenewal }, facts, leases?.holder !== null);
     } catch (error) {
-      // One rejected fence must not block the others.
+      // If the API server rejects the admission policy of one fence, that fence's status says so, and the other fences are still
+      // reconciled.
       if (!isKubeErrorOfKind(error, 'invalid') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
       return notReadyCondition('Refused', error.message);
     }
@@ -248,7 +264,8 @@ export class FenceReconciler implements LeaderTask {
 
   #objectOf(object: AdmissionObject): ObjectReconciler<AdmissionObject> {
     const { client, clock } = this.#options;
-    // Somebody may have applied an object of this name since the last look.
+    // A stored object without lockwarden's label is never overwritten: somebody may have applied one of this name since the objects were
+    // listed.
     const drift = (stored: AdmissionObject, desired: AdmissionObject): readonly string[] =>
       isManaged(stored) ? driftedSpecFieldPaths(stored, desired) : [];
     return new ObjectReconciler({ client, clock, place: admissionObjectPlaceOf(object), drift });
@@ -275,7 +292,7 @@ export class FenceReconciler implements LeaderTask {
     const conditions = [{ type: 'Ready', ...ready, observedGeneration, lastTransitionTime }];
     term.guard();
     const place = { ...lockFenceResource, namespace, name, subresource: 'status' };
-    // A fence that was deleted meanwhile must not hold up the others.
+    // NotFound is ignored: a LockFence that was deleted meanwhile must not keep the other fences from being reconciled.
     await patch(client, place, { status: { observedGeneration, conditions } }).catch(
       nullOnErrorKind('not-found'),
     );

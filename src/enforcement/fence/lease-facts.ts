@@ -1,6 +1,6 @@
 /**
- * The facts about a namespace's Leases on which the gaps of a fence depend: the holder of its lock, and the other live Leases. Replicas and
- * commands derive both here. Pure.
+ * Derives what the check for a fence's weaknesses needs to know about the Leases of its namespace: the holder of the fence's lock, and the
+ * other unexpired Leases. Replicas and CLI commands both use this file. Pure.
  */
 import type { Pod } from '../../api-server/objects.ts';
 import { expiryOf, isLeaseWithDurationAndTime } from '../../core/expiry.ts';
@@ -22,9 +22,9 @@ export interface FenceNamespaceLeases {
 
 export interface FenceLockHolder {
   readonly identity: string;
-  /** The user name of the pod that holds the lock; null: not known. */
+  /** The ServiceAccount user name of the pod that holds the lock; null if unknown. */
   readonly username: string | null;
-  /** Whether the holder is known to write with credentials that name no pod. */
+  /** Whether the holder is known to write with credentials that are not bound to its pod. A fence cannot tell such candidates apart. */
   readonly lacksPodToken?: boolean;
   /** The holder's last renew time, if its lease has certainly expired. */
   readonly expiredRenewal?: string | undefined;
@@ -35,16 +35,19 @@ export interface LiveLease {
   readonly identity: string;
 }
 
-/** The evidence for the age of a lease. `now` bounds the API server's time. */
+/** The evidence for a lease's age: when a watch showed its last renewal, and bounds on the API server's current time. */
 export interface LeaseAgeEvidence {
   readonly observation: RenewalObservation | null;
   readonly now: Interval | null;
 }
 
-/** LIMIT: each fence compares its workload with this many Leases. An ordinary namespace has a handful. */
+/**
+ * LIMIT: at most this many Leases of a namespace are searched for a second lock that a fence's workload holds. An ordinary namespace has a
+ * handful.
+ */
 export const leasesComparedPerFenceMax = 500;
 
-/** The Lease as a list of one, if it is live. */
+/** Returns a list with the Lease's name and holder if it is held and not known to have expired, and an empty list otherwise. */
 export function leaseIfLive(
   name: string,
   state: LockState,
@@ -56,7 +59,9 @@ export function leaseIfLive(
     : [];
 }
 
-/** The holder's pod, which must be read to learn its ServiceAccount. Null if the holder names none. */
+/**
+ * The holder's pod, which must be read to learn its ServiceAccount. Null if the holder's identity does not begin with the name of a pod.
+ */
 export function holderPodNamedInIdentity(lock: LockRef, { stored, known }: LockMemory): PodRef | null {
   if (stored?.holder == null) return null;
   const pod = resolveHolderPod(lock, stored.holder, holderPodOf(stored, known.asserted));
@@ -73,7 +78,8 @@ export function podServiceAccountInfoOf(pod: Pod | null): PodServiceAccountInfo 
   const hasToken = volumes
     .flatMap((volume) => volume.projected?.sources ?? [])
     .some((source) => source.serviceAccountToken !== undefined);
-  // Control planes for tests mount no token at all, so a missing token alone does not prove that the pod uses other credentials.
+  // A missing pod-bound token alone does not prove that the pod uses other credentials, because test control planes mount no token at all.
+  // So the pod must also turn off the token mount, or mount a Secret.
   const bringsItsOwn =
     pod?.spec?.automountServiceAccountToken === false ||
     volumes.some((volume) => volume.secret !== undefined);
@@ -83,7 +89,9 @@ export function podServiceAccountInfoOf(pod: Pod | null): PodServiceAccountInfo 
   };
 }
 
-/** The holder of a fence's lock. Null if nobody holds it. */
+/**
+ * Describes the holder of a fence's lock: its identity, its credentials, and whether its lease has expired. Null if nobody holds the lock.
+ */
 export function fenceLockHolderOf(
   memory: LockMemory,
   account: PodServiceAccountInfo,
@@ -94,11 +102,13 @@ export function fenceLockHolderOf(
   const { state, holder: identity } = stored;
   const hasRunOut = expiryOf(state, age.observation, age.now, 0).verdict === 'expired';
   const author = holderPodsOf(stored, known.asserted).at(-1);
-  // If another manager renews, the author has only appointed the holder, as coordinated leader election does.
+  // If different field managers own the holder and the renew time, the client that wrote the holder has only appointed it, as coordinated
+  // leader election does. That client's credentials then say nothing about the holder's.
   const renewsItself = state.stamps.entries.some(
     ({ ownsHolder, ownsRenewTime }) => ownsHolder && ownsRenewTime,
   );
-  // A write that a replica has seen counts more than the pod's volumes, because a program can load other credentials than those.
+  // The credentials that the webhook has seen in the holder's write count more than the pod's volumes, because a program can load other
+  // credentials than the mounted ones.
   const isSeen = author === null ? renewsItself : author !== undefined && author.isFound !== true;
   return {
     identity,

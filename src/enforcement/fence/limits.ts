@@ -1,6 +1,6 @@
 /**
- * Limits what the LockFences of one namespace cost everybody else. The API server compares each write with every binding, and prepares an
- * evaluation for each binding that matches, whoever writes. Pure.
+ * The quota on the LockFences of one namespace, which limits how much they slow down everybody else's writes. The API server compares each
+ * write with every admission policy binding, and prepares an evaluation for each binding that matches, whoever writes. Pure.
  */
 import { listAt, objectAt } from '../../core/locks/json.ts';
 import type { FencedResourceRule, LockFence } from './api.ts';
@@ -8,22 +8,31 @@ import { hasNamespaceOrLabelSelectors } from './objects.ts';
 import { describeResource, resourcesProtectedBy } from './resources.ts';
 import type { ServedResources } from './served.ts';
 
-/** LIMIT: two fences with as many entries as the CRD allows. */
+/**
+ * LIMIT: the most admission policy bindings for the fences of one namespace. It is enough for two fences with the longest `writes` list
+ * that the CRD allows.
+ */
 export const policyBindingsPerNamespaceMax = 64;
 /**
- * LIMIT: the number of API groups, resources, namespaces and labels in the fences of one namespace. The API server parses the selectors
- * again for each write.
+ * LIMIT: the most API groups, resources, namespaces and labels that the fences of one namespace may name together, because the API server
+ * parses the selectors again for each write.
  */
 export const fenceSpecNamesPerNamespaceMax = 512;
-/** LIMIT: each binding adds about 0.2 ms to a write that it covers (`bench/fences.ts`), so these add a millisecond. */
+/**
+ * LIMIT: the most admission policy bindings of one namespace's fences that may cover the same write outside that namespace. Each adds about
+ * 0.2 ms to the write (`bench/fences.ts`), so together they add a millisecond.
+ */
 export const policyBindingsPerWriteMax = 5;
 
-/** The label on lockwarden's own namespace by which an administrator lifts the limits for a namespace. Tenants can often label their own. */
+/**
+ * The label by which an administrator exempts a namespace from the quota on fences. It goes on lockwarden's own namespace, because tenants
+ * can often label theirs.
+ */
 export function fenceQuotaExemptionLabel(namespace: string): string {
   return `fences.lockwarden.dev/${namespace}`;
 }
 
-/** The number of names in a fence's `spec`, which need not be valid. */
+/** Counts the API groups, resources, namespaces and labels that a fence's `spec` names. The `spec` need not be valid. */
 export function countNamesInFenceSpec(spec: unknown): number {
   const counts = listAt(spec, 'writes').map(
     (entry) =>
@@ -37,12 +46,15 @@ export const tooManyPolicyBindingsMessage = `the fences of a namespace may have 
 export const tooManyFenceSpecNamesMessage = `the fences of a namespace may name ${fenceSpecNamesPerNamespaceMax} API groups, resources, namespaces and labels together`;
 
 /**
- * The writes outside the fence's own namespace that one binding covers: the namespaces for each resource. The empty string means all
- * namespaces, or a cluster-scoped resource.
+ * The writes outside the fence's own namespace that one admission policy binding covers, as a set of namespaces for each resource. The
+ * empty string means all namespaces, or a cluster-scoped resource.
  */
 type Reach = ReadonlyMap<string, ReadonlySet<string>>;
 
-/** The budget that the fences of one namespace have used. Add them from the oldest to the newest, so that a new fence displaces no other. */
+/**
+ * Counts how much of a namespace's quota its fences use. Add the fences from the oldest to the newest, so that a new fence displaces no
+ * other.
+ */
 export class FenceQuota {
   readonly #served: ServedResources;
   #reaches: readonly Reach[] = [];
@@ -52,7 +64,10 @@ export class FenceQuota {
     this.#served = served;
   }
 
-  /** Counts the fence and returns null, or returns the limit that it would exceed. */
+  /**
+   * Counts the fence against the namespace's quota and returns null. If the fence does not fit, returns a description of the limit that it
+   * would exceed.
+   */
   add(fence: LockFence): string | null {
     const names = this.#names + countNamesInFenceSpec(fence);
     if (names > fenceSpecNamesPerNamespaceMax) return tooManyFenceSpecNamesMessage;
@@ -83,7 +98,8 @@ function reachOf(entries: readonly FencedResourceRule[], own: string, served: Se
       .filter((group) => !served.has(group))
       .flatMap((apiGroup) => resources.map((name) => ({ apiGroup, name, isNamespaced: true })));
     for (const { apiGroup, name, isNamespaced } of [...resourcesProtectedBy(entry, served), ...unknown]) {
-      // A namespace selector excludes no cluster-scoped object, except other Namespaces.
+      // A namespace selector does not restrict cluster-scoped resources, except for Namespace objects themselves, so those count as covered
+      // everywhere.
       const covered = isNamespaced || (apiGroup === '' && name === 'namespaces') ? others : new Set(['']);
       if (covered.size > 0) reach.set(describeResource(apiGroup, name), covered);
     }
@@ -91,7 +107,7 @@ function reachOf(entries: readonly FencedResourceRule[], own: string, served: Se
   return reach;
 }
 
-/** The largest number of bindings that cover one write of a resource. */
+/** The largest number of admission policy bindings that a single write of this resource can match. */
 function mostCovering(reaches: readonly Reach[], resource: string): number {
   const counts = new Map<string, number>();
   for (const reach of reaches)

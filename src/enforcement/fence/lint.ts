@@ -1,4 +1,6 @@
-/** Finds mistakes in fences, and fences that get in each other's way. Pure: text in, findings out. */
+/**
+ * Lints the fences in manifest files: finds mistakes in each, and fences that conflict with each other or slow down the same writes. Pure.
+ */
 import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
 import type { ErrorAtFieldPath } from '../../text/input/yaml.ts';
 import { locateLintRemarksInFile, type LintFinding, type LintRemark } from '../../policy/lint/finding.ts';
@@ -28,7 +30,8 @@ export function lintFences(files: readonly SourceFile[]): {
       const { fence } = parsed;
       const overlapping = [...overlapRemarks(fence, valid)];
       const limit = allowances.get(fence.namespace)?.add(fence) ?? null;
-      // `CostlyFences` and an exceeded limit have the same cause and the same remedy, so only one is reported.
+      // The finding `CostlyFences` (too many fences cover the same resources) and an exceeded quota have the same cause and remedy, so only
+      // one of them is reported.
       const isSaid = overlapping.some(({ rule }) => rule === 'CostlyFences');
       const limits = limit === null || isSaid ? [] : [limitRemark(fence, limit)];
       faults.push(
@@ -43,7 +46,7 @@ export function lintFences(files: readonly SourceFile[]): {
   return { fences: read.length, findings: [...faults, ...conflicts] };
 }
 
-/** The gaps that can be seen without a cluster. */
+/** The lint remarks for those weaknesses of a fence that can be found without access to a cluster. */
 export function* fenceProtectionGapLintRemarks(fence: LockFence): Generator<LintRemark> {
   for (const { kind, path, why, suggestion } of findFenceProtectionGaps(fence, {
     served: builtInResources,
@@ -62,7 +65,10 @@ export function* fenceProtectionGapLintRemarks(fence: LockFence): Generator<Lint
   }
 }
 
-/** `NAMESPACE/NAME` of the workloads whose pods have their node's host name. The namespace is empty if the file gives none. */
+/**
+ * `NAMESPACE/NAME` of the workloads in a file that set `hostNetwork`, whose pods therefore have their node's host name. The namespace is
+ * empty if the file gives none.
+ */
 function hostNetworkWorkloads(file: SourceFile): readonly string[] {
   const read = file.text.includes('hostNetwork') ? readManifests(file) : { manifests: [] };
   return ('manifests' in read ? read.manifests : [])
@@ -106,7 +112,8 @@ function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator
         'protect each resource by one lock, or do not fence pods that share work under several locks',
     };
 
-  // An entry with a label selector slows no other writes.
+  // Overlaps in which either fence has a label selector do not count as costly, because the API server skips such a binding for objects
+  // without those labels.
   const slowing = others.filter((other) =>
     fencesOverlap(fence, other, (a, b) => (a.objects ?? b.objects) === undefined),
   );

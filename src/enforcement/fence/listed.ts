@@ -1,5 +1,6 @@
 /**
- * Lists the LockFences of a cluster. It keeps only the name and status of those that exceed the limits, however many and large they are.
+ * Lists and parses the LockFences of a cluster. Of a fence that exceeds its namespace's quota, only the name and status are kept, so that
+ * many large fences cannot exhaust the memory.
  */
 import type { KubeClient } from '../../api-server/client.ts';
 import { listPages } from '../../api-server/list.ts';
@@ -28,11 +29,11 @@ export interface ListedFence {
   readonly generation: number | undefined;
   readonly createdAt: string;
   readonly status: FenceStatus | undefined;
-  /** The fence, or why it cannot be used. */
+  /** The parsed fence, or the `Ready` condition that says why it is invalid or over the quota. */
   content: LockFence | ReadyCondition;
 }
 
-/** The fences by namespace, oldest first. @throws KubeError */
+/** Lists all LockFences of the cluster, by namespace and oldest first. @throws KubeError */
 export async function listFences(
   client: KubeClient,
   isUnlimited: (namespace: string) => boolean,
@@ -51,7 +52,8 @@ export async function listFences(
       isLimited && position >= policyBindingsPerNamespaceMax ? tooMany : contentOf(watched, isLimited);
     const generation = object.metadata?.generation;
     fences.splice(position, 0, { namespace, name, generation, createdAt, status: object.status, content });
-    // Each fence needs a binding, so the fence after the first `bindingsMax` cannot get any.
+    // Each fence needs at least one admission policy binding. So a fence that an older one has just pushed past the namespace's quota of
+    // bindings is marked as over the quota.
     const displaced = fences[policyBindingsPerNamespaceMax];
     if (isLimited && displaced !== undefined) displaced.content = tooMany;
   };
@@ -59,7 +61,10 @@ export async function listFences(
   return byNamespace;
 }
 
-/** LIMIT: far more names than a valid fence within the limits has. Validating a larger fence would take too long. */
+/**
+ * LIMIT: a fence that names more API groups, resources, namespaces and labels than this is not even validated, which would take too long.
+ * It is far over the quota anyway.
+ */
 const checkedNamesMax = 4 * fenceSpecNamesPerNamespaceMax;
 
 function contentOf(

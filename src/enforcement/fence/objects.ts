@@ -27,7 +27,10 @@ const actions: Readonly<Record<Enforcement, readonly string[]>> = {
 
 export const fencePolicyNamePrefix = 'lockwarden-fence-';
 
-/** The name of a fence's policy. Fence names have no dots, so binding names with a `.N` suffix cannot collide with it. */
+/**
+ * The name of a fence's admission policy. Fence names have no dots, so the `.N` suffix of its further bindings cannot collide with another
+ * fence's name.
+ */
 export function fenceAdmissionPolicyNameOf({
   namespace,
   name,
@@ -37,18 +40,24 @@ export function fenceAdmissionPolicyNameOf({
 
 const conditionName = 'another-pod-holds-the-lock';
 
-/** Recognises the admission policy of a fence by its name or its content, because labels may have been replaced on the way into the cluster. */
+/**
+ * Whether an admission policy enforces a fence. It is recognised by its name or its match condition, because a deployment tool may have
+ * replaced its labels.
+ */
 export function isFencePolicy(policy: AdmissionPolicy): boolean {
   if ((policy.metadata?.name ?? '').includes(fencePolicyNamePrefix)) return true;
   return (policy.spec?.matchConditions ?? []).some((each) => each.name === conditionName);
 }
 
-/** The policy and its bindings, the policy first. Equal fences give equal objects. */
+/** Builds the admission policy of a fence and its bindings, the policy first. Equal fences give equal objects. */
 export function fencePolicyAndBindings(fence: LockFence): readonly AdmissionObject[] {
   return fenceObjectsWithExpiredRenewTime(fence, undefined);
 }
 
-/** The policy and bindings of a fence, which reject nobody for as long as the lock has the renew time `expiredRenewal`. */
+/**
+ * Builds the admission policy and bindings of a fence. They reject nobody for as long as the lock has the renew time `expiredRenewal`,
+ * whose lease is known to have expired.
+ */
 export function fenceObjectsWithExpiredRenewTime(
   fence: LockFence,
   expiredRenewal: string | undefined,
@@ -81,12 +90,17 @@ function policyOf(fence: LockFence, expiredRenewal: string | undefined): Admissi
   });
 }
 
-/** Whether an entry of the fence selects namespaces or labels. Each entry then needs a binding of its own. */
+/**
+ * Whether any item of the fence's `writes` list selects namespaces or labels. Each item then needs an admission policy binding of its own.
+ */
 export function hasNamespaceOrLabelSelectors({ writes }: LockFence): boolean {
   return writes.some(({ namespaces, objects }) => (namespaces ?? objects) !== undefined);
 }
 
-/** One binding, or one per entry if any has selectors. The API server applies those before it evaluates any expression. */
+/**
+ * The admission policy bindings of a fence: one, or one for each item of `writes` if any has selectors. The API server applies a binding's
+ * selectors before it evaluates any CEL.
+ */
 function bindingsOf(fence: LockFence): readonly AdmissionPolicyBinding[] {
   const { namespace, lock, writes, enforcement = 'Deny' } = fence;
   const policyName = fenceAdmissionPolicyNameOf(fence);
@@ -110,7 +124,7 @@ function ruleOf({ apiGroups = [''], resources }: FencedResourceRule): ResourceRu
   return {
     apiGroups,
     apiVersions: ['*'],
-    // The API server rejects a rule in which one name covers another.
+    // The API server rejects a resource rule in which a wildcard covers another listed name, so a wildcard replaces the whole list.
     resources: resources.includes('*')
       ? ['*/*']
       : [...new Set(resources)].flatMap((each) => [each, `${each}/*`]),
@@ -119,7 +133,7 @@ function ruleOf({ apiGroups = [''], resources }: FencedResourceRule): ResourceRu
   };
 }
 
-/** Every candidate must be able to take the lock, record Events and get a token. */
+/** The resources that no fence covers, because every candidate must be able to take the lock, record Events and get a token. */
 const neverProtected = [
   { apiGroups: ['coordination.k8s.io'], resources: ['leases', 'leasecandidates'] },
   { apiGroups: ['', 'events.k8s.io'], resources: ['events'] },

@@ -2,7 +2,10 @@
 import { selectorMatches } from '../../policy/selector.ts';
 import { fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
 
-/** Whether the fences have entries for the same resources, for which `counts` is true. */
+/**
+ * Whether two fences cover some of the same resources. Only pairs of items from their `writes` lists for which `counts` returns true are
+ * considered.
+ */
 export function fencesOverlap(
   one: LockFence,
   other: LockFence,
@@ -11,7 +14,10 @@ export function fencesOverlap(
   return one.writes.some((a) => other.writes.some((b) => overlap(a, b) && counts(a, b)));
 }
 
-/** Whether two fences with different locks protect the same writes of the same pods. If two pods lead, both are then rejected. */
+/**
+ * Whether two fences with different locks cover the same writes of the same workload. If different pods hold the two locks, the writes of
+ * both pods are rejected.
+ */
 export function fencesConflictOverSameWrites(one: LockFence, other: LockFence): boolean {
   return (
     candidatesOf(one) === candidatesOf(other) &&
@@ -26,7 +32,7 @@ const candidatesOf = (fence: LockFence): string =>
 const selectsAllOf = (wide: FencedResourceRule, narrow: FencedResourceRule): boolean =>
   selectorMatches({ matchLabels: wide.objects }, narrow.objects ?? {});
 
-/** Whether both entries cover some of the same resources, whatever their labels. */
+/** Whether two items of fences' `writes` lists cover some of the same resources in the same namespaces, whatever their label selectors. */
 function overlap(a: FencedResourceRule, b: FencedResourceRule): boolean {
   const intersect = (some?: readonly string[], others?: readonly string[]): boolean =>
     some === undefined || others === undefined || some.some((each) => others.includes(each));

@@ -1,4 +1,4 @@
-/** Parses user-written fences. Never throws: any input gives a fence or at least one fault. */
+/** Parses the LockFences that users have written. Never throws: any input gives a fence or at least one validation error. */
 import { isObject, textAt } from '../../core/locks/json.ts';
 import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
 import type { YamlErrorAtPosition, ErrorAtFieldPath } from '../../text/input/yaml.ts';
@@ -12,7 +12,7 @@ const schema = jsonSchemaOfKind(lockFenceKindDefinition);
 
 export type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly ErrorAtFieldPath[] };
 
-/** The fences of a file, also those in Lists. Other objects are skipped. */
+/** Parses the LockFences in a YAML file, also those inside Lists. Other objects are skipped. */
 export function readFences(
   file: SourceFile,
 ):
@@ -27,11 +27,12 @@ export function readFences(
 export function parseFence(value: unknown): ParsedFence {
   const name = textAt(value, 'metadata', 'name');
   const namespace = textAt(value, 'metadata', 'namespace');
-  // The API server would silently drop unknown fields, which may have been meant to narrow the fence.
+  // Unknown fields are errors, because the API server would silently drop them, and they may have been meant to narrow the fence.
   const faults: ErrorAtFieldPath[] = [...unknownFieldErrors(value, schema)];
   if (textAt(value, 'apiVersion') !== apiVersion)
     faults.push({ path: ['apiVersion'], message: `the version must be \`${apiVersion}\`` });
-  // The name is as restricted as a namespace's, because both become part of the names of the generated objects.
+  // A fence's name must follow the same rules as a namespace's, because both become part of the names of the generated admission policy and
+  // bindings.
   if (!isValidName(name, 'namespace')) {
     const message = 'the name must be 1 to 63 lower-case letters, digits and `-`';
     faults.push({ path: ['metadata', 'name'], message });

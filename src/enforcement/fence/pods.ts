@@ -5,19 +5,25 @@ import {
   randomPodSuffixPattern,
 } from '../../core/pod-names.ts';
 
-/** LIMIT: a host name ends after 63 characters, and identities are made of host names. */
+/** LIMIT: the longest pod name that a fence recognises. Holder identities are made of host names, which are cut after 63 characters. */
 export const podNameLengthMax = 63;
 
 /**
- * Kubernetes cuts a generated name after 58 characters, and then adds the random ones.
+ * Kubernetes cuts the prefix of a generated name after 58 characters, and then appends the random characters.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/storage/names/generate.go (MaxGeneratedNameLength)
  */
 const generatedMax = 58;
 const hashMax = 10;
-/** LIMIT: leaves three characters of the hash. With fewer, the pods of `NAME-cainjector` would look like those of `NAME`. */
+/**
+ * LIMIT: the longest Deployment name whose pods a fence recognises. It leaves three characters of the pod template hash in the pod's name;
+ * with fewer, the pods of `NAME-cainjector` would look like those of `NAME`.
+ */
 export const workloadNameLengthMax = generatedMax - '-'.length - 3;
 
-/** The suffixes of a Deployment's pods. After a long name, the end of the hash and its `-` are cut off. */
+/**
+ * A pattern for what follows a Deployment's name in the names of its pods. After a long name, Kubernetes cuts off the end of the pod
+ * template hash and its `-`.
+ */
 function deploymentSuffix(workload: string): string {
   const room = generatedMax - `${workload}-`.length;
   const isCut = room <= hashMax && workload.length <= workloadNameLengthMax;
@@ -26,31 +32,35 @@ function deploymentSuffix(workload: string): string {
     : deploymentPodSuffixPattern;
 }
 
-/** Matches the names of the pods of a workload. It matches no pod of a Deployment whose name is longer than `workloadNameMax`. */
+/**
+ * A regular expression for the names of a workload's pods. It matches no pod of a Deployment whose name is longer than
+ * `workloadNameLengthMax`.
+ */
 export function workloadPodNamePattern(workload: string): string {
   return `^${escaped(workload)}-(${deploymentSuffix(workload)}|${randomPodSuffixPattern}|${statefulSetOrdinalPattern})$`;
 }
 
 /**
- * Matches identities that begin with a pod name of the workload. Most clients add nothing, or `_` and a UUID (controller-runtime). Only a
- * Deployment's pod name may be followed by `-`. After others, it could be another workload's name (`operator-0-backup`).
+ * A regular expression for holder identities that begin with a pod name of the workload. Most clients add nothing, or `_` and a UUID
+ * (controller-runtime). Only a Deployment's pod name may be followed by `-`, because after other pod names the result could name another
+ * workload (`operator-0-backup`).
  */
 export function workloadHolderIdentityPattern(workload: string): string {
   return `^${escaped(workload)}-(${deploymentSuffix(workload)}([^a-z0-9]|$)|(${randomPodSuffixPattern}|${statefulSetOrdinalPattern})([^-a-z0-9]|$))`;
 }
 
-/** Whether an identity begins with this pod's name. Mirrors `isOfPod` in expressions.ts. */
+/** Whether a holder identity begins with this pod's name. It must agree with the CEL test `isOfPod` in expressions.ts. */
 export function identityStartsWithPodName(pod: string, identity: string): boolean {
   return identity.startsWith(pod) && !/^[a-z0-9]/.test(identity.slice(pod.length));
 }
 
-/** The workloads that a pod of this name may belong to, shortest name first. */
+/** The names of the workloads that a pod of this name may belong to, shortest first. */
 export function possibleWorkloadNamesOfPod(pod: string): readonly string[] {
   const prefixes = [2, 1].map((suffixes) => pod.split('-').slice(0, -suffixes).join('-'));
   return prefixes.filter((workload) => new RegExp(workloadPodNamePattern(workload)).test(pod));
 }
 
-/** The name of a pod that could be a sibling of this one. */
+/** Makes up the name of another pod of the same workload, by changing the last character. */
 export function madeUpSiblingPodName(pod: string): string {
   return `${pod.slice(0, -1)}${pod.endsWith('2') ? '4' : '2'}`;
 }

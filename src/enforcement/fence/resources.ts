@@ -1,10 +1,10 @@
-/** The resources that the entries of a fence protect. Pure. */
+/** Works out which API resources the `writes` list of a fence covers. Pure. */
 import type { FencedResourceRule } from './api.ts';
 import type { ServedResources, ServedResource } from './served.ts';
 
 /**
- * The resources that no fence protects. Every candidate needs Leases and Events (objects.ts), and the API server exempts admission policies
- * from each other.
+ * A pattern for the resources that no fence can cover. Every candidate needs Leases and Events (objects.ts), and the API server never
+ * applies admission policies to admission policies or their bindings.
  */
 const unprotectable =
   /^(coordination\.k8s\.io\/lease(candidate)?s|(events\.k8s\.io)?\/events|admissionregistration\.k8s\.io\/\w+admissionpolic\w+)$/;
@@ -17,7 +17,7 @@ export interface ProtectedResource extends ServedResource {
   readonly apiGroup: string;
 }
 
-/** The resources of an entry that are known to exist. */
+/** The resources that one item of a fence's `writes` list covers, as far as the API server is known to serve them. */
 export function resourcesProtectedBy(
   { apiGroups = [''], resources }: FencedResourceRule,
   served: ServedResources,
@@ -49,9 +49,9 @@ function group(
 }
 
 /**
- * The resources that are assumed without a cluster: the API groups that have not changed since Kubernetes 1.21, with the subresources that
- * have no labels.
- * SOURCE: https://github.com/kubernetes/kubernetes/tree/master/api/discovery
+ * The resources that are assumed to exist when no cluster can be asked: the API groups that have not changed since Kubernetes 1.21. Of
+ * their subresources, only those whose writes carry no labels are listed.
+ * SOURCE: the discovery documents of Kubernetes: https://github.com/kubernetes/kubernetes/tree/master/api/discovery
  */
 export const builtInResources: ServedResources = new Map([
   [

@@ -1,4 +1,4 @@
-/** Asks the API server which resources the API groups of fences have. */
+/** Asks API discovery which resources exist in the API groups that fences name. */
 import { getApiGroups, getApiResources } from '../../api-server/requests.ts';
 import type { ApiGroupList, ApiResourceList } from '../../api-server/objects.ts';
 import type { KubeClient } from '../../api-server/client.ts';
@@ -15,7 +15,10 @@ export interface ServedResource {
   readonly subresources: readonly string[];
 }
 
-/** The resources of each API group, by name. A group that does not exist has none. A group that is not in the map is not known. */
+/**
+ * The resources that the API server serves, by API group and resource name. A group that does not exist has an empty map. A group that is
+ * missing from the outer map could not be read.
+ */
 export type ServedResources = ReadonlyMap<string, ReadonlyMap<string, ServedResource>>;
 
 /**
@@ -28,7 +31,8 @@ export async function readServedResources(
   signal?: AbortSignal,
 ): Promise<ServedResources> {
   const groups = new Set(fences.flatMap(({ writes }) => writes.flatMap(({ apiGroups = [''] }) => apiGroups)));
-  // Only groups that exist are asked for, so that invented names cause no requests.
+  // The list of API groups is read first, and only groups in it are asked for their resources, so that made-up group names in a fence cause
+  // no requests.
   const index = [...groups].some((group) => group !== '')
     ? await getApiGroups(client, { signal }).catch(nullIfFailed)
     : null;
@@ -41,7 +45,8 @@ export async function readServedResources(
     );
     if (!lists.every((list) => Array.isArray(list?.resources))) continue;
     const resources = versions.flatMap((each, position) => resourcesIn(lists[position] ?? {}, each));
-    // The preferred version comes first, and wins.
+    // Discovery lists a group's preferred version first. The list is reversed, so that this version wins for a resource that several
+    // versions serve.
     served.set(group, new Map(resources.toReversed().map((each) => [each.name, each])));
   }
   return served;
@@ -52,7 +57,7 @@ function nullIfFailed(error: unknown): null {
   throw error;
 }
 
-/** The API versions of a group; null if they are not known. */
+/** The versions of an API group; empty if the group does not exist, and null if discovery has failed. */
 function versionsOf(group: string, index: ApiGroupList | null): readonly string[] | null {
   if (group === '') return ['v1'];
   if (index?.groups == null) return null;

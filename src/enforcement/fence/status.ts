@@ -1,4 +1,4 @@
-/** The `Ready` condition of a LockFence. Pure. */
+/** Builds the `Ready` condition in the status of a LockFence. Pure. */
 import type { Enforcement } from '../../core/reasons.ts';
 import {
   describeFenceProtectionGap,
@@ -14,7 +14,7 @@ export interface ReadyCondition {
   readonly message: string;
 }
 
-/** The reasons for which a fence gets no admission policy of its own. */
+/** The reasons of a LockFence's `Ready` condition that mean that lockwarden has written no admission policy for its current spec. */
 export const notReadyReasonsWithoutPolicy: readonly string[] = [
   'Invalid',
   'Refused',
@@ -22,7 +22,10 @@ export const notReadyReasonsWithoutPolicy: readonly string[] = [
   'AppliedByHand',
 ];
 
-/** LIMIT: a condition's message needs only the first errors. The API server rejects one over 32 KiB, which would block the other fences. */
+/**
+ * LIMIT: the message of a fence's `Ready` condition is cut to this length; the first errors are enough. The API server rejects a message
+ * over 32 KiB, and that error would keep the other fences from being reconciled.
+ */
 const messageMax = 1_024;
 
 export function notReadyCondition(reason: string, message: string): ReadyCondition {
@@ -43,7 +46,7 @@ const effects: Readonly<Record<Enforcement, string>> = {
 const impersonationUnchecked =
   'whether its ServiceAccount may impersonate was not checked: lockwarden may not create SubjectAccessReviews, or got no answer';
 
-/** The condition of a fence whose admission policy is stored. `isHeld` is false only if the lock is known to be free or missing. */
+/** The `Ready` condition of a fence whose admission policy is stored. `isHeld` is false only if the lock is known to be free or missing. */
 export function readyConditionOf(
   fence: FenceWithStoredPolicyValues,
   facts: ClusterStateForFence,
@@ -53,7 +56,7 @@ export function readyConditionOf(
   const sentences = gaps.map(describeFenceProtectionGap);
   const [widest] = gaps;
   if (widest?.isFault === true) return notReadyCondition(widest.kind, sentences.join('; '));
-  // A fence is often applied before its workload, and scripts wait for it. So a free lock is no fault.
+  // A fence whose lock is free still counts as ready, because a fence is often applied before its workload, and scripts wait for `Ready`.
   const idle = isHeld ? [] : [`it rejects nobody until somebody holds lease/${fence.lock}`];
   const isLive = isHeld && widest?.kind !== 'LockRunOut';
   const effect = isLive ? effects[fence.enforcement ?? 'Deny'] : 'the fence is applied';

@@ -1,32 +1,38 @@
-/** Suggests the entries of a fence from the observed writes of its candidates, and gives the reasons. Pure. */
+/**
+ * Suggests which resources a fence should cover, from the writes of the election's candidates in an audit log, and explains each choice.
+ * Pure.
+ */
 import { joinAsEnglishList } from '../../text/print/words.ts';
 import { describeResource, canFenceProtectResource } from './resources.ts';
 import { suggestFenceForResources, isBuiltInApiGroup, type FenceProposal } from './suggested-entries.ts';
 
-/** A write that a candidate made or tried. */
+/** A write to some resource that a candidate of the election made or tried. */
 export interface CandidatePodWrite {
   readonly pod: string;
-  /** The pod's role at the time of the write. A pod that has not yet tried to take the lock is a standby too. */
+  /** The pod's role in the election at the time of the write. A pod that has not yet tried to take the lock is a standby too. */
   readonly role: 'holder' | 'former holder' | 'standby';
   readonly apiGroup: string;
   readonly resource: string;
   readonly place: 'own namespace' | 'other namespace' | 'cluster';
-  /** The result of the write. `conflict` includes AlreadyExists. `attempt` is a dry run, or got any other error. */
+  /** The result of the candidate's write. `conflict` includes AlreadyExists. `attempt` means a dry run, or any other error. */
   readonly outcome: 'stored' | 'conflict' | 'attempt';
 }
 
-/** What the candidates did with one resource. */
+/** How the candidates of an election wrote one resource: in which namespaces, and whether a former holder or a standby did so. */
 interface Use {
   readonly name: string;
   readonly apiGroup: string;
   readonly resource: string;
-  /** Where present and former holders wrote the resource. */
+  /** Where present and former holders wrote the resource: in the lock's namespace, in another one, or at cluster scope. */
   readonly places: ReadonlySet<CandidatePodWrite['place']>;
   readonly late: CandidatePodWrite | undefined;
   readonly standby: CandidatePodWrite | undefined;
 }
 
-/** Programs keep the certificates of their webhooks in these resources, and often renew them in every pod. */
+/**
+ * A pattern for the resources in which operators keep the certificates of their webhooks. Standby pods often renew those too, so fencing
+ * them is risky.
+ */
 const certificates =
   /^(secrets$|\w+webhookconfigurations\.admissionregistration\.|customresourcedefinitions\.apiextensions\.|apiservices\.apiregistration\.)/;
 
@@ -68,7 +74,8 @@ function usesOf(writes: readonly CandidatePodWrite[]): readonly Use[] {
   const byName = Map.groupBy(protectable, ({ apiGroup, resource }) => describeResource(apiGroup, resource));
   return [...byName].map(([name, each]) => {
     const { apiGroup = '', resource = '' } = each[0] ?? {};
-    // A failed attempt does not show that the resource exists, and a fence with an unknown resource is not ready.
+    // Dry runs and failed writes, other than conflicts, are not counted: they do not show that the resource exists, and a fence that names
+    // an unknown resource is not `Ready`.
     const work = each.filter(({ role, outcome }) => role !== 'standby' && outcome !== 'attempt');
     const late = each.find(({ role }) => role === 'former holder');
     const standby = each.find(({ role }) => role === 'standby');
@@ -77,8 +84,8 @@ function usesOf(writes: readonly CandidatePodWrite[]): readonly Use[] {
 }
 
 /**
- * Whether to limit an entry to the lock's namespace. Many other clients write built-in resources, and a fence slows down every write that
- * it covers.
+ * Whether the suggested fence covers a resource only in the lock's namespace. That is so for built-in resources that the holders wrote only
+ * there, because many other clients write those, and a fence slows down every write that it covers.
  */
 function isNarrow({ apiGroup, places }: Use): boolean {
   return isBuiltInApiGroup(apiGroup) && places.size === 1 && places.has('own namespace');
@@ -102,7 +109,7 @@ function lateNote({ name, late }: Use): readonly string[] {
   ];
 }
 
-/** Says where the fence is narrower or wider than the user may expect. */
+/** Notes that tell the user where the suggested fence covers less or more than they may expect. */
 function reachNotes(namespace: string, fenced: readonly Use[]): readonly string[] {
   const note = (applies: (use: Use) => boolean, text: (names: string) => string): readonly string[] => {
     const names = fenced.filter(applies).map(({ name }) => name);

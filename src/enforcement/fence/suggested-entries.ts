@@ -1,30 +1,33 @@
-/** Turns a list of resources into the entries of a suggested fence, within the limits of a fence. Pure. */
+/** Turns a list of resources into the `writes` list of a suggested fence, within the size limits of a LockFence. Pure. */
 import { joinAsEnglishList } from '../../text/print/words.ts';
 import { fenceSpecListMaxItems, type FencedResourceRule } from './api.ts';
 import { countNamesInFenceSpec, fenceSpecNamesPerNamespaceMax } from './limits.ts';
 
 export interface FenceProposal {
   readonly writes: readonly FencedResourceRule[];
-  /** Which resources were narrowed or omitted, and why. */
+  /** Sentences for the user that say which resources the suggested fence narrows or omits, and why. */
   readonly notes: readonly string[];
 }
 
 export interface ResourceToFence {
   readonly apiGroup: string;
   readonly resource: string;
-  /** Narrows the entry to this namespace. */
+  /** If set, the suggested fence covers the resource only in this namespace. */
   readonly onlyIn?: string;
 }
 
-/** The groups of Kubernetes itself. Other groups that end in `.k8s.io`, such as that of the Gateway API, come from CRDs. */
+/**
+ * A pattern for the API groups that are built into Kubernetes. Other groups that end in `.k8s.io`, such as that of the Gateway API, come
+ * from CRDs.
+ */
 const builtIn =
   /^([^.]*|(admissionregistration|apiextensions|apiregistration|authentication|(rbac\.)?authorization|certificates|coordination|discovery|events|\w+\.apiserver|networking|node|resource|scheduling|storage|storagemigration)\.k8s\.io)$/;
 
 export const isBuiltInApiGroup = (apiGroup: string): boolean => builtIn.test(apiGroup);
 
 /**
- * The entries of a fence for these resources. They name each resource if all fit; otherwise custom API groups are covered as a whole,
- * except those in `exactGroups`.
+ * Builds the `writes` list of a fence for these resources. It names each resource if all fit; otherwise it covers custom API groups with
+ * `*`, except those in `exactGroups`.
  */
 export function suggestFenceForResources(
   wanted: readonly ResourceToFence[],

@@ -1,27 +1,31 @@
 /**
- * How large a review may be before it is parsed. Parsing is synchronous, so anyone who can reach the port could otherwise stall every other
- * admission call with one body: 7 MB of opening brackets keep JSON.parse busy for two seconds, the same bytes as one string for fifty
- * milliseconds. The cost depends on the number of values, and values can be counted fast.
+ * Limits the size of an AdmissionReview before it is parsed. Parsing is synchronous, so anyone who can reach the port could otherwise stall
+ * every other admission request with one body: 7 MB of opening brackets keep JSON.parse busy for two seconds, the same bytes as one string
+ * for fifty milliseconds. The cost depends on the number of JSON values, which can be counted fast.
  */
 
 /**
- * LIMIT: the largest review that an API server can send about an object that it can store. etcd takes 1.5 MiB a request
- * (`--max-request-bytes`), stored as protobuf; a review holds the object twice, as JSON, in which Go writes each of `<`,
- * `>` and `&` in six bytes: 2 x 1.5 MiB x 6 = 18 MiB, and 2 MiB for keys, user and options. The customary 7 MiB (twice
- * the 3 MiB of a request body, and one) would leave a lock padded with such characters impossible to judge, and so
- * either impossible to protect or impossible to repair.
+ * LIMIT: the largest AdmissionReview that an API server can send about an object that it can store. etcd takes 1.5 MiB a request
+ * (`--max-request-bytes`), stored as protobuf. An AdmissionReview holds the object twice, as JSON, in which Go writes each of `<`, `>` and
+ * `&` in six bytes: 2 x 1.5 MiB x 6 = 18 MiB, and 2 MiB for keys, user and options. With the customary 7 MiB (twice the 3 MiB of a request
+ * body, plus one), writes to a lock padded with such characters could not be checked, so the lock could either not be protected or not be
+ * repaired.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/server/config.go (MaxRequestBodyBytes)
- * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/runtime/serializer/json/json.go (doEncode: encoding/json, which escapes for HTML)
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/runtime/serializer/json/json.go (doEncode: encoding/json, which
+ * escapes for HTML)
  */
 export const reviewBytesMax = 20 * 1024 * 1024;
 
 /**
- * LIMIT: a thousand managedFields entries, before and after, are 40,000 values, and Endpoints with 5,000 addresses
- * 80,000. Twice that parses in about 100 ms at worst (as many different keys), and takes some 15 MB.
+ * LIMIT: the most JSON values in an AdmissionReview. A thousand managedFields entries in the old and new object are 40,000 values, and
+ * Endpoints with 5,000 addresses 80,000. Twice that parses in about 100 ms at worst (all keys different), and takes some 15 MB.
  */
 export const admissionReviewJsonValuesMax = 160_000;
 
-/** LIMIT: every body of up to this many bytes parses within 20 ms whatever it holds, so it is not worth counting. */
+/**
+ * LIMIT: the JSON values of a request body up to this size are not counted before parsing, because it parses within 20 ms whatever it
+ * holds.
+ */
 export const bytesParsedWithoutValueCountMax = 64 * 1024;
 
 const quote = 0x22;
@@ -31,8 +35,8 @@ const openBracket = 0x5b;
 const openBrace = 0x7b;
 
 /**
- * LIMIT: starting a native `indexOf` costs as much as looping over this many bytes. They are scanned in a loop before each `indexOf`, so
- * short strings and escapes cost at most twice as much as with a plain loop.
+ * LIMIT: the search for the end of a JSON string loops over this many bytes before it calls the native `indexOf`, whose start costs as
+ * much. So short strings and escapes cost at most twice as much as with a plain loop.
  */
 const loopBytes = 64;
 
@@ -54,7 +58,7 @@ export function hasMoreJsonValuesThan(json: Buffer, max: number): boolean {
   return false;
 }
 
-/** The index of the closing quote of the string whose text begins at `start`; `json.length` if there is none. */
+/** The index of the closing quote of the JSON string whose text begins at `start`; `json.length` if there is none. */
 function endOfString(json: Buffer, start: number): number {
   let searchFrom = start + loopBytes;
   for (let at = start; at < json.length; at++) {
@@ -71,7 +75,7 @@ function endOfString(json: Buffer, start: number): number {
   return json.length;
 }
 
-/** Whether the byte at `at` is escaped. `start` is an unescaped position in the same string. */
+/** Whether a backslash escapes the byte at `at` in a JSON string. `start` is an earlier, unescaped position in the same string. */
 function isEscaped(json: Buffer, start: number, at: number): boolean {
   let backslashes = 0;
   while (at - backslashes > start && json[at - backslashes - 1] === backslash) backslashes++;

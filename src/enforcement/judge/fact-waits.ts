@@ -1,6 +1,7 @@
 /**
- * Lets a review wait for a watch event or a shared fact that is on its way (`core/missing.ts`). Each change of the lock's memory wakes it.
- * All waits of a review, with its pod lookup, share one deadline.
+ * Lets an admission request wait briefly for a watch event, or for news about the lock from another replica, that could change the decision
+ * (`core/missing.ts`). Each change of what the replica knows about the lock wakes the request. All waits of a request, and its pod lookup,
+ * share one deadline.
  */
 import { admissionLookupDeadlineMs } from '../../api-server/holder-processes.ts';
 import type { MonotonicClock, Sleep } from '../../runtime/ports.ts';
@@ -15,11 +16,15 @@ import {
 import type { MonotonicMs } from '../../core/time.ts';
 import type { LockMemories } from './lock-memories.ts';
 
-/** LIMIT: a shared fact often leads to a pod lookup, which needs the last 100 ms of the deadline. */
+/**
+ * LIMIT: how long an admission request waits for a watch event or for news from another replica. Such news often leads to a lookup of the
+ * holder's pod, which needs the last 100 ms of the shared deadline.
+ */
 const waitMs = admissionLookupDeadlineMs - 100;
 /**
- * LIMIT: a review that waits keeps its body and its connection. One namespace gets a sixteenth of the room for bodies (`requestLimits`), and
- * at most 128 of the 1,000 connections. Its further reviews are decided at once.
+ * LIMIT: the total size of one namespace's admission requests that may wait for a watch event or for other replicas; further ones are
+ * decided at once. A waiting request keeps its body and its connection, so a namespace gets a sixteenth of the memory for bodies
+ * (`requestLimits`), and at most 128 of the 1,000 connections.
  */
 const namespaceBytesMax = 4 * 1024 * 1024;
 const reviewBytesMin = namespaceBytesMax / 128;
@@ -33,14 +38,17 @@ export interface LockUpdateWaiterDependencies {
 }
 
 export interface PendingAdmissionRequest extends DecisionInputs {
-  /** When the review arrived. */
+  /** When the admission request arrived, on the monotonic clock. */
   readonly at: MonotonicMs;
   readonly bytes: number;
 }
 
 export class LockUpdateWaiter {
   readonly #ports: LockUpdateWaiterDependencies;
-  /** The size of the waiting reviews, by namespace. There is no common limit, because one tenant could use that up. */
+  /**
+   * The total size of the admission requests that are waiting, by namespace. There is no limit for all namespaces together, because one
+   * tenant could use that up.
+   */
   readonly #bytes = new Map<string, number>();
 
   constructor(ports: LockUpdateWaiterDependencies) {
@@ -48,7 +56,8 @@ export class LockUpdateWaiter {
   }
 
   /**
-   * Resolves once the watch event or shared fact that the review needs has arrived, or the time is up. Null if the review does not wait.
+   * Resolves once the watch event, or the news from another replica, that an admission request needs has arrived, or the time is up. Null
+   * if the request does not wait.
    */
   untilKnown(review: PendingAdmissionRequest): Promise<void> | null {
     if (this.#missing(review) === null) return null;
@@ -56,8 +65,8 @@ export class LockUpdateWaiter {
   }
 
   /**
-   * Delays the answer to a deletion by somebody other than the holder, until the other replicas have heard of that holder
-   * (`deletionDelayMs`). Null if the answer does not wait.
+   * Delays the answer to a lock's deletion by somebody other than its new holder, until the other replicas have had time to learn of that
+   * holder (`deletionResponseDelayMs`). Null if no delay is needed.
    */
   untilSpread(review: PendingAdmissionRequest, decision: Decision): Promise<void> | null {
     const { memories, clock, sleep } = this.#ports;
@@ -68,7 +77,7 @@ export class LockUpdateWaiter {
     return leftMs > 0 ? this.#ifRoom(review, () => sleep(leftMs, new AbortController().signal)) : null;
   }
 
-  /** The time that the review has left for a lookup. */
+  /** The time that an admission request has left for looking up the holder's pod. */
   leftMs({ at }: PendingAdmissionRequest): number {
     return Math.max(1, at + admissionLookupDeadlineMs - this.#ports.clock.monotonicMs());
   }
@@ -92,8 +101,8 @@ export class LockUpdateWaiter {
       const [missing, uid] = [missingNow(), shownUid()];
       if (missing === null) known.abort();
       if (missing !== 'deletion' || uid === askedFor) return;
-      // Some clients try for a lock by creating it, although it exists. No watch event will come then, so the API server is asked whether
-      // the lock is still there.
+      // Some clients try to acquire a lock by creating it, although it exists. No deletion event will come then, so the API server is asked
+      // whether the lock is still there, which ends the wait.
       askedFor = uid;
       void exists(write.lock).then((isThere) => {
         if (isThere && shownUid() === uid) known.abort();

@@ -1,4 +1,4 @@
-/** Handles one admission request: converts it to a lock write, judges it, reports the decision and builds the answer. */
+/** Handles one admission request: reads it as a write to a lock, decides on the write, reports the decision and builds the response. */
 import { isWarnOnlyCanaryTakeover, canaryWouldRejectWarning } from '../../core/canary.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockWrite } from '../../core/lock.ts';
@@ -14,16 +14,19 @@ import {
 } from './response.ts';
 import type { AdmissionRequest } from './review.ts';
 
-/** Answers one review, synchronously if possible. It is never cancelled, so slow operations need their own timeouts. */
+/** Answers one admission request, synchronously if possible. A call is never cancelled, so slow operations need their own timeouts. */
 export type AdmissionRequestHandler = (
   request: AdmissionRequest,
   bytes?: number,
 ) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
 
-/** Called with each decision, except for the canary. Must not throw or block. */
+/** Called with each decision on a write, except for the dry runs with which lockwarden tests its own webhook. Must not throw or block. */
 export type DecisionListener = (write: LockWrite, decision: Decision, reviewUid: string) => void;
 
-/** The handler is synchronous unless it must look up a pod, or wait for a fact. It throws or rejects only on a bug, and `app.ts` then answers. */
+/**
+ * Creates the handler of admission requests. It answers synchronously unless it must look up a pod, or wait for a watch event or another
+ * replica. It throws or rejects only on a bug, and `app.ts` then answers the request.
+ */
 export function createAdmissionRequestHandler(
   judge: Judge,
   report?: DecisionListener,
@@ -50,7 +53,10 @@ export function createAdmissionRequestHandler(
   };
 }
 
-/** The key of the audit annotation that says until when a policy test runs on the lock. Only a webhook can write one under its name. */
+/**
+ * The key of the audit annotation that says until when `lockwarden test --cluster` stages thefts on the lock. Clients cannot forge it,
+ * because only a webhook can write audit annotations under its own name.
+ */
 export const policyTestAuditAnnotationKey = 'tested-until';
 
 function withTestMark(review: AdmissionReviewResponse, untilMs: number | null): AdmissionReviewResponse {
@@ -64,8 +70,8 @@ function withTestMark(review: AdmissionReviewResponse, untilMs: number | null): 
 }
 
 /**
- * Answers a review of the canary. An allowed attempt gets a warning, so that the prober can distinguish it from one that never reached
- * lockwarden.
+ * Answers a dry-run theft of the canary Lease, with which lockwarden tests its webhook. If the attempt is allowed, the response has a
+ * warning, so that the sender can tell it from an attempt that never reached the webhook.
  */
 function answerCanary(
   uid: string,

@@ -1,6 +1,7 @@
 /**
- * Wraps the pure decision with state and I/O: gets the facts, decides, checks the holder's process if needed, and records the effect of an
- * allowed write. That check, the read that confirms a first pod, and `fact-waits.ts` are the only waits on the admission path.
+ * Wraps the pure decision on a write with state and I/O: gathers what is known about the lock, decides, looks up the holder's process if
+ * needed, and remembers an allowed write. An admission request waits only for that lookup, for the read that confirms which pod used an
+ * identity first, and in `fact-waits.ts`.
  */
 import type { HolderProcessLookupResult } from '../../api-server/holder-processes.ts';
 import { canaryLeasePolicySettings, isDryRunTakeoverOfCanary } from '../../core/canary.ts';
@@ -26,22 +27,28 @@ export function resolvedProcessLookup(state: HolderProcessState): HolderProcessL
 export interface JudgeDependencies {
   readonly memories: Pick<LockMemories, 'factsFor' | 'admitted' | 'attributed'>;
   readonly monotonicNow: () => MonotonicMs;
-  /** The settings in force for a lock; null: it is excluded. This is synchronous, because policies are cached. */
+  /** The policy settings in force for a lock; null if the lock is excluded. The call is synchronous, because policies are cached. */
   readonly settingsFor: (lock: LockRef) => Settings | null;
-  /** The namespace of the canary, which is judged regardless of `settingsFor`. Default: there is no canary. */
+  /**
+   * lockwarden's own namespace. Dry-run thefts of its test Lease there (the canary) are checked whatever the policies say. If absent, no
+   * Lease is treated as the canary.
+   */
   readonly ownNamespace?: string;
   /**
-   * Whether the write is lockwarden's own, to a lock that it may release early. lockwarden then counts as a member of `releasersGroup`.
-   * Default: false.
+   * Whether lockwarden itself makes this write, to a lock that it may release early. The write is then checked as if it came from the user
+   * group that may release the locks of others (`forcedReleaseUserGroup`). Default: false.
    */
   readonly isReleaser?: (write: LockWrite) => boolean;
-  /** Whether the holder's process still runs. The implementation must limit the duration and number of lookups. */
+  /** Looks up whether the holder's process still runs. The implementation must limit the duration and number of lookups. */
   readonly processOf: (question: HolderProcessLookup, deadlineMs?: number) => HolderProcessLookupResult;
-  /** Reads the shared facts about a lock as they are stored now; null if that took too long. Default: the memory is always up to date. */
+  /**
+   * Reads from the API server what the replicas have published about a lock's holder pods; null if that took too long. If absent, this
+   * replica's own knowledge is taken to be up to date.
+   */
   readonly publishedFacts?: (lock: LockRef, deadlineMs?: number) => Promise<SharedLockFacts | null>;
-  /** Lets reviews wait for the watch or for other replicas. Default: no review waits. */
+  /** Lets admission requests wait for a watch event or for news from other replicas. If absent, no request waits. */
   readonly waits?: LockUpdateWaiter;
-  /** When the mark of a policy test on this lock expires, in Unix milliseconds; null if it has none. */
+  /** Until when `lockwarden test --cluster` has marked this lock as under test, in Unix milliseconds; null if it is not marked. */
   readonly testedUntilMs?: (lock: LockRef) => number | null;
   readonly metrics?: JudgeMetrics;
 }
@@ -71,8 +78,8 @@ export class Judge {
   }
 
   /**
-   * The decision about a write, or null if no settings cover its lock. Synchronous unless a fact is on its way, or the holder's process must
-   * be checked. `bytes` is the size of the review.
+   * Decides on a write; null if its lock is excluded. The result is synchronous unless the replica waits for a watch event or another
+   * replica, or must look up the holder's process. `bytes` is the size of the AdmissionReview.
    */
   judge(given: LockWrite, bytes = 0): Decision | null | Promise<Decision> {
     const { memories, monotonicNow, settingsFor, isReleaser, processOf, waits } = this.#ports;
@@ -106,7 +113,8 @@ export class Judge {
       decision.question.needsConfirmation === true
         ? this.#confirmed(review, soon)
         : soon.then((state) => {
-            // The watch may have caught up during the pod lookup, so an uncertain tombstone is read again.
+            // If it was unsure whether the remembered lease of a deleted or released lock (its tombstone) still applies, that lease is read
+            // again, because the watch may have caught up during the pod lookup.
             const { tombstone } = facts.tombstone?.mayBeOver === true ? memories.factsFor(write, at) : facts;
             return withProcess({ ...facts, tombstone }, state);
           });
@@ -118,7 +126,10 @@ export class Judge {
     });
   }
 
-  /** The facts for the write of a second pod, after the lookup of the first pod and a read of the published facts. */
+  /**
+   * Gathers the inputs for deciding on a write by a second pod with the holder's identity: whether the first pod still runs, and whether
+   * the data that replicas have published confirms that pod as the holder.
+   */
   async #confirmed(
     review: PendingAdmissionRequest,
     process: Promise<HolderProcessState>,
@@ -129,7 +140,8 @@ export class Judge {
       process,
       publishedFacts?.(write.lock, waits?.leftMs(review)),
     ]);
-    // The read or the watch may have shown meanwhile that the lock has passed to another pod.
+    // The replica's knowledge of the lock is read again, because the watch or another replica may have shown meanwhile that the lock has
+    // passed to another pod.
     const facts = memories.factsFor(write, at);
     const uid = facts.bindings.holderPod?.uid;
     const holderProcess = uid === review.facts.bindings.holderPod?.uid ? state : 'unknown';
@@ -142,8 +154,8 @@ export class Judge {
   }
 
   /**
-   * Looks up the holder's pod after an early takeover, and decides again if it has ended. Null if there is no lookup. Without a proof the
-   * decision stands.
+   * For an early takeover, looks up the holder's pod, and decides again if the holder's process has ended. Otherwise the first decision
+   * stands. Null if no lookup is made.
    */
   #forDeadHolder(
     decision: Decision,
@@ -157,15 +169,18 @@ export class Judge {
     if (!this.#lookups.spend(key, at)) return null;
     return lookUp(question).soon.then((state) => {
       if (state !== 'ended' && state !== 'outlived') return decision;
-      // The API server sends the review again after a conflict, and must get the same answer. So an allowed takeover refills the budget of
-      // lookups.
+      // An allowed takeover resets the rate limit on pod lookups, because after a conflict the API server sends the same admission request
+      // again, and must get the same answer.
       const final = decide(write, withProcess(facts, state), settings);
       if (final.outcome === 'Allow' && !write.dryRun) this.#lookups.refill(key);
       return final;
     });
   }
 
-  /** Records a process state that came too late for this write, so that the next step of a theft can still be rejected. */
+  /**
+   * Uses a pod lookup that finished only after the write was allowed, to record who released, shortened or deleted the lock. The second
+   * step of a theft can then still be rejected.
+   */
   #attribute(write: LockWrite, facts: DecisionFacts, settings: Settings): void {
     const { memories, monotonicNow } = this.#ports;
     const attribution = whoEndedLeaseAfterPodLookup(write, facts, settings);

@@ -1,6 +1,6 @@
 /**
- * A replica's table of locks: the only mutable state on the admission path. It takes admitted writes, watch events and shared facts, knows
- * which watches are up to date, and forgets deleted locks.
+ * A replica's in-memory table of what it knows about each lock, from which admission requests are decided. The table takes in allowed
+ * writes, watch events and news from other replicas, tracks which watches are up to date, and forgets deleted locks.
  */
 import type { LeaseEndedBy, WriteEffectOnLockMemory } from '../../core/decision.ts';
 import { isEndedByHolderOrSystem } from '../../core/ending.ts';
@@ -22,35 +22,44 @@ import { LockTable, type LockEntry } from './lock-table.ts';
 import { PauseDetector } from './pauses.ts';
 
 /**
- * LIMIT: room for a cluster of 5,000 nodes, with twenty elections a node and the Leases of the nodes themselves.
- * Beyond it the lock that has been quiet for longest is forgotten, which costs certainty about it, never correctness.
+ * LIMIT: the most locks that a replica remembers: enough for 5,000 nodes, with twenty elections a node and the nodes' own Leases. Beyond
+ * that, the lock that has been unchanged for longest is forgotten, which makes decisions on it less certain, but never wrong.
  */
 const locksMax = 120_000;
-/** LIMIT: the heap that a replica needs for a lock, with its renewals and shared facts (`bench/renewals.ts`). */
+/**
+ * LIMIT: the heap that a replica needs for one lock, including its renewal history and what other replicas report about it. Measured with
+ * `bench/renewals.ts`.
+ */
 const lockBytes = 5_120;
 /**
- * LIMIT: the share of the heap for locks. The rest is for policies, reviews and the names of forgotten locks, and gives the garbage
- * collector room.
+ * LIMIT: the share of the heap that remembered locks may take. The rest is for policies, admission requests and the names of forgotten
+ * locks, and gives the garbage collector room.
  */
 const heapShare = 0.6;
 /**
- * LIMIT: shared facts and locks arrive through different watches, which may be seconds apart. A watch restarts if the API server is silent
- * for a minute.
+ * LIMIT: how long a replica keeps what it has heard about a lock that its watch has not shown. Locks and the news from other replicas
+ * arrive through different watches, which may be seconds apart, and a watch restarts only after a minute of silence.
  */
 const unknownLockGraceMs = 60_000;
 
-/** How many locks a replica remembers. Running out of memory would end all replicas at once, and again after each restart. */
+/**
+ * How many locks a replica may remember with a heap of this size. Running out of memory would crash all replicas at once, and again after
+ * each restart.
+ */
 export function lockCountThatFitsInHeap(heapBytesMax: number): number {
   return Math.min(locksMax, Math.floor((heapShare * heapBytesMax) / lockBytes));
 }
 
 export interface LockMemoriesOptions {
   readonly locksMax?: number;
-  /** Whether a lock is a node's heartbeat Lease. Those have a separate watch, which may never be started. */
+  /**
+   * Whether a lock is the Lease with which a kubelet reports that its node is alive. Those Leases have a separate watch, which may never be
+   * started.
+   */
   readonly isNodeLease?: (lock: LockRef) => boolean;
 }
 
-/** The locks of one watch: those selected by `isNodeLease`, or the remaining ones of a kind. */
+/** The locks that one watch covers: the Leases with which kubelets report that their nodes are alive, or all other locks of one kind. */
 export type LockWatchGroup = LockKind | 'NodeLease';
 
 export class LockMemories<Notes = unknown> extends LockTable<Notes> {
@@ -63,13 +72,13 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   ) => void)[] = [];
   readonly #isNodeLease: (lock: LockRef) => boolean;
   readonly #listed = new Set<LockWatchGroup>();
-  /** Groups whose watch has timed out, so their state may be stale. */
+  /** The groups of locks whose watch has timed out, so that what is remembered about them may be stale. */
   readonly #stale = new Set<LockWatchGroup>();
-  /** Locks that were evicted at `locksMax` and not seen since. They may still exist. */
+  /** The locks that were evicted because the table was full, and have not been seen since. They may still exist. */
   readonly #evicted = new Set<string>();
-  /** Includes every entry without a stored lock, so that `sweep` need not visit the others. */
+  /** Contains every remembered lock whose object does not exist, so that the periodic cleanup need not visit the other locks. */
   readonly #absent = new Set<LockEntry<Notes>>();
-  /** By lock: the reviews that wait for a change of its memory. */
+  /** By lock: the callbacks of the admission requests that are waiting for news about that lock. */
   readonly #followers = new Map<string, Set<() => void>>();
 
   constructor(options: LockMemoriesOptions = {}) {
@@ -77,17 +86,26 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     this.#isNodeLease = options.isNodeLease ?? ((): boolean => false);
   }
 
-  /** `listener` is called when a write that was judged here is confirmed as stored, with all of this replica's facts about the lock. */
+  /**
+   * Registers the listener that shares this replica's knowledge with the other replicas. It is called when the watch confirms a write that
+   * this replica allowed, with all that this replica has itself seen of the lock's holder pods and deletion.
+   */
   onFacts(listener: (lock: LockRef, facts: SharedLockFacts) => void): void {
     this.#onFacts = listener;
   }
 
-  /** Passes everything that is known about a lock, also from other replicas, to the listener of `onFacts`. */
+  /**
+   * Hands everything that is known about a lock's holder pods and deletion, also from other replicas, to the listener that publishes it to
+   * the other replicas.
+   */
   publishAgain(lock: LockRef): void {
     this.#onFacts(lock, this.memoryOf(lock).known);
   }
 
-  /** `listener` gets the old and new state on each change of a lock (null: none). It must be fast, because it runs on each renewal. */
+  /**
+   * Registers a listener that gets a lock's old and new stored state on each change (null: no object). The listener must be fast, because
+   * it runs on each renewal.
+   */
   onShown(
     listener: (lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null) => void,
   ): void {
@@ -98,7 +116,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     for (const listener of this.#shownListeners) listener(lock, before, after);
   }
 
-  /** Calls `listener` after each change of one lock's memory, until the returned function is called. */
+  /** Calls `listener` after each change of what the replica knows about one lock, until the returned function is called. */
   follow(lock: LockRef, listener: () => void): () => void {
     const key = describeLock(lock);
     const listeners = this.#followers.get(key) ?? new Set();
@@ -108,32 +126,41 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     };
   }
 
-  /** Whether the memory of a lock follows its watch, so that a missing event can be expected soon. */
+  /** Whether the lock's watch is running and up to date, so that an event that has not arrived yet can be expected soon. */
   isWatched(lock: LockRef): boolean {
     return (
       this.#listed.has(this.#groupOf(lock)) && !this.isStale(lock) && !this.#evicted.has(describeLock(lock))
     );
   }
 
-  /** Every lock that exists as far as is known. A caller may pause between two locks: one that is renewed meanwhile does not come twice. */
+  /**
+   * Yields every lock that is known to exist. It iterates over a copy, so a caller may pause between two locks, and a lock that is renewed
+   * meanwhile does not come twice.
+   */
   *locks(): Iterable<LockRef> {
     for (const { lock, memory } of [...this.entries()])
       if ((memory.stored?.state.reading.kind ?? 'none') !== 'none') yield lock;
   }
 
-  /** The stored lock, if it is held and no replica knows which pod wrote its holder. */
+  /** Returns the stored lock if it is held and no replica knows which pod wrote its holder; otherwise null. */
   withUnknownAuthor(lock: LockRef): ObservedStoredLock | null {
     const { stored, known } = this.memoryOf(lock);
     return stored?.holder != null && holderPodsOf(stored, known.asserted).length === 0 ? stored : null;
   }
 
-  /** Records the pod that was found for the holder in `stored`, unless its author has become known meanwhile. */
+  /**
+   * Records the pod that a search by the holder's identity has found, unless the holder has changed, or the pod that wrote it has become
+   * known meanwhile.
+   */
   found(lock: LockRef, stored: ObservedStoredLock, pod: PodRef): void {
     if (this.withUnknownAuthor(lock)?.term === stored.term)
       this.#change(lock, { kind: 'found', stored, pod });
   }
 
-  /** The stored state of every known lock of a kind; null until the kind is listed. It does not wait for the Leases of nodes. */
+  /**
+   * The stored state of every known lock of a kind; null until the first list of that kind is complete. The kubelets' node Leases are
+   * listed separately, and may still be missing.
+   */
   states(kind: LockKind): readonly (readonly [LockRef, LockState])[] | null {
     if (!this.#listed.has(kind)) return null;
     return [...this.entries()].flatMap(({ lock, memory: { stored } }) =>
@@ -141,7 +168,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     );
   }
 
-  /** Records the effect of an allowed write, as of the moment when the write arrived. */
+  /** Remembers a write that the webhook has allowed, dated to the earliest moment at which its admission request may have arrived. */
   admitted(lock: LockRef, effect: WriteEffectOnLockMemory, at: MonotonicMs): void {
     this.#change(lock, { kind: 'admitted', effect, at: this.pauses.earliestArrival(at) });
   }
@@ -151,19 +178,19 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     this.#change(lock, { kind: 'attributed', state, by: attribution, serverNow: this.serverTimeAt(at) });
   }
 
-  /** Handles a deleted namespace, so that its history causes no rejection in a new namespace of the same name. */
+  /** Handles the deletion of a namespace, so that the leases of its former locks cause no rejection in a new namespace of the same name. */
   namespaceDeleted(namespace: string): void {
     const inside = [...this.entries()].filter(({ lock }) => lock.namespace === namespace);
     for (const { lock } of inside) this.#change(lock, { kind: 'namespace deleted' });
   }
 
-  /** Records a state from the watch. `live` is true for an event, and false for a list item. */
+  /** Records the state of a lock as the API server has stored it. `live` is true for a watch event, and false for an item of a list. */
   stored(lock: LockRef, state: LockState, at: MonotonicMs, live: boolean): void {
     const source = live ? 'watch' : 'list';
     this.#change(lock, { kind: 'shown', state, source, at, serverNow: this.serverTimeAt(at) });
   }
 
-  /** The lock's object is gone; `state` is its last one, or null if only its absence was noticed. */
+  /** Records that a lock's object was deleted. `state` is its last state, or null if only its absence was noticed. */
   deleted(lock: LockRef, state: LockState | null, at: MonotonicMs): void {
     this.#evicted.delete(describeLock(lock));
     const entry = this.entryOf(lock) ?? this.touch(lock);
@@ -172,12 +199,18 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     if (ending === null && admitted.length === 0 && learntAt === null) this.#drop(entry);
   }
 
-  /** Adds shared facts from another replica, or from this one before a restart. */
+  /**
+   * Adds what a replica has published about a lock: which pods held it, and who deleted it. The source is another replica, or this one
+   * before a restart.
+   */
   addSharedFacts(lock: LockRef, facts: SharedLockFacts, at: MonotonicMs): void {
     this.#change(lock, { kind: 'shared', facts, at });
   }
 
-  /** Forgets everything newer than `version` about a group, after etcd was restored from a backup. A new list follows. */
+  /**
+   * After etcd was restored from a backup, forgets everything newer than the resource version `version` about the locks of one watch. The
+   * locks are then listed again.
+   */
   restored(group: LockWatchGroup, version: ResourceVersion): void {
     this.#listed.delete(group);
     for (const entry of this.entries()) {
@@ -188,12 +221,15 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     }
   }
 
-  /** Marks the list of a group as complete. */
+  /** Records that the initial list of one watch's locks is complete. */
   listed(group: LockWatchGroup): void {
     this.#listed.add(group);
   }
 
-  /** Sets whether a group's watch is up to date. If not, decisions use only stamps and the writes admitted here. */
+  /**
+   * Sets whether the watch of a group of locks is up to date. While it is not, decisions rely only on the managedFields timestamps in the
+   * request, and on the writes that this replica has allowed.
+   */
   watched(group: LockWatchGroup, isWatched: boolean): void {
     if (isWatched) this.#stale.delete(group);
     else this.#stale.add(group);
@@ -204,7 +240,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     return this.isWatched(lock) && lockMemoryCaughtUpToRequest(this.memoryOf(lock), null, at).stored !== null;
   }
 
-  /** Whether a lock is known not to exist. False for an evicted lock. */
+  /** Whether a lock is known not to exist. False for a lock that was evicted because the table was full. */
   isGone(lock: LockRef): boolean {
     const key = describeLock(lock);
     if (!this.#listed.has(this.#groupOf(lock)) || this.#evicted.has(key)) return false;
@@ -212,14 +248,15 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 
   /**
-   * Forgets deleted locks whose lease must have expired by now, a minute after their last shared fact. Cheap enough to run periodically.
+   * Forgets deleted locks whose lease must have expired by now, but no sooner than a minute after another replica last reported on them.
+   * Cheap enough to run periodically.
    */
   sweep(at: MonotonicMs): void {
     for (const entry of this.#absent) {
       const { lock, memory } = entry;
       if (memory.stored !== null) this.#absent.delete(entry);
       if (memory.stored !== null || !isUnguarded(memory, at, this.serverTimeAt(at))) continue;
-      // The creation of a lock was admitted, and the watch may still show it.
+      // The lock is kept while a recently allowed write, such as its creation, may still appear in the watch.
       if (memory.admitted.some((write) => at - write.at < unknownLockGraceMs)) continue;
       const isSettled = at - (memory.learntAt ?? at) >= unknownLockGraceMs && this.isGone(lock);
       if (memory.learntAt === null || isSettled) this.#drop(entry);
@@ -266,7 +303,10 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 }
 
-/** Whether the lock has no tombstone that still rejects candidates. A tombstone lasts for at most one lease duration. */
+/**
+ * Whether the remembered lease of a deleted lock no longer keeps other candidates from creating the lock again. It does so for at most one
+ * lease duration.
+ */
 function isUnguarded({ ending, known }: LockMemory, at: MonotonicMs, serverNow: Interval | null): boolean {
   if (ending === null) {
     const { attribution = 'system', spentBy = 0 } = known.deleted ?? {};

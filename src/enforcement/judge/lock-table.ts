@@ -1,6 +1,6 @@
 /**
- * The one table of locks, in a replica and in the commands that judge past writes. It has an entry for each lock and an estimate of the API
- * server's clock, and returns the facts for a decision synchronously. It reads no clock and does no I/O.
+ * The in-memory table of what is known about each lock, used by replicas and by the CLI commands that check past writes. It also holds an
+ * estimate of the API server's clock, and returns the inputs for a decision synchronously. It reads no clock and does no I/O.
  */
 import { whoEndedLease } from '../../core/admitted.ts';
 import { wasLockNeverHeld } from '../../core/ending.ts';
@@ -41,7 +41,7 @@ import {
   type FlattenedLockMemory,
 } from './packed-memory.ts';
 
-/** A stored lock, and the observed age of its last renewal. */
+/** A lock's stored state, and how long ago the watch showed its last renewal. */
 export interface ObservedLock {
   readonly state: LockState;
   readonly observation: RenewalObservation;
@@ -49,7 +49,7 @@ export interface ObservedLock {
 
 export class LockEntry<Notes = unknown> {
   readonly lock: LockRef;
-  /** What the owner of the table keeps about the lock. No decision depends on it. */
+  /** Extra data about the lock, for the replica or command that owns this table. No decision on a write depends on it. */
   notes: Notes | null = null;
   #kept: LockMemory | FlattenedLockMemory = emptyLockMemory;
 
@@ -57,12 +57,15 @@ export class LockEntry<Notes = unknown> {
     this.lock = lock;
   }
 
-  /** The lock's memory. Two reads give equal values, but not the same objects: only `term`, `own` and `known` keep their identity. */
+  /**
+   * What is remembered about the lock. Two reads give equal values, but not the same objects: only the fields `term`, `own` and `known` can
+   * be compared with `===`.
+   */
   get memory(): LockMemory {
     return 'stored' in this.#kept ? this.#kept : unflattenLockMemory(this.#kept);
   }
 
-  /** Applies events to the lock's memory, and stores the result once, however many events there are. */
+  /** Updates what is remembered about the lock with these events, and stores the result once, however many events there are. */
   apply(...events: readonly LockMemoryEvent[]): { readonly before: LockMemory; readonly after: LockMemory } {
     const before = this.memory;
     const after = events.reduce(nextLockMemory, before);
@@ -72,7 +75,10 @@ export class LockEntry<Notes = unknown> {
     return { before, after };
   }
 
-  /** A fast path of `apply` for a plain renewal. Returns false if it does not apply (`renewInPlace`). */
+  /**
+   * A fast path of `apply` for an ordinary renewal. Returns false, and changes nothing, if the fast path cannot handle this write
+   * (`applyRenewalInPlace`).
+   */
   renew(state: LockState, since: Interval): boolean {
     return !('stored' in this.#kept) && applyRenewalInPlace(this.#kept, state, since);
   }
@@ -83,7 +89,9 @@ export class LockEntry<Notes = unknown> {
 }
 
 export abstract class LockTable<Notes> {
-  /** The entries by lock. The lock that has gone longest without an event comes first. */
+  /**
+   * The remembered locks, by kind, namespace and name. The lock that has gone longest without an event comes first, and is evicted first.
+   */
   readonly #entries = new Map<string, LockEntry<Notes>>();
   readonly #locksMax: number;
   #clock: ApiServerClockEstimate = unknownApiServerClock;
@@ -97,7 +105,7 @@ export abstract class LockTable<Notes> {
     return this.#entries.size;
   }
 
-  /** Whether the table is full, so that another lock would evict the least recently changed one. */
+  /** Whether the table of locks is full, so that adding another lock would evict the least recently changed one. */
   get isFull(): boolean {
     return this.#entries.size >= this.#locksMax;
   }
@@ -110,25 +118,28 @@ export abstract class LockTable<Notes> {
     return this.#entries.get(describeLock(lock));
   }
 
-  /** The memory that a write to the lock would be judged with, while its watch is up to date. */
+  /** What is remembered about a lock. Decisions on its writes use this while the lock's watch is up to date. */
   memoryOf(lock: LockRef): LockMemory {
     return this.entryOf(lock)?.memory ?? emptyLockMemory;
   }
 
-  /** The stored state of a lock and its observed age; null if the lock is not known to exist. */
+  /** The stored state of a lock, and how long ago the watch showed its last renewal; null if the lock is not known to exist. */
   shown(lock: LockRef, at: MonotonicMs): ObservedLock | null {
     const { stored } = this.memoryOf(lock);
     if (stored === null) return null;
     return { state: stored.state, observation: renewalObservationOf(stored, at, this.#clock.steppedAt) };
   }
 
-  /** The pod that was seen to take a lock for its present holder, or was found for it; null: nobody holds it, or nobody knows. */
+  /**
+   * The pod of a lock's present holder, which was seen to take the lock or was found from the holder's identity. Null if the lock is free
+   * or the pod is unknown.
+   */
   holderPod(lock: LockRef): PodRef | null {
     const { stored, known } = this.memoryOf(lock);
     return stored === null ? null : holderPodOf(stored, known.asserted);
   }
 
-  /** The facts about a write that has arrived at `at`. */
+  /** Gathers what is known about a lock for the decision on a write that has arrived at `at`. */
   factsFor(write: LockWrite, at: MonotonicMs): DecisionFacts {
     const known = this.memoryOf(write.lock);
     const memory =
@@ -145,7 +156,7 @@ export abstract class LockTable<Notes> {
     return namesakes.length === 0 ? facts : { ...facts, namesakes };
   }
 
-  /** Adds a clock sample from the `Date` header of a response. */
+  /** Refines the estimate of the API server's clock with the `Date` header of a response. */
   addClockSample(sample: { sentAt: MonotonicMs; receivedAt: MonotonicMs; dateMs: number }): void {
     this.#clock = withDateHeaderSample(
       this.#clock,
@@ -155,7 +166,10 @@ export abstract class LockTable<Notes> {
     );
   }
 
-  /** Sets the offsets of API servers whose clocks differ; null: they agree. */
+  /**
+   * Sets the range in which the API servers' clocks lie, as offsets from the monotonic clock, while they are known to differ; null if they
+   * agree.
+   */
   setClockSpread(spread: Interval | null): void {
     this.#clock = { ...this.#clock, spread };
   }
@@ -165,10 +179,10 @@ export abstract class LockTable<Notes> {
     return serverTimeAt(this.#clock, at);
   }
 
-  /** Whether the lock may have changed without the table's knowledge. */
+  /** Whether the lock's watch is out of date, so that the lock may have changed without the table's knowledge. */
   protected isStale?(lock: LockRef): boolean;
 
-  /** Gets or creates an entry, and makes it the last to be evicted. */
+  /** Gets or creates the table entry of a lock, and makes it the last to be evicted. */
   protected touch(lock: LockRef): LockEntry<Notes> {
     const key = describeLock(lock);
     const entry = this.#entries.get(key) ?? new LockEntry<Notes>(lock);
@@ -181,14 +195,14 @@ export abstract class LockTable<Notes> {
     this.#entries.delete(describeLock(lock));
   }
 
-  /** The least recently changed entry, if the table has too many. */
+  /** The table entry to evict, which is the least recently changed one; undefined unless the table has too many locks. */
   protected surplus(): LockEntry<Notes> | undefined {
     return this.size > this.#locksMax ? this.#entries.values().next().value : undefined;
   }
 
   /**
-   * The ConfigMap and Endpoints locks with a Lease's name. It omits one that the same holder has just taken, or that was just deleted,
-   * because the watch may not have shown that yet.
+   * The ConfigMap and Endpoints locks that have the same name as the Lease being written. A lock that the Lease's new holder has just
+   * taken, or that was just deleted, is omitted, because the watch may not have shown that yet.
    */
   #namesakesOf({ lock, after }: LockWrite, at: MonotonicMs): readonly SameNamedLockOfOtherKind[] {
     return annotationLockKinds.flatMap((kind) => {

@@ -1,4 +1,4 @@
-/** Summarizes the observed state of a lock: its holder, whether its lease has expired, and its policies. Pure. */
+/** Summarizes a lock for display: its holder, whether its lease has expired, and its policies. Pure. */
 import { expiryOf, isLeaseWithDurationAndTime, type Expiry } from '../../core/expiry.ts';
 import type { RenewalObservation } from '../../core/facts.ts';
 import type { LockRef, LockState } from '../../core/lock.ts';
@@ -10,24 +10,35 @@ import type { EffectivePolicy } from '../../policy/effective.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { printable } from '../../text/print/text.ts';
 
-/** Whether the lease has expired. `doubt`: the evidence does not say. */
+/**
+ * The state of a lock's lease. `untimed`: it has no duration or renew time. `doubt`: the known times do not show whether it has expired.
+ */
 type LeaseState = 'free' | 'untimed' | 'live' | 'expired' | 'doubt';
 
-/** Durations are in milliseconds. Unknown or absent values are null. */
+/** A lock as it is shown to users. Durations are in milliseconds, and unknown or absent values are null. */
 export interface LockDisplayState extends LockRef {
   readonly holder: string | null;
   readonly lease: LeaseState;
   /** Bounds on the time since the last renewal, by the API server's clock; `max` is null if there is no upper bound. */
   readonly renewedAgoMs: { readonly min: number; readonly max: number | null } | null;
-  /** The source of `renewedAgoMs`: the observed write, the API server's stamp, or none. */
+  /**
+   * How the time of the last renewal is known: a watch showed the write (`watched`), from the API server's managedFields timestamp
+   * (`stamp`), or not at all (null).
+   */
   readonly evidence: 'watched' | 'stamp' | null;
   readonly leaseDurationMs: number | null;
-  /** The transition count that the clients wrote. */
+  /** The number of leader transitions, as the clients wrote it into the lock. */
   readonly transitions: number | null;
   readonly guarded: boolean;
-  /** The covering policies, most specific last. If empty, the built-in defaults apply, unless `enforcement` is null. */
+  /**
+   * The names of the policies that cover the lock, most specific last. If there are none, the built-in defaults apply, unless the lock is
+   * excluded.
+   */
   readonly policies: readonly string[];
-  /** The enforcement for a premature takeover. `lockwarden explain` shows the other rules. */
+  /**
+   * Whether an early takeover of the lock is rejected, warned of or only audited; null if the lock is excluded. `lockwarden explain` shows
+   * the other rules.
+   */
   readonly enforcement: Enforcement | null;
 }
 
@@ -39,14 +50,17 @@ interface ViewedLock {
   readonly effective: EffectivePolicy | null;
 }
 
-/** LIMIT: identities are host names with a suffix. Longer ones are not meant to be read. */
+/**
+ * LIMIT: holder identities and other names are cut to this length for display. Real identities are host names with a suffix, and much
+ * shorter.
+ */
 const nameMax = 300;
 
 export function printableTruncatedName(name: string): string {
   return printable(name, nameMax);
 }
 
-/** Summarizes a lock for display. `now` bounds the API server's time. */
+/** Summarizes a lock for display. `now` gives the earliest and latest possible value of the API server's clock. */
 export function lockDisplayStateOf(
   { lock, state, observation, effective }: ViewedLock,
   now: Interval | null,
@@ -70,7 +84,10 @@ export function lockDisplayStateOf(
   };
 }
 
-/** The state of a lease. Ignores the tolerance, which only decides whether the lock may be taken. */
+/**
+ * Whether a lease has expired, and its age, for display. The policy's tolerance for slightly early takeovers is ignored, because it only
+ * decides whether the lock may be taken.
+ */
 export function leaseStateAndAgeOf(expiry: Expiry): Pick<LockDisplayState, 'lease' | 'renewedAgoMs'> {
   if (!isLeaseWithDurationAndTime(expiry)) return { lease: expiry.verdict, renewedAgoMs: null };
   const { ageMs, leaseDurationMs } = expiry;

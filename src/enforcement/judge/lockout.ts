@@ -1,4 +1,7 @@
-/** A lockout: lockwarden rejects a candidate, by whichever rule, while no holder is at work. Pure. */
+/**
+ * Detects and reports lockouts. In a lockout, an election has no working leader because lockwarden rejects its candidates, by whichever
+ * rule. Pure.
+ */
 import { z } from 'zod';
 import type { ConfigMap } from '../../api-server/objects.ts';
 import type { Decision } from '../../core/decision.ts';
@@ -11,44 +14,64 @@ import { lockRecordOf } from '../../core/stamps.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { printable } from '../../text/print/text.ts';
 
-/** The name of the ConfigMap in which replicas report lockouts. Each replica has a key with a list of them. */
+/**
+ * The name of the ConfigMap in which replicas report lockouts: locks that have no leader because lockwarden rejects their candidates. Each
+ * replica has a key with its list.
+ */
 export const lockoutsConfigMapName = 'lockwarden-lockouts';
 
-/** A replica logs the first message when a lockout begins and while it lasts, and the second one when it is over. */
+/**
+ * The log messages for a lock that has no leader because lockwarden rejects its candidates: the first while that lasts, and the second when
+ * it is over.
+ */
 export const lockoutMessage = 'lock has no leader because of lockwarden';
 export const lockoutEndMessage = 'lockout ended';
 
-/** LIMIT: candidates try again every few seconds, some only twice a minute. After a longer pause, nobody is waiting any more. */
+/**
+ * LIMIT: a lock stops being reported as leaderless this long after a candidate was last rejected. Candidates try again every few seconds,
+ * some only twice a minute, so after a longer pause nobody is waiting.
+ */
 export const lockoutReportExpiryMs = 90_000;
-/** LIMIT: the longest name of a lock with its namespace and kind. */
+/**
+ * LIMIT: lock and user names in a report of rejected candidates are cut to this length, which fits the longest name of a lock with its
+ * namespace and kind.
+ */
 const textMax = 330;
 
 export const lockoutSchema = z.object({
   lock: z.string(),
-  /** The remaining fields describe the last rejection. */
+  /** The user whose attempt to take the lock was rejected last. The next fields describe the same rejection. */
   requester: z.string(),
   reason: z.string(),
   policy: z.string(),
-  /** When the candidate was last rejected, in Unix milliseconds of the API server. */
+  /** When the candidate was last rejected, in Unix milliseconds by the API server's clock. */
   refusedAtMs: z.number(),
-  /** When a candidate was first rejected. Older replicas write neither this key nor the following ones. */
+  /**
+   * When a candidate for the leaderless lock was first rejected. Earlier lockwarden versions write neither this key nor the following ones.
+   */
   sinceMs: z.number().optional(),
-  /** Whether the candidate would be let in if the lock were free. */
+  /** Whether releasing the lock would let the rejected candidate take it. */
   isReleasable: z.boolean().optional(),
-  /** The last renewal of the holder that keeps the candidate out. A lockout is recognised only some time after it. */
+  /**
+   * The time of the last renewal by the holder whose lease keeps the candidate out. lockwarden notices only some time later that the lock
+   * has no leader.
+   */
   renewedAtMs: z.number().optional(),
 });
 
 export type Lockout = z.infer<typeof lockoutSchema>;
 
-/** What a replica knows about a lock's holder, beside the decision. */
+/** A holder's recent activity, from which a replica tells whether the holder is still working while candidates are rejected. */
 export interface HolderRenewalHistory {
   readonly renewTimes: RecentRenewTimesByHolder;
-  /** For how long candidates have been rejected without any write being stored. */
+  /** For how long candidates have been rejected without any write to the lock being stored. */
   readonly unchangedMs: number;
 }
 
-/** The lockout that a rejection shows. Null unless the write would have given the lock a leader, while it has none. */
+/**
+ * Builds the report that a lock has no leader because of lockwarden. Null unless the rejected write would have given the lock a leader, and
+ * no holder is working.
+ */
 export function lockoutShownByRejection(
   write: LockWrite,
   decision: Decision,
@@ -80,22 +103,22 @@ export function rejectsCandidate({ dryRun, operation, after }: LockWrite, { outc
 }
 
 /**
- * LIMIT: how long a holder may be silent if the replica has not seen it renew, or half its lease if that is longer. Nearly all holders
- * renew more often, and a lockout is to be reported within a minute.
+ * LIMIT: a holder whose renewal interval is unknown counts as no longer working after this long without a renewal, or after half its lease
+ * if that is longer. Nearly all holders renew more often, and a leaderless lock is to be reported within a minute.
  */
 export const defaultRenewalOverdueAfterMs = 45_000;
 
 /**
- * The silence after which a holder that renews every `gapMs` has missed a renewal, and the usual renew deadline of ten seconds. That is 13
- * s with client-go's defaults.
+ * The time without a renewal after which a holder that renews every `gapMs` counts as no longer working: a missed renewal, plus the usual
+ * renew deadline of ten seconds. That is 13 s with client-go's defaults.
  */
 export function renewalOverdueAfterMs(gapMs: number): number {
   return 1.5 * gapMs + 10_000;
 }
 
 /**
- * Whether a holder may still be at work. An unexpired lease does not prove that, and a deleted lock does not disprove it, because a living
- * holder creates it again.
+ * Whether the lock's holder may still be working as leader. An unexpired lease does not prove that, and a deleted lock does not disprove
+ * it, because a living holder creates the lock again.
  */
 function mayBeLed(
   write: LockWrite,
@@ -112,16 +135,17 @@ function mayBeLed(
     isLeaseWithDurationAndTime(expiry) ? expiry.holder : lockRecordOf(write.before)?.holder,
   );
   if (gapMs !== null) return silentMs < renewalOverdueAfterMs(gapMs);
-  // A lock that none of its writers gives a duration is a mutex, whose holder never renews.
+  // If neither the holder nor the candidate writes a lease duration, the lock is a mutex. Its holder never renews, so missing renewals say
+  // nothing.
   if (expiry.verdict === 'untimed' && lockRecordOf(write.after)?.leaseDurationMs == null) return true;
-  // The holder of a long lease may renew rarely, but does so by the middle of it.
+  // The holder of a long lease may renew rarely, but is expected to do so before half of the lease has passed.
   const halfMs = expiry.verdict === 'live' && !isHidden ? expiry.leaseDurationMs / 2 : 0;
   return silentMs < Math.max(defaultRenewalOverdueAfterMs, halfMs);
 }
 
 /**
- * The longest of the last three gaps between the holder's renewals. One gap says nothing, because client-go renews at once after it has
- * taken a lock.
+ * The longest of the last three intervals between the holder's renewals; null if fewer than two are known. One interval says nothing,
+ * because client-go renews at once after it has taken a lock.
  */
 function renewalGapMs(renewTimes: RecentRenewTimesByHolder, holder: string | null = null): number | null {
   const times = renewTimes.find((each) => each.holder === holder)?.times.slice(-4) ?? [];
@@ -129,7 +153,7 @@ function renewalGapMs(renewTimes: RecentRenewTimesByHolder, holder: string | nul
   return gaps.length < 2 ? null : Math.max(...gaps);
 }
 
-/** The rules that reject nobody once the lock is free. */
+/** The rules that only protect the last holder's lease, and so reject no candidate once the lock is released. */
 const ofLastHolder: readonly string[] = [
   'PrematureTakeover',
   'PrematureRecreation',
@@ -146,12 +170,18 @@ export function ruleProtectsOnlyLastHolder(reason: string): boolean {
   return ofLastHolder.includes(reason);
 }
 
-/** A clause that says that the lock was deleted or shortened, if the reason for the rejection shows it. The lock itself no longer does. */
+/**
+ * A clause to append to the report of a leaderless lock, if the reason for the rejection shows that the lock was deleted or shortened while
+ * it was held. The stored lock does not show that any more.
+ */
 export function describeLockoutOrigin(reason: string): string {
   return reason === 'PrematureRecreation' ? '; the lock was deleted or cut short while it was held' : '';
 }
 
-/** The narrowest command that ends a lockout. A suspension ends any, also one by a rule that is unknown here. */
+/**
+ * The least drastic command that lets rejected candidates take a leaderless lock: releasing the lock if that is enough, or else suspending
+ * lockwarden, which works for any rule.
+ */
 export function commandToEndLockout({ lock, isReleasable }: Pick<Lockout, 'lock' | 'isReleasable'>): string {
   return isReleasable === true
     ? releaseCommandLine(parseLockRef(lock), { force: true })
@@ -159,8 +189,8 @@ export function commandToEndLockout({ lock, isReleasable }: Pick<Lockout, 'lock'
 }
 
 /**
- * Advice for a lockout, as a sentence that ends with the command. A holder that is cut off may still work, and only a person can rule that
- * out.
+ * Advice for a lock that has no leader because lockwarden rejects its candidates, as a sentence that ends with a command. The command is
+ * left to a person, who alone can rule out that a holder that is cut off still works.
  */
 export function lockoutRemedy(lockout: Pick<Lockout, 'lock' | 'isReleasable'>): string {
   const lead =
@@ -170,7 +200,7 @@ export function lockoutRemedy(lockout: Pick<Lockout, 'lock' | 'isReleasable'>): 
   return `${lead}: ${commandToEndLockout(lockout)}`;
 }
 
-/** The lockouts that replicas have reported lately, one for each lock. */
+/** Reads from the replicas' ConfigMap the recent reports of locks that have no leader because of lockwarden, the latest for each lock. */
 export function readLockouts(configMap: ConfigMap | null, nowMs: number): readonly Lockout[] {
   const recent = Object.values(configMap?.data ?? {})
     .flatMap((text = '') => z.array(lockoutSchema).safeParse(parseJson(text)).data ?? [])
@@ -179,7 +209,10 @@ export function readLockouts(configMap: ConfigMap | null, nowMs: number): readon
   return [...new Map(recent.map((each) => [each.lock, each])).values()];
 }
 
-/** The keys of the lockouts' ConfigMap that have no recent report. Replicas that ended during a lockout leave them behind. */
+/**
+ * The keys without a recent report in the ConfigMap of leaderless locks. Replicas that exit while they report such a lock leave their key
+ * behind.
+ */
 export function outdatedLockoutConfigMapKeys(configMap: ConfigMap | null, nowMs: number): readonly string[] {
   return Object.entries(configMap?.data ?? {})
     .filter(

@@ -1,17 +1,26 @@
-/** Limits the pod lookups that early takeovers cause, because a rejected client tries again in a loop. */
+/** Rate-limits the lookups of a holder's pod that early takeovers cause, because a rejected client tries again in a loop. */
 import type { MonotonicMs } from '../../core/time.ts';
 
-/** LIMIT: a client that is rejected now and then always gets a fresh answer. One in a loop learns of a death three seconds late at most. */
+/**
+ * LIMIT: three lookups of a holder's pod at once, and then one every three seconds. A client that is rejected now and then always gets a
+ * fresh answer, and one that retries in a loop learns of the holder's death at most three seconds late.
+ */
 const burst = 3;
 const intervalMs = 3_000;
-/** LIMIT: only locks with a recent early takeover have an entry. If the oldest is dropped, its lock gets another burst. */
+/**
+ * LIMIT: the most locks whose pod lookups are counted. Only locks with a recent early takeover need a count, and a lock whose count is
+ * dropped merely gets another burst of lookups.
+ */
 const keysMax = 10_000;
 
 export class PodLookupRateLimiter {
-  /** For each key, the time at which its budget of lookups is full again. The key that was used last comes last. */
+  /**
+   * For each pair of lock and holder pod, the time at which it has its full burst of pod lookups again. The most recently used key comes
+   * last.
+   */
   readonly #fullAt = new Map<string, number>();
 
-  /** Spends one lookup for `key`. False if none is left. */
+  /** Counts one pod lookup against the rate limit of `key`. Returns false if the limit allows none now. */
   spend(key: string, now: MonotonicMs): boolean {
     const fullAt = Math.max(now, this.#fullAt.get(key) ?? now) + intervalMs;
     if (fullAt > now + burst * intervalMs) return false;
@@ -24,7 +33,7 @@ export class PodLookupRateLimiter {
     return true;
   }
 
-  /** Restores the full budget of lookups for `key`. */
+  /** Resets the rate limit on pod lookups for `key`. */
   refill(key: string): void {
     this.#fullAt.delete(key);
   }

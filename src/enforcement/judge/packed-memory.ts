@@ -1,8 +1,9 @@
 /**
- * The memory of a held lock as one flat record. Nearly all locks are in that state nearly always. As a `LockMemory` it is twenty objects,
- * and each renewal replaces most of them, so the garbage collector would copy them and sweep them up again. Here a renewal changes numbers.
+ * Stores what a replica remembers about a held lock as one flat object, to spare the garbage collector. Nearly all locks are simply held
+ * nearly always. A `LockMemory` is twenty objects, most of which each renewal replaces; in the flat form, a renewal only changes numbers.
  *
- * INVARIANT: `unpackMemory(packMemory(memory))` equals `memory`. This is only a form of storage, and no decision knows of it.
+ * INVARIANT: `unflattenLockMemory(flattenLockMemory(memory))` equals `memory`. This is only a form of storage, and no decision depends on
+ * it.
  */
 import { noAdmittedWrites } from '../../core/admitted.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
@@ -34,8 +35,8 @@ export interface FlattenedLockMemory
 }
 
 /**
- * Flattens the memory of a lock that is simply held. Null in any other state. The result is meant to be assigned to the record that exists
- * already.
+ * Flattens what is remembered about a lock that is simply held, with no deletion or write pending; null in any other state. The result is
+ * meant to be copied into the lock's existing flat object.
  */
 export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | null {
   const { stored, ending, deleter, heldAt, unseenUntil, admitted, own, known, renewTimes, learntAt } = memory;
@@ -46,7 +47,7 @@ export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | nul
   if (record?.renewTime == null || stamp === undefined || latest?.holder !== record.holder) return null;
   if (state.terminating || state.version !== version || record.preferredHolder !== undefined) return null;
   return {
-    // These stay the same while the holder renews.
+    // The following fields stay the same while the holder renews.
     uid: state.uid,
     createdAt: state.createdAt,
     holder: latest.holder,
@@ -67,7 +68,7 @@ export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | nul
     ownsRenewTime: stamp.ownsRenewTime,
     ownsHolder: stamp.ownsHolder,
     ownsMetadata: stamp.ownsMetadata,
-    // These change with each renewal.
+    // The following fields change with each renewal.
     version,
     heldAt,
     renewTime: record.renewTime.raw,
@@ -81,8 +82,9 @@ export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | nul
 }
 
 /**
- * Applies a plain renewal by the known holder's pod to the flat record, with the same result as `next`. Returns false, and changes nothing,
- * unless the lock has one managedFields entry and the renewal was in time.
+ * Applies an ordinary renewal by the known holder's pod to the lock's flat object, with the same result as the general update of a
+ * `LockMemory`. Returns false, and changes nothing, unless the lock has one managedFields entry and the renewal came before the lease
+ * expired.
  */
 export function applyRenewalInPlace(kept: FlattenedLockMemory, state: LockState, since: Interval): boolean {
   const { version, createdAt, stamps } = state;

@@ -1,14 +1,20 @@
 /**
- * Notices that this process stood still. Reviews wait in their sockets meanwhile, and the API server gives up on them and stores their
- * writes. The time at which such a review is read says nothing about the age of its write.
+ * Notices that this process was paused. Admission requests wait in their sockets meanwhile, and the API server times out on them and stores
+ * their writes. So the time at which such a request is read says nothing about when its write was made.
  */
 import type { MonotonicMs } from '../../core/time.ts';
 
 /** How often `PauseDetector.runs` must be called, so that a pause of the process is noticed. */
 export const pauseCheckEveryMs = 1_000;
-/** LIMIT: the API server waits for two seconds, so a write cannot be stored during a shorter pause. */
+/**
+ * LIMIT: only a pause of the process longer than this counts. The API server waits two seconds for the webhook, so it stores no unchecked
+ * write during a shorter pause.
+ */
 const pauseMinMs = 2_000;
-/** LIMIT: the reviews that have waited are read within a second. */
+/**
+ * LIMIT: admission requests that are read within this time after a pause of the process may have arrived during the pause. Reading that
+ * backlog takes less than a second.
+ */
 const backlogMs = 1_000;
 
 export class PauseDetector {
@@ -21,7 +27,10 @@ export class PauseDetector {
     this.#ranAt = at;
   }
 
-  /** When a review that is read at `at` may have arrived. After a pause, Node may read its sockets before it runs its timers. */
+  /**
+   * The earliest time at which an admission request that is read at `at` may have arrived, given pauses of the process. After a pause, Node
+   * may read its sockets before the timer that detects the pause has run.
+   */
   earliestArrival(at: MonotonicMs): MonotonicMs {
     const since = this.#ranAt !== null && at - this.#ranAt > pauseMinMs ? this.#ranAt : at;
     return this.#last !== null && since - this.#last.until < backlogMs ? this.#last.from : since;

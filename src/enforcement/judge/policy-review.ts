@@ -1,6 +1,6 @@
 /**
- * Warns the writer of a policy or a fence of its mistakes. It uses only what the replica has in memory. The write is never rejected, because
- * the correction of a policy must not depend on lockwarden's opinion.
+ * Returns admission warnings about mistakes in a policy or a fence when it is written, using only what the replica has in memory. The write
+ * is never rejected, because correcting a policy must not depend on lockwarden's approval.
  */
 import type { LockRef } from '../../core/lock.ts';
 import { lockFenceKindDefinition } from '../fence/api.ts';
@@ -33,32 +33,43 @@ import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { AdmissionRequest } from './review.ts';
 
-/** A replica's facts about the cluster. */
+/**
+ * What a replica knows about the cluster's policies, locks and ServiceAccounts, for warning of mistakes in a policy that is being written.
+ */
 export interface ClusterStateForPolicyWarnings {
   readonly store: PolicyStore;
   readonly ownNamespace: string;
   readonly monotonicMs: () => number;
   /** The locks of a namespace, or of all namespaces for the empty string. */
   readonly locksIn: (namespace: string) => Iterable<LockRef>;
-  /** Who holds a lock. Null if nobody does. */
+  /** The holder of a lock; null if the lock is free. */
   readonly holdingOf: (lock: LockRef) => LockRecordWithHolderUser | null;
   /** Whether the ServiceAccount `namespace/name` exists; null: not known. */
   readonly hasAccount: (account: string) => boolean | null;
 }
 
-/** LIMIT: reviews of locks wait while a policy is reviewed. Findings that take longer appear later, in the policy's status. */
+/**
+ * LIMIT: the most time for checking a written policy against the cluster, because admission requests for locks wait meanwhile. Findings
+ * that take longer appear later, in the policy's status.
+ */
 const reviewMsMax = 50;
-/** LIMIT: the writers of one namespace get a twentieth of the replica's time, and one second in advance. */
+/** LIMIT: checking the policies that one namespace writes may take a twentieth of the replica's time, with a burst of one second. */
 const restFactor = 20;
 const debtMsMax = 1_000 * restFactor;
-/** LIMIT: the first few locks show the mistake. */
+/**
+ * LIMIT: the warnings about a policy name at most this many affected locks, ServiceAccounts or other policies. The first few show the
+ * mistake.
+ */
 const locksShownMax = 3;
 
 const unfinished = 'lockwarden had no time to check all of this; its status will say what is wrong';
 
 export class PolicyAdmissionLinter {
   readonly #facts: ClusterStateForPolicyWarnings;
-  /** For each namespace, the time at which it has its whole budget again. The namespace that was reviewed longest ago comes first. */
+  /**
+   * For each namespace, the time at which it has its whole time budget for policy checks again. The namespace whose policy was checked
+   * longest ago comes first.
+   */
   readonly #paidAt = new Map<string, number>();
 
   constructor(facts: ClusterStateForPolicyWarnings) {
@@ -91,7 +102,8 @@ export class PolicyAdmissionLinter {
         .filter((remark) => hasErrorSeverity(remark) || warnsOfMisleadingValue(remark))
         .map(describeLintRemark),
     ];
-    // Only so many warnings reach the writer, so the worst come first.
+    // The size of an admission response's warnings is limited, so the worst come first: those about holders that could not take their locks
+    // again.
     const lockOuts: string[] = [];
     const deadline = monotonicMs() + reviewMsMax;
     const isFinished =
@@ -102,7 +114,10 @@ export class PolicyAdmissionLinter {
     return [...lockOuts, ...warnings, ...(isFinished ? [] : [unfinished])];
   }
 
-  /** Warns of holders that the policy would not let take their locks again. It yields after each lock, so that the caller can stop. */
+  /**
+   * Warns of current holders that this policy would keep from taking their locks again. The generator yields after each lock, so that the
+   * caller can stop when time runs out.
+   */
   *#lockOuts(policy: Policy): Generator<readonly string[]> {
     const { store, locksIn, holdingOf } = this.#facts;
     const effectiveFor = store.resolverWith(policy);
@@ -123,7 +138,10 @@ export class PolicyAdmissionLinter {
       ];
   }
 
-  /** Warns of values that need a setting that no policy supplies, that a floor overrules, or that drop inherited ones. */
+  /**
+   * Warns of values in a policy that need a setting that no policy supplies, that a floor overrules, or that discard values inherited from
+   * another policy.
+   */
   *#idleValues(policy: Policy): Generator<readonly string[]> {
     const { store, ownNamespace } = this.#facts;
     const { namespace } = policy.ref;
@@ -135,7 +153,10 @@ export class PolicyAdmissionLinter {
       yield remarks.map(describeLintRemark);
   }
 
-  /** Warns of the first LockPolicies that a ClusterLockPolicy would overrule, or that would drop its values. */
+  /**
+   * For a ClusterLockPolicy that is being written, warns of the first few LockPolicies that it would overrule, or that would discard its
+   * values.
+   */
   *#affected(policy: Policy): Generator<readonly string[]> {
     const { store, ownNamespace } = this.#facts;
     if (policy.ref.kind === 'LockPolicy') return;
@@ -173,7 +194,7 @@ export class PolicyAdmissionLinter {
   }
 }
 
-/** Adds the steps to `found`. Returns false if time ran out before the last one. */
+/** Appends the warnings of each step to `found`. Returns false if time ran out before the last step. */
 function collect(steps: Iterable<readonly string[]>, found: string[], isLate: () => boolean): boolean {
   let hasOverrun = false;
   for (const step of steps) {
@@ -184,7 +205,10 @@ function collect(steps: Iterable<readonly string[]>, found: string[], isLate: ()
   return true;
 }
 
-/** The warnings about a policy or a fence. `inCluster` adds those about a valid policy. */
+/**
+ * The admission warnings about a policy or a fence that is being written. For a valid policy, `inCluster` supplies the warnings that depend
+ * on the cluster's state.
+ */
 export function warningsForPolicyOrFence(
   { kind, namespace, name, object }: AdmissionRequest,
   inCluster: (policy: Policy) => readonly string[] = () => [],

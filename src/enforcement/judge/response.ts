@@ -1,5 +1,5 @@
 /**
- * Builds all AdmissionReview responses. Validating only: there is never a patch.
+ * Builds all AdmissionReview responses. The webhook only validates, so no response has a patch.
  * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/admission/v1/types.go (AdmissionResponse)
  */
 import { printable } from '../../text/print/text.ts';
@@ -15,7 +15,7 @@ export interface AdmissionReviewResponse {
   };
 }
 
-/** The metav1.Status that the writer sees in place of the API server's own. */
+/** The metav1.Status in the response to a rejected admission request, which the API server passes on to the client. */
 export interface ResponseStatus {
   readonly status: 'Failure';
   readonly message: string;
@@ -24,19 +24,21 @@ export interface ResponseStatus {
 }
 
 /**
- * Warnings reach the writer (kubectl prints them), annotations the audit log, under `<webhook name>/<key>`; keys must be qualified names
- * without a slash.
+ * The optional parts of an admission response. Warnings reach the client (kubectl prints them). Audit annotations go into the audit log
+ * under `<webhook name>/<key>`, so their keys must be qualified names without a slash.
  */
 export interface WarningsAndAuditAnnotations {
   readonly warnings?: readonly string[];
   readonly auditAnnotations?: Readonly<Record<string, string>>;
 }
 
-/** LIMIT: an Event's note holds 1,024 characters, and a denial is repeated there. */
+/**
+ * LIMIT: the longest message in an admission response. A rejection's message is repeated in an Event, whose note holds 1,024 characters.
+ */
 const messageMaxLength = 1024;
 /**
- * LIMIT: the API server passes warnings on whole as long as those of all webhooks together stay within 4,096 characters, and beyond that
- * cuts each to 256. Half of it leaves room for the others. A warning with control characters is silently dropped.
+ * LIMIT: the total length of the warnings in one admission response. The API server cuts each warning to 256 characters once those of all
+ * webhooks exceed 4,096, so lockwarden uses only half of that. A warning with control characters is silently dropped.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/endpoints/filters/warning.go (AddWarning)
  */
 const warningsMaxLength = 2048;
@@ -46,8 +48,8 @@ export function allowedResponse(uid: string, notes?: WarningsAndAuditAnnotations
 }
 
 /**
- * Rejects the write: 403, reason Forbidden, with one sentence for a person.
- * Never 409. kubert and client-go take a conflict for a lost race and try again at once, for ever.
+ * Builds the response that rejects a write: 403 Forbidden, with one sentence for a person. The code is never 409, because kubert and
+ * client-go take a conflict for a lost race and try again at once, for ever.
  */
 export function rejectedResponse(
   uid: string,
@@ -56,14 +58,17 @@ export function rejectedResponse(
   return review({ uid, allowed: false, status: failure(403, rejection.message), ...notesOf(rejection) });
 }
 
-/** Rejects a malformed request. The API server never sends one, so no write is lost. `code` is an HTTP status of 400 or above. */
+/**
+ * Builds the response to a malformed admission request. The API server never sends one, so no write is lost. `code` is an HTTP status of
+ * 400 or above.
+ */
 export function errorResponse(uid: string, code: number, message: string): AdmissionReviewResponse {
   return review({ uid, allowed: false, status: failure(code, message) });
 }
 
 /**
- * Allows a write that lockwarden failed to judge, with a warning and an audit annotation. A broken webhook must not block the cluster. If a
- * policy asks to deny instead, `unjudged.ts` does so.
+ * Builds the response that allows a write that lockwarden failed to check, with a warning and an audit annotation, because a broken webhook
+ * must not block the cluster. If a policy asks to reject such writes, `unjudged.ts` does so.
  */
 export function allowedWithoutCheckResponse(uid: string, why: string): AdmissionReviewResponse {
   return allowedResponse(uid, {
@@ -76,7 +81,10 @@ function review(response: AdmissionReviewResponse['response']): AdmissionReviewR
   return { apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', response };
 }
 
-/** SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/types.go (StatusReason) */
+/**
+ * The `reason` of a metav1.Status for each HTTP status code.
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/types.go (StatusReason)
+ */
 const statusReasons: Readonly<Record<number, string>> = {
   400: 'BadRequest',
   403: 'Forbidden',

@@ -1,9 +1,9 @@
 /**
  * Parses an AdmissionReview into a typed request. Never throws, whatever the input.
  *
- * Only the envelope is read. `src/core/locks` reads the objects, as untrusted input. Nesting needs no limit of its own: JSON.parse keeps its own
- * stack (3.5 million levels parse), and nothing after it walks an object whose shape it does not know.
- * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/admission/v1/types.go
+ * Only the envelope is read here; `src/core/locks` reads the old and new object, as untrusted input. Nesting needs no limit of its own:
+ * JSON.parse keeps its own stack (3.5 million levels parse), and no later code walks an object whose shape it does not know.
+ * SOURCE: the type AdmissionReview: https://github.com/kubernetes/api/blob/v0.36.3/admission/v1/types.go
  */
 import { isUtf8 } from 'node:buffer';
 import {
@@ -31,17 +31,17 @@ export interface GroupVersion {
 
 /** The request half of an `admission.k8s.io/v1` AdmissionReview. */
 export interface AdmissionRequest extends LockAdmissionRequest {
-  /** Identifies this call, not the object. Each retry of a write has a new one. Never empty. */
+  /** The uid of the admission request, not of the object. Each retry of a write has a new one. Never empty. */
   readonly uid: string;
   readonly kind: GroupVersion & { readonly kind: string };
   readonly resource: GroupVersion & { readonly resource: string };
-  /** `options.fieldManager`, or null if the writer named none. */
+  /** The field manager from the request's `options.fieldManager`, or null if the client named none. */
   readonly fieldManager: string | null;
 }
 
 /**
- * A request, or why there is none: `status` is the HTTP code for a Status (400, 413), `uid` is empty when none was
- * found, and `message` is a sentence for whoever sent it.
+ * The result of parsing an AdmissionReview: its request, or an error. In an error, `status` is the HTTP code (400, 413), `uid` is empty if
+ * none was found, and `message` is a sentence for the sender.
  */
 export type ParsedReview =
   | { readonly ok: true; readonly request: AdmissionRequest }
@@ -82,21 +82,25 @@ export function parseReview(body: string | Buffer): ParsedReview {
 }
 
 /**
- * The uid of a review that cannot be parsed, or the empty string. Go writes fields in the order of the type, so the API server's uid is
- * within the first hundred bytes.
+ * Finds the request's uid in an AdmissionReview that cannot be parsed; the empty string if there is none. Go writes fields in the order of
+ * the type, so in a body from the API server the uid is within the first hundred bytes.
  */
 export function findRequestUidInRawBody(body: Buffer): string {
   const match = /"request"\s*:\s*\{\s*"uid"\s*:\s*"([\w.-]{1,128})"/.exec(body.toString('latin1', 0, 1024));
   return match?.[1] ?? '';
 }
 
-/** Reads missing and mistyped fields as empty. The result is valid only if `faultOf` accepts it. */
+/**
+ * Reads the request of an AdmissionReview, taking missing and mistyped fields as empty. The result is valid only if `faultOf` finds no
+ * error in it.
+ */
 function readRequest(request: Unchecked<SentRequest>): AdmissionRequest {
   const { kind, resource, userInfo, object = null, oldObject = null } = request;
   const uid = asText(request.uid);
   const extra = Object.entries(fieldsOf(userInfo?.extra));
   return {
-    // LIMIT: the API server sends a UUID (36 characters). The uid is echoed in the answer, so its length is limited anyway.
+    // LIMIT: a request uid over 128 characters counts as missing, because the uid is echoed in the response. The API server sends a UUID of
+    // 36.
     uid: uid.length <= 128 ? uid : '',
     kind: { group: asText(kind?.group), version: asText(kind?.version), kind: asText(kind?.kind) },
     resource: {
@@ -111,7 +115,8 @@ function readRequest(request: Unchecked<SentRequest>): AdmissionRequest {
     userInfo: {
       username: asText(userInfo?.username),
       groups: asStringList(userInfo?.groups),
-      // fromEntries defines properties, so that a key such as `__proto__` is only a key.
+      // `Object.fromEntries` defines own properties, so a key such as `__proto__` in the user's extra info cannot change the object's
+      // prototype.
       extra: Object.fromEntries(extra.map(([key, list]) => [key, asStringList(list)])),
     },
     object,

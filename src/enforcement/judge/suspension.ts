@@ -1,4 +1,7 @@
-/** A suspension of lockwarden: the object that stores it, and its effect on decisions. Pure. */
+/**
+ * An administrator can suspend lockwarden, so that it rejects nothing. This file has the RoleBinding that stores a suspension, and its
+ * effect on decisions. Pure.
+ */
 import type { EventContent } from '../../api-server/event.ts';
 import type { Role, RoleBinding } from '../../api-server/objects.ts';
 import type { ObjectApiLocation } from '../../api-server/paths.ts';
@@ -9,20 +12,23 @@ import type { Settings } from '../../core/settings.ts';
 import { parseTimestampMs, formatMetaV1Time } from '../../core/locks/recorded-time.ts';
 import { printable } from '../../text/print/text.ts';
 
-/** Who suspended lockwarden, why and until when. Texts are printable. Times are the API server's, as `2026-01-02T03:04:05Z`. */
+/**
+ * Who suspended lockwarden, why and until when. The texts are safe to print. Times are by the API server's clock, in the form
+ * `2026-01-02T03:04:05Z`.
+ */
 export interface Suspension {
   /** The user who suspended lockwarden, as far as the RoleBinding says. */
   readonly by: string;
   readonly reason: string;
   readonly since: string;
-  /** When the suspension ends. Null: when somebody resumes. */
+  /** When the suspension of lockwarden ends by itself; null if it lasts until somebody runs `lockwarden resume`. */
   readonly until: string | null;
 }
 
 const rbac = 'rbac.authorization.k8s.io';
 const keys = { by: 'lockwarden.dev/by', reason: 'lockwarden.dev/reason', until: 'lockwarden.dev/until' };
 
-/** LIMIT: a user name and a reason fit into the note of an Event together. */
+/** LIMIT: the user name and the reason of a suspension are each cut to this length, so that both fit into the note of one Event. */
 export const suspensionTextLengthMax = 256;
 
 export const suspensionRoleBindingTypeMeta = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
@@ -31,7 +37,7 @@ export function suspensionRoleBindingPlace(namespace: string): ObjectApiLocation
   return { ...roleBindings, namespace, name: suspensionRoleBindingName };
 }
 
-/** The Role for suspensions, which the manifests install. It suspends nothing until it is bound. */
+/** The Role whose RoleBinding suspends lockwarden. The manifests install the Role, which has no effect until it is bound. */
 export const suspensionRole: Role = {
   metadata: { name: suspensionRoleBindingName },
   rules: [suspensionRbacRule],
@@ -59,8 +65,8 @@ export function suspensionRoleBinding(
 }
 
 /**
- * Reads a suspension from its RoleBinding. Any RoleBinding of that name suspends, whatever its annotations are: it may have been typed in a
- * hurry.
+ * Reads who suspended lockwarden, why and until when from the RoleBinding's annotations. Any RoleBinding of that name suspends, whatever
+ * its annotations are, because it may have been typed in a hurry.
  */
 export function readSuspension({ metadata }: RoleBinding): Suspension {
   const annotation = (key: string): string => metadata?.annotations?.[key] ?? '';
@@ -80,12 +86,12 @@ export function describeSuspension({ by, reason, since, until }: Suspension): st
 
 const suspended = new WeakMap<Settings, Settings>();
 
-/** The settings during a suspension: every violation is only recorded, and its record says why. */
+/** A lock's settings while lockwarden is suspended: every rule only audits, and the log record of a violation mentions the suspension. */
 export function suspendedSettings(settings: Settings): Settings {
   const known = suspended.get(settings);
   if (known !== undefined) return known;
-  // `Warn` becomes `Audit` too. A log record is named after its strictest violation, so a warning would hide the rule that would have
-  // rejected.
+  // While lockwarden is suspended, rules set to `Warn` become `Audit` too. A log record is named after its strictest violation, so a
+  // warning would hide the rule that would have rejected the write.
   const rules = Object.keys(settings.enforcement).map((reason) => [reason, 'Audit']);
   const result = {
     ...settings,
@@ -96,7 +102,7 @@ export function suspendedSettings(settings: Settings): Settings {
   return result;
 }
 
-/** The Event about the start of a suspension, or about its end (null). */
+/** Builds the Event that says that lockwarden was suspended, or that it was resumed if `suspension` is null. */
 export function suspensionEvent(ownNamespace: string, suspension: Suspension | null): EventContent {
   const regarding = {
     ...suspensionRoleBindingTypeMeta,

@@ -6,22 +6,28 @@ import type { Policy } from '../../policy/policy.ts';
 import { toStandInSettings, defaultAndPerNameSettings, type LockNamePatternSettings } from './overrides.ts';
 import { mildestSettingsOf, sortedUnion, type StandInNamespaceCoverage } from './scope.ts';
 
-/** The settings that the policies give to a typical lock name of a pattern; undefined if they do not reject an early takeover of it. */
+/**
+ * Returns the settings that the policies give to a typical lock name that matches a name pattern; undefined if they do not reject an early
+ * takeover of such a lock.
+ */
 export type EnforcedSettingsForNamePattern = (pattern: string) => Settings | undefined;
 
-/** The lock names of a namespace, grouped by the policies that cover them. */
+/** The lock name patterns in the policies of one namespace, sorted by whether the stand-in must protect their locks. */
 export interface LockNamePatternsByCoverage {
-  /** The name patterns whose locks are protected against early takeovers. */
+  /** The lock name patterns for which the policies reject early takeovers. */
   readonly guarded: readonly string[];
-  /** The settings of the protected patterns and of their overlaps. */
+  /** The settings for each lock name pattern that is protected against early takeovers, and for each intersection of such patterns. */
   readonly rejecting: readonly LockNamePatternSettings[];
-  /** The names that the stand-in must leave alone. */
+  /** The lock name patterns for which the stand-in must reject nothing. */
   readonly excluded: readonly string[];
-  /** Patterns with too many overlaps. The settings of their names are not known. */
+  /** The lock name patterns that intersect with too many others to work out the settings of their locks. */
   readonly unresolved: readonly string[];
 }
 
-/** LIMIT: an overlap costs as much as one of a namespace's 512 patterns, and more for each policy that may cover it. */
+/**
+ * LIMIT: the most intersections of lock name patterns that are worked out for a namespace, and the most intersections times policies. An
+ * intersection costs as much as one of a namespace's 512 patterns, and more for each policy that may cover it.
+ */
 const [overlapsMax, mergesMax] = [512, 8_192];
 
 export function groupLockNamePatternsByCoverage(
@@ -32,7 +38,7 @@ export function groupLockNamePatternsByCoverage(
     .flatMap(({ spec: { match } }) => [match?.names ?? [], match?.excludeNames ?? []])
     .map((list) => list.filter((pattern) => !matchesEveryName(pattern)));
   const given = new Map(sortedUnion([['*'], ...lists]).map((pattern) => [pattern, settingsFor(pattern)]));
-  // Only overlaps of protected patterns matter, because the other patterns are excluded as a whole.
+  // Only intersections of protected lock name patterns are worked out, because the stand-in excludes the other patterns as a whole.
   const guardedLists = lists.map((list) => list.filter((each) => given.get(each) !== undefined));
   const wide = policies.filter(({ spec }) => spec.match?.names?.some((name) => name.includes('*')) ?? true);
   const limits = { overlaps: Math.min(overlapsMax, mergesMax / wide.length), steps: 200_000 };
@@ -55,8 +61,8 @@ export function groupLockNamePatternsByCoverage(
 /**
  * The locks of a namespace that the stand-in covers, and its settings for them. Null if it covers none.
  *
- * @param extremes the settings without any policy, and with the mildest value of every policy. Unresolved patterns get the mildest of these
- * settings, or are excluded if one of them lets takeovers pass
+ * @param extremes the settings without any policy, and with the mildest value of every policy. Name patterns with too many intersections to
+ * work out get the mildest of these settings, or are excluded if one of them lets early takeovers pass
  */
 export function standInCoverageOf(
   regions: LockNamePatternsByCoverage,

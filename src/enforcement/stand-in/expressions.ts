@@ -1,10 +1,10 @@
 /**
- * The core's decision in CEL, for the API server to make alone, without observations or memory. It uses only the stamps in managedFields.
- * "Now" is the API server's stamp on this write. A lease's age is the time since the stamp of its renew time; a time that the client wrote
- * never reduces it.
+ * The stand-in's rules: the webhook's decision rewritten in CEL, so that the API server can make it alone, from the admission request.
+ * "Now" is the managedFields timestamp that the API server has put on this write. A lease's age counts from the managedFields timestamp of
+ * its renew time; a time that the client wrote never makes the lease younger.
  *
- * INVARIANT: an expression never fails, and rejects a write only if the webhook would reject it too. So a write that leaves no time to
- * judge by passes: the lease may have expired long ago, and the webhook may be there to decide.
+ * INVARIANT: an expression never fails, and rejects a write only if the webhook would reject it too. So a write passes if the current time
+ * or the lease's age is unknown: the lease may have expired long ago, and the webhook may be there to decide.
  * SOURCE: a list of timestamps has `min`: https://kubernetes.io/docs/reference/using-api/cel/ (Kubernetes list library)
  */
 import { protectedLeaseDurationMaxMs } from '../../core/lock.ts';
@@ -24,7 +24,9 @@ import {
 import { clockSkewAnnotationKey, clockSkewAnnotationPattern } from './server-report.ts';
 import { enforcesRuleCel, isLockCoveredCel, toleranceMsCel } from './tables.ts';
 
-/** Whether the old Lease can be checked: it has a holder, a duration, a renew time and managedFields. */
+/**
+ * A CEL test of whether the old Lease has all that the stand-in needs to protect it: a holder, a duration, a renew time and managedFields.
+ */
 const isPromise = all(
   oldLeaseCel.isHeld,
   oldLeaseCel.hasDuration,
@@ -36,7 +38,7 @@ const keepsHolder = all(newLeaseCel.isHeld, `${newLeaseCel.holder} == ${oldLease
 
 const isTakeover = all(newLeaseCel.isHeld, `${newLeaseCel.holder} != ${oldLeaseCel.holder}`);
 
-/** The holder stays and its lease is cut short. */
+/** A CEL test for a write that keeps the holder, and shortens its lease duration. */
 const isShortening = all(
   keepsHolder,
   newLeaseCel.hasDuration,
@@ -44,13 +46,19 @@ const isShortening = all(
   `${newLeaseCel.duration} < ${oldLeaseCel.duration}`,
 );
 
-/** managedFields is too long, and grows by more than the requester's own entry. The webhook rejects that at any time. */
+/**
+ * A CEL test for a write that floods managedFields: the list is too long, and grows by more than the requester's own entry. The webhook
+ * rejects that whether or not the lease has expired.
+ */
 const floods = all(
   not(newLeaseCel.hasFewEntries),
   `size(${newLeaseCel.entries}) > size(${oldLeaseCel.entries}) + 1`,
 );
 
-/** Nearly all writes are plain renewals. They are never rejected, and get the API server's stamp whatever entries they submit. */
+/**
+ * A CEL test for an ordinary renewal, which nearly all writes are. The stand-in never rejects one, because the API server sets its
+ * managedFields timestamp whatever entries the client submits.
+ */
 const isPlainRenewal = all(
   keepsSpecFieldCel('holderIdentity'),
   keepsSpecFieldCel('leaseDurationSeconds'),
@@ -62,33 +70,42 @@ const isPlainRenewal = all(
 const renewTimeStays = keepsSpecFieldCel('renewTime');
 
 /**
- * Whether a write may tamper with the evidence. If the renew time changes, the API server stamps its only owner, whatever entries the write
- * submits. Then only the number of entries and missing timing fields need checking.
+ * A CEL test of whether a write may tamper with the timestamps that prove the lease's age. If the renew time changes, the API server itself
+ * sets its managedFields timestamp, so only a flood of entries and a missing duration or renew time need checking.
  */
 const mayFalsify = any(renewTimeStays, floods, not(newLeaseCel.hasDuration), not(newLeaseCel.hasRenewTime));
 
-/** Times of the entries that own a field. */
+/** A CEL list of the timestamps of the managedFields entries that own a field. */
 function stampsOf(entries: string, ownsField: FieldOwnershipCelBuilder): string {
   return `${entries}.filter(m, ${all(ownsField('m'), hasManagedFieldsTimeCel('m'))}).map(m, timestamp(m.time))`;
 }
 
-/** LIMIT: a cluster whose API servers have more clock skew than this has bigger problems. */
+/**
+ * LIMIT: the stand-in ignores a timestamp that is further than this in the future. A cluster whose API servers have more clock skew has
+ * bigger problems.
+ */
 const aheadMax = "duration('10s')";
-/** Stamps are cut to whole seconds, so a write may have happened up to a second after its stamp. */
+/** managedFields timestamps are cut to whole seconds, so a write may have happened up to a second after its timestamp. */
 const stampResolution = "duration('1s')";
 const tolerance = "(duration(string(variables.toleranceMs) + 'ms') + variables.clockSkew)";
 
-/** Replicas note in the heartbeat how far the clocks of API servers differ. Stamps are uncertain by that much. */
+/**
+ * How far the clocks of the API servers differ, from an annotation that replicas put on the stand-in's parameter Lease. managedFields
+ * timestamps are uncertain by that much.
+ */
 const notedSkew = `params.?metadata.?annotations[?'${clockSkewAnnotationKey}'].orValue('')`;
 const clockSkew = `duration(${notedSkew}.matches('${clockSkewAnnotationPattern}') ? ${notedSkew} : '0s')`;
 
-/** Whether the write gives a label or an annotation a new value. */
+/** A CEL test of whether the write gives a label or an annotation a new value. */
 function setsKeyIn(map: 'labels' | 'annotations'): string {
   const valueIn = (variable: string): string => `${variable}.?metadata.?${map}[?k]`;
   return `object.?metadata.?${map}.orValue({}).exists(k, ${valueIn('object')} != ${valueIn('oldObject')})`;
 }
 
-/** The API server stamps a write that gives a field a new value. It does not stamp one that only removes fields or changes the entries. */
+/**
+ * A CEL test of whether the write gives some field a new value. Only then does the API server put the current time into managedFields; it
+ * does not for a write that only removes fields or edits managedFields.
+ */
 const setsValue = any(
   all(newLeaseCel.hasRenewTime, not(renewTimeStays)),
   all(newLeaseCel.hasDuration, not(keepsSpecFieldCel('leaseDurationSeconds'))),
@@ -97,59 +114,76 @@ const setsValue = any(
   setsKeyIn('annotations'),
 );
 
-/** The stamp of the only owner of a changed field. Only the API server can have written it. */
+/**
+ * A CEL list with the timestamp of the one managedFields entry that owns a changed field; empty if there are several owners. Only the API
+ * server can have written that timestamp.
+ */
 function soleStampOf(ownsField: FieldOwnershipCelBuilder): string {
   return `${newLeaseCel.entries}.exists_one(m, ${ownsField('m')}) ? ${stampsOf(newLeaseCel.entries, ownsField)} : []`;
 }
 
 /**
- * The time of a write that sets a value. One of the changed managedFields entries has the API server's stamp; if others are forged, the
- * latest is still no earlier than the write.
+ * A CEL list with the time of a write that sets some value: the latest timestamp among the changed managedFields entries. One of them is
+ * the API server's, so even if the others are forged, the latest is no earlier than the write.
  */
 const latestStamp = `${all('size(variables.touchedAt) > 0', setsValue)} ? [variables.touchedAt.max()] : []`;
 
 /**
- * Whether the stamp of the renew time may come from a later write by the holder's field manager. Such writes mostly set labels, annotations
- * and references. So if that manager owns any, the recorded renew time counts when it is earlier.
+ * A CEL test of whether the managedFields timestamp of the renew time may come from a later write by the holder's field manager. Such
+ * writes mostly set labels, annotations and owner references. So if that manager owns any metadata, the stand-in uses the Lease's own renew
+ * time when that is earlier.
  */
 const mayBeRestamped = `${oldLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.renewTime('m'), "'f:metadata' in m.?fieldsV1.orValue({})")})`;
 
-/** The times of this write and of the last renewal. Each is a list of one time, or empty if it is unknown. */
+/**
+ * The CEL variables for the time of this write and of the last renewal. Each time is a list of one timestamp, or empty if it is unknown.
+ */
 const timeVariables = {
   takes: isTakeover,
   shortens: isShortening,
   touchedAt: `variables.touched.filter(m, ${hasManagedFieldsTimeCel('m')}).map(m, timestamp(m.time))`,
   now: `variables.takes ? (${soleStampOf(managedFieldsEntryOwnsCel.holder)}) : variables.shortens ? (${soleStampOf(managedFieldsEntryOwnsCel.duration)}) : (${latestStamp})`,
   isJudged: 'size(variables.now) == 1',
-  // The stamps of the old renew time. A stamp in the future was forged, and is ignored.
+  // The managedFields timestamps of the old renew time. A timestamp in the future was forged, and is ignored.
   stamps: `variables.isJudged ? variables.before.filter(t, t <= variables.now[0] + ${aheadMax}) : []`,
   stamped: `size(variables.stamps) > 0 ? [${notBeforeCreation('variables.stamps.min()')}] : []`,
   renewed: `variables.stamped.map(t, ${mayBeRestamped} ? [t, timestamp(${oldLeaseCel.renewTime})].min() : t)`,
 };
 
-/** A stamp older than its object comes from a backup, so the creation time is used. A normal create may stamp a second early. */
+/**
+ * Replaces a managedFields timestamp by the Lease's creation time if it is older, as it is after a restore from a backup. One second is
+ * allowed, because a normal create may have a timestamp that much earlier.
+ */
 function notBeforeCreation(stamp: string): string {
   const isOlder = `variables.created.exists(c, ${stamp} < c - ${stampResolution})`;
   return `${isOlder} ? variables.created[0] : ${stamp}`;
 }
 
-/** For how long after its renewal the lease is protected: its duration, up to `protectedLeaseMsMax`. */
+/**
+ * A CEL duration for how long the stand-in protects a lease after its renewal: the lease duration, capped at `protectedLeaseDurationMaxMs`.
+ */
 const guarded = `duration(string([int(${oldLeaseCel.duration}), ${protectedLeaseDurationMaxMs / 1000}].min()) + 's')`;
 
-/** Whether the write is certainly early. As in the core, the lease's maximum age must not exceed its duration minus the tolerance. */
+/**
+ * A CEL test of whether the write certainly comes before the lease expires. As in the webhook, the lease's greatest possible age must not
+ * exceed its duration minus the tolerance for slightly early takeovers.
+ */
 const isEarly = all(
   'variables.isJudged',
   'size(variables.renewed) == 1',
   `variables.now[0] - variables.renewed[0] + ${stampResolution} <= ${guarded} - ${tolerance}`,
 );
 
-/** A CEL expression for the most whole seconds that the lease has left. It is valid only if the write is early (`isEarly`). */
+/**
+ * A CEL expression for how many whole seconds the lease has left at most, for the rejection message. It is valid only if the write comes
+ * before the lease expires.
+ */
 export const leaseSecondsLeftCel = `string((${guarded} - (variables.now[0] - variables.renewed[0])).getSeconds())`;
 
 /**
- * Whether the lease is shortened by a client other than the one that renews it. The evidence is the name of the requester's pod, and that of its field manager. A holder
- * uses one manager, and some holders release by shortening their lease. Bonny creates under one name and applies under another, but it applies
- * the whole record, so it owns the renew time as well.
+ * A CEL test of whether a lease is shortened by another client than its holder; some holders release their lock that way. The holder is
+ * recognised by its pod's name, or by its field manager, which owns the renew time. The library Bonny creates the Lease under one field
+ * manager and applies under another, but it applies the whole spec, so the second one owns the renew time as well.
  * SOURCE: https://github.com/coryodaniel/bonny/blob/master/lib/bonny/operator/leader_elector.ex
  */
 const isByAnother = not(
@@ -165,8 +199,9 @@ const isByAnother = not(
 );
 
 /**
- * Whether the stand-in is inactive: the heartbeat Lease (the parameter) is live at `now`, a CEL timestamp, so the webhook is being called. A
- * renew time in the future dates from before a clock was set back, and does not count.
+ * A CEL test of whether the stand-in is inactive at the timestamp `now`. That is so while its parameter, the heartbeat Lease that replicas
+ * renew as long as the webhook works, has not expired. A renew time in the future dates from before a clock was set back, and does not
+ * count.
  */
 function isInactiveAt(now: string): string {
   return all(
@@ -179,47 +214,59 @@ function isInactiveAt(now: string): string {
 }
 
 /**
- * Whether the write takes over or shortens a lease while lockwarden may be down. As a match condition, it skips the rest of the policy
- * while the stand-in is inactive. The API server would convert both objects again for validations, messages and annotations.
+ * A CEL test of whether the write takes over or shortens a lease while lockwarden may be down. It is part of the match condition, so that
+ * the API server skips the rest of the policy while the webhook works. Otherwise it would convert both objects again for validations,
+ * messages and annotations.
  */
 const mayBeEarly = any(
   all(isTakeover, not(isInactiveAtStampOf(managedFieldsEntryOwnsCel.holder))),
   all(isShortening, not(isInactiveAtStampOf(managedFieldsEntryOwnsCel.duration))),
 );
 
-/** Whether the heartbeat is live at the stamp of any owner of a field. It takes one pass over managedFields. */
+/**
+ * A CEL test of whether the stand-in was inactive, because the webhook worked, at the timestamp of any managedFields entry that owns a
+ * field. It takes one pass over managedFields.
+ */
 function isInactiveAtStampOf(ownsField: FieldOwnershipCelBuilder): string {
   return `${newLeaseCel.entries}.exists(m, ${all(ownsField('m'), hasManagedFieldsTimeCel('m'), isInactiveAt('timestamp(m.time)'))})`;
 }
 
-/** The write removes the renew time or duration. */
+/** A CEL test for a write that keeps the holder, and removes the renew time or the lease duration. */
 const stripsTiming = all(keepsHolder, not(all(newLeaseCel.hasRenewTime, newLeaseCel.hasDuration)));
 
 /**
- * Whether the API server itself has added the entry `m`.
+ * A CEL test of whether the API server itself has added the managedFields entry `m`.
  * SOURCE: https://github.com/kubernetes/apimachinery/tree/master/pkg/util/managedfields/internal (capmanagers.go, skipnonapplied.go)
  */
 const isByApiServer = "m.?manager.orValue('') in ['ancient-changes', 'before-first-apply']";
 
-/** The entries that this write added or restamped. The API server does so for only one, the requester's. */
+/**
+ * A CEL list of the managedFields entries that this write added or gave a new time. In an honest write there is at most one, the
+ * requester's.
+ */
 const touched = `${newLeaseCel.entries}.filter(m, ${all(
   not(isByApiServer),
   not(`${oldLeaseCel.entries}.exists(o, ${all(isSameFieldManagerCel, 'o.?time == m.?time')})`),
 )})`;
 
-/** Whether a write keeps the renew time, and plants or forges managedFields entries beside the one that the API server wrote. */
+/**
+ * A CEL test of whether a write keeps the renew time, and adds or forges managedFields entries beside the one that the API server wrote.
+ */
 const plants = all(renewTimeStays, not('variables.takes'), 'size(variables.touched) > 1');
 
 /**
- * Whether the stamp of the renew time is back-dated. This write's own stamp never counts as that, although it is earlier than the old one
- * at an API server whose clock is behind.
+ * A CEL test of whether the write moves the managedFields timestamp of the renew time into the past. The timestamp that the API server puts
+ * on this write never counts as back-dated, even if that API server's clock is behind.
  */
 const backdates = `variables.after.min() < (variables.before + variables.now).min() - (${tolerance} + ${stampResolution})`;
 
 const wasOwner = `${oldLeaseCel.entries}.exists(o, ${all(isSameFieldManagerCel, managedFieldsEntryOwnsCel.renewTime('o'))})`;
 const keepsOwner = `${newLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.renewTime('m'), any(isByApiServer, wasOwner))})`;
 
-/** The renew time is unchanged, but its stamp is removed, back-dated or moved to an entry that did not own it. */
+/**
+ * A CEL test for a write that keeps the renew time, but removes its managedFields timestamp, back-dates it, or moves the field to an entry
+ * that did not own it.
+ */
 const falsifies = all(
   'variables.isSmall',
   'size(variables.before) > 0',
@@ -231,9 +278,9 @@ const falsifies = all(
 const creationTime = "oldObject.?metadata.?creationTimestamp.orValue('')";
 
 /**
- * The stand-in's match condition. It has only one, because the API server evaluates all of them before it uses any result. For a renewal it
- * short-circuits after the first terms. Coverage is not checked here: a match condition cannot use variables, and most writes stop here
- * anyway.
+ * The stand-in's match condition, which selects the writes that it might reject. There is only one, because the API server evaluates all
+ * match conditions before it uses any result, and for a renewal it short-circuits early. Whether the stand-in covers the lock is not
+ * checked here: a match condition cannot use variables, and most writes stop here anyway.
  */
 export const standInMatchConditionCel = all(
   all(isUpdateCel, not(isPlainRenewal), isPromise),
@@ -241,7 +288,7 @@ export const standInMatchConditionCel = all(
 );
 
 /**
- * The stand-in's variables, in dependency order.
+ * The CEL variables of the stand-in's admission policy, in dependency order.
  *
  * Validations use only variables, because Kubernetes type-checks validations against the schema. There, a MicroTime is a timestamp and
  * `fieldsV1` is an object without fields. At run time they are a string and a map.

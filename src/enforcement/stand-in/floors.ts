@@ -1,7 +1,8 @@
 /**
- * Keeps LockPolicies from weakening the stand-in below a floor. A team could do so with patterns that overlap, which can get milder settings,
- * or with patterns that are too long, which leave its namespace out. In those cases its patterns are ignored, and each of its policies counts
- * for all of its locks, as far as the floor allows. That is less exact, but rejects nothing that lockwarden would allow. Pure.
+ * Keeps a team's LockPolicies from weakening the stand-in below a floor. A team could do so with lock name patterns that overlap, which can
+ * get milder settings, or with patterns too long for the admission policy, which get its namespace excluded. In those cases the team's
+ * patterns are ignored, and each of its policies counts for all of its locks, as far as the floor allows. That is less exact, but rejects
+ * nothing that the webhook would allow. Pure.
  */
 import { floorEnforcementForRule } from '../../policy/floor.ts';
 import { dropSubsumedPatterns, patternsWithTheirOverlaps } from '../../policy/overlaps.ts';
@@ -23,14 +24,17 @@ import {
 
 export const isClusterPolicy = ({ ref }: Policy): boolean => ref.kind === 'ClusterLockPolicy';
 
-/** Whether a policy has a floor that rejects early takeovers. The stand-in can only reject, so milder floors ask nothing of it. */
+/**
+ * Whether a policy has a floor that rejects early takeovers. The stand-in can only reject, so floors that merely warn or audit do not
+ * concern it.
+ */
 function hasRejectingFloor({ spec: { floor } }: Policy): boolean {
   return floor !== undefined && floorEnforcementForRule(floor, 'PrematureTakeover') === 'Deny';
 }
 
 /**
- * The stand-in's coverage of a namespace if the name patterns of its LockPolicies are ignored. Null if it has no LockPolicy, or no lock
- * that a floor keeps protected.
+ * The locks of a namespace that the stand-in covers, and its settings for them, if the lock name patterns in the namespace's LockPolicies
+ * are ignored. Null if the namespace has no LockPolicy, or no lock that a floor keeps protected.
  */
 export function standInCoverageAtFloor(
   policies: readonly Policy[],
@@ -56,8 +60,8 @@ export function standInCoverageAtFloor(
     return least !== undefined && !isMilder(toStandInSettings(least), toStandInSettings(settings));
   });
   if (isIntact) return standInCoverageOf({ ...inherited, rejecting: [...inherited.rejecting, ...relaxed] });
-  // The team has relaxed some locks outside the floors, and only its patterns could tell which. So the stand-in excludes all locks outside
-  // the floors.
+  // The team's LockPolicies relax some locks that no floor covers, and only their name patterns, which are ignored here, could tell which.
+  // So the stand-in excludes all locks that no floor covers.
   const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
   const lost = outside
     .map(({ pattern }) => pattern)
@@ -70,10 +74,16 @@ export function standInCoverageAtFloor(
   };
 }
 
-/** LIMIT: each name is compared with up to 512 patterns, which takes a tenth of a second for this many. */
+/**
+ * LIMIT: at most this many sample lock names are checked against a floor. Each is compared with up to 512 name patterns, which takes a
+ * tenth of a second for this many.
+ */
 const namesMax = 1_024;
 
-/** Whether `coverage` may protect some lock under a floor less well than `atFloor` does. */
+/**
+ * Whether the stand-in's settings `coverage` may protect some lock that a floor covers less well than `atFloor`, the settings that are
+ * known to respect the floors.
+ */
 export function coverageFallsBelowFloor(
   coverage: StandInNamespaceCoverage | null,
   atFloor: StandInNamespaceCoverage,
@@ -104,7 +114,7 @@ function overriddenIn({ overrides = [] }: StandInNamespaceCoverage): readonly st
   return overrides.flatMap(({ names }) => names);
 }
 
-/** Whether `a` allows something that `b` rejects. */
+/** Whether the stand-in allows some write with the settings `a` that it rejects with the settings `b`. */
 function isMilder(a: StandInSettings, b: StandInSettings): boolean {
   const exemptsMore = (list: 'usernames' | 'groups') =>
     a.exempt[list].some((name) => !setOf(b.exempt[list]).has(name));
@@ -112,7 +122,10 @@ function isMilder(a: StandInSettings, b: StandInSettings): boolean {
   return checksLess || a.toleranceMs > b.toleranceMs || exemptsMore('usernames') || exemptsMore('groups');
 }
 
-/** Caches each list of exempt users as a set. A team may exempt thousands, and that list is compared for each of its patterns. */
+/**
+ * Caches each list of exempt users as a set. A team may exempt thousands, and that list is compared for each lock name pattern in its
+ * policies.
+ */
 const sets = new WeakMap<readonly string[], ReadonlySet<string>>();
 
 function setOf(list: readonly string[]): ReadonlySet<string> {

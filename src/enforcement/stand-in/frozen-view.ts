@@ -1,8 +1,10 @@
 /**
- * How the stand-in copes with API servers whose view of Leases is frozen (docs/decisions/0012-stand-in.md#a-frozen-view). Pure.
+ * Copes with API servers whose cache of Leases for admission policies is frozen, so that the stand-in sees an old heartbeat Lease and takes
+ * lockwarden for down (docs/decisions/0012-stand-in.md#a-frozen-view). Pure.
  *
- * The stand-in quotes the heartbeat that it sees to a dry run on the canary. The leader notes frozen views in the heartbeat, and the
- * stand-in ignores exactly those heartbeats. So it goes on working at other API servers, and at one that has restarted.
+ * The stand-in answers a special dry run with the renew time of the heartbeat Lease that it sees. lockwarden's leader notes the frozen
+ * renew times in an annotation, and the stand-in rejects nothing where it sees exactly those. So it goes on working at other API servers,
+ * and at one that has restarted.
  */
 import { z } from 'zod';
 import { withAnnotations } from '../../api-server/annotations.ts';
@@ -12,16 +14,24 @@ import { parseJson } from '../../core/locks/json.ts';
 import { all, celList, celString, not } from '../cel/cel.ts';
 import { paramLeaseCel } from '../cel/lease-cel.ts';
 
-/** The renew time of the heartbeat that an API server sees. Empty: it was never renewed. Null: the API server sees no heartbeat. */
+/**
+ * The renew time of lockwarden's heartbeat Lease in one API server's cache for admission policies. Empty if that Lease was never renewed;
+ * null if the cache has no such Lease.
+ */
 export type CachedHeartbeatRenewTime = string | null;
 
-/** LIMIT: each API server has one view, and control planes have at most five. */
+/**
+ * LIMIT: the most frozen Lease caches that are recorded. Each API server has one cache, and control planes have at most five API servers.
+ */
 export const frozenLeaseViewsMax = 8;
 
 const noteKey = 'lockwarden.dev/frozen-views';
 const noteSchema = z.array(z.string().max(40).nullable()).max(frozenLeaseViewsMax);
 
-/** The frozen views that a heartbeat Lease notes. The note stays while lockwarden is down, and earlier releases keep it. */
+/**
+ * Reads from the heartbeat Lease's annotation the renew times at which the Lease caches of API servers are frozen. The annotation stays
+ * while lockwarden is down, and earlier lockwarden versions keep it.
+ */
 export function frozenLeaseViewsNotedIn(heartbeat: Lease | null): readonly CachedHeartbeatRenewTime[] {
   return noteSchema.safeParse(parseJson(heartbeat?.metadata?.annotations?.[noteKey] ?? '')).data ?? [];
 }
@@ -36,20 +46,26 @@ export function withFrozenLeaseViewsAnnotation(
 const questionKey = 'lockwarden.dev/which-heartbeat';
 const answerStart = 'this dry run only asks which heartbeat the API server sees: renewed at (';
 
-/** The canary with an annotation that makes the stand-in answer a dry run with the heartbeat that its API server sees. */
+/**
+ * Annotates lockwarden's test Lease (the canary), so that the stand-in answers a dry-run update of it with the renew time of the heartbeat
+ * Lease in that API server's cache.
+ */
 export function withCachedHeartbeatQuery(canary: Lease): Lease {
   return withAnnotations(canary, { [questionKey]: '' });
 }
 
-/** The heartbeat's renew time that the stand-in quotes in its answer to that dry run; null if the message is no such answer. */
+/**
+ * Extracts the renew time of the cached heartbeat Lease from the stand-in's answer to the dry run that asks for it; null if the message is
+ * no such answer.
+ */
 export function heartbeatRenewTimeInRejection(message: string): string | null {
   const [, rest] = message.split(answerStart);
   return rest?.split(')')[0] ?? null;
 }
 
 /**
- * A CEL test for the dry run on the canary that asks which heartbeat the API server sees. INVARIANT: only a dry run matches, so no real
- * write is rejected.
+ * A CEL test for the special dry run that asks the stand-in which renew time the heartbeat Lease has in this API server's cache. INVARIANT:
+ * only a dry run matches, so no real write is rejected.
  */
 export const isCachedHeartbeatQueryCel = all(
   'request.?dryRun.orValue(false)',
@@ -60,8 +76,8 @@ export const isCachedHeartbeatQueryCel = all(
 const seenRenewTime = `(type(${paramLeaseCel.renewTime}) == string ? ${paramLeaseCel.renewTime} : '')`;
 
 /**
- * The variables and the validation that tell a dry run which heartbeat the API server sees. A policy that denies can answer only through a
- * rejection.
+ * The CEL variables and the validation with which the stand-in tells a special dry run the renew time of the heartbeat Lease in this API
+ * server's cache. The answer is a rejection message, because a policy with the action `Deny` has no other way to reply.
  */
 export function cachedHeartbeatQueryValidation(ownNamespace: string): {
   variables: Record<string, string>;
@@ -78,21 +94,26 @@ export function cachedHeartbeatQueryValidation(ownNamespace: string): {
   };
 }
 
-/** Whether a stored stand-in policy can tell which heartbeat its API server sees. That of an earlier release cannot. */
+/**
+ * Whether the stand-in's stored admission policy answers the dry run that asks for the API server's cached copy of the heartbeat Lease.
+ * Policies of earlier lockwarden versions do not.
+ */
 export function answersCachedHeartbeatQuery(policy: AdmissionPolicy | null): boolean {
   return (policy?.spec?.validations ?? []).some((each) => each.messageExpression?.includes(answerStart));
 }
 
 /**
- * The terms of the match condition that skip the stand-in at API servers whose view of Leases is frozen. Without a heartbeat, the API
- * server skips it anyway.
+ * The CEL tests for the stand-in's match condition that turn it off at API servers whose cache of Leases is frozen at one of these renew
+ * times. An API server whose cache lacks the parameter Lease skips the stand-in anyway.
  */
 export function unlessLeaseViewFrozenCel(views: readonly CachedHeartbeatRenewTime[]): readonly string[] {
   const renewTimes = views.filter((each) => each !== null);
   return renewTimes.length === 0 ? [] : [not(`${seenRenewTime} in ${celList(renewTimes)}`)];
 }
 
-/** Whether a stored stand-in policy rejects nothing at the API servers that have these frozen views of Leases. */
+/**
+ * Whether the stand-in's stored admission policy rejects nothing at the API servers whose cache of Leases is frozen at these renew times.
+ */
 export function policySkipsFrozenLeaseViews(
   policy: AdmissionPolicy | null,
   views: readonly CachedHeartbeatRenewTime[],

@@ -1,4 +1,7 @@
-/** Derives the state of an installation from its objects, in the same way for replicas and commands. Pure. */
+/**
+ * Derives from lockwarden's objects in the cluster whether the webhook is called, and whether the stand-in is active. Replicas and CLI
+ * commands both use this file. Pure.
+ */
 import type { Webhook, WebhookConfiguration } from '../../api-server/objects.ts';
 import { canaryLeaseWebhookName } from '../cel/webhook-configuration.ts';
 import { lockKindApiInfo, type LockRef } from '../../core/lock.ts';
@@ -13,23 +16,41 @@ import { heartbeatLeaseDurationSeconds } from './heartbeat-record.ts';
 import { standInSettingsFor, type StandInScope } from './scope.ts';
 
 export interface InstallationStateInput {
-  /** The webhook configuration; null if it does not exist. If it may not be read, it is taken to follow the policies. */
+  /**
+   * lockwarden's webhook configuration; null if it does not exist. `unread` if the caller may not read it, in which case it is assumed to
+   * match the policies.
+   */
   readonly configuration: WebhookConfiguration | 'unread' | null;
   readonly heartbeat: LeaseRecord | null;
-  /** Whether a canary attempt was rejected just now. Null: none was made, so the heartbeat decides. */
+  /**
+   * Whether a dry-run theft has just proven that the API server calls the webhook. Null if none was tried; the heartbeat Lease, which
+   * replicas renew after their own tests, then decides.
+   */
   readonly isProven: boolean | null;
-  /** Whether canary attempts on many new connections have all failed just now. That outweighs the heartbeat, which is older. */
+  /**
+   * Whether dry-run tests of the webhook have just failed on each of many new connections. That outweighs an unexpired heartbeat Lease,
+   * which shows only that calls worked some seconds ago.
+   */
   readonly isUncalledEverywhere?: boolean;
-  /** Whether a replica has noted in the heartbeat that calls fail on and off. One successful canary attempt means nothing then. */
+  /**
+   * Whether a replica has reported that calls of the webhook fail on and off. One successful dry-run test then does not show that the
+   * webhook works.
+   */
   readonly isIntermittent?: boolean;
-  /** The findings about single API servers. The worst of them decides, because a thief can choose its API server. */
+  /**
+   * What is known about the individual API servers, such as which of them do not call the webhook. The worst one decides, because a thief
+   * can choose its API server.
+   */
   readonly servers?: ApiServerHealthReport | null;
-  /** The difference between clocks that the heartbeat notes. Default: that of `servers`. */
+  /**
+   * The clock skew between API servers that is annotated on the heartbeat Lease, and that the stand-in adds to its tolerance. Default: the
+   * skew in `servers`.
+   */
   readonly notedSkewMs?: number;
   readonly isSuspended: boolean;
   /** The locks that the installed stand-in covers. Null if the stand-in is off or missing. */
   readonly standIn: StandInScope | null;
-  /** Gives the labels of namespaces, and the effective policy of a lock. */
+  /** The policy store, which gives the labels of namespaces and the effective policy of a lock. */
   readonly store: Pick<PolicyStore, 'labelsOf' | 'effectiveFor'>;
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: number;
@@ -43,7 +64,8 @@ export function installationStateOf(facts: InstallationStateInput): Installation
   const isAsleep = isHeartbeatLive(heartbeat, nowMs);
   const stored = configuration === 'unread' ? null : configuration;
   const entries = stored?.webhooks ?? [];
-  // Replicas also renew the heartbeat while there is no webhook configuration. Such a renewal proves nothing about a new configuration.
+  // A renewal of the heartbeat Lease shows that the webhook is called only if it is newer than the webhook configuration, because replicas
+  // also renew that Lease while there is no configuration.
   const createdMs = parseTimestampMs(stored?.metadata?.creationTimestamp ?? '') ?? 0;
   const isCalled = isProven ?? (isAsleep && (parseTimestampMs(heartbeat?.renewTime ?? '') ?? 0) >= createdMs);
   const isRegistered = configuration === 'unread' || entries.length > 0;
@@ -68,8 +90,8 @@ export function installationStateOf(facts: InstallationStateInput): Installation
 }
 
 /**
- * Finds the failure policy for a lock. Webhook entries select namespaces, so a policy that fails closed for one lock does so for the others
- * in its namespace too.
+ * Makes a function that finds the failure policy of the webhooks that select a lock. Webhooks select whole namespaces, so a policy that
+ * fails closed for one lock does so for the others in its namespace too.
  */
 function failurePolicies(
   entries: readonly Webhook[],
@@ -101,7 +123,7 @@ function isFor(
   );
 }
 
-/** Whether the heartbeat is recent enough to keep the stand-in inactive. */
+/** Whether the heartbeat Lease, which replicas renew while the webhook works, is held and recent enough to keep the stand-in inactive. */
 export function isHeartbeatLive(heartbeat: LeaseRecord | null, nowMs: number): boolean {
   const renewedMs =
     heartbeat === null || heartbeat.holder === '' ? null : parseTimestampMs(heartbeat.renewTime);

@@ -1,42 +1,56 @@
 /**
- * Computes the next record of the heartbeat Lease from the stored record and the latest canary proof. Pure.
+ * Computes the next spec of the heartbeat Lease, which replicas renew after each proof that the API server calls the webhook, and whose
+ * expiry activates the stand-in. Pure.
  *
- * All times are the API server's. Otherwise a replica whose clock is an hour fast would keep the stand-in asleep for an hour after
- * it died.
+ * All times are the API server's. Otherwise a replica whose clock is an hour fast would keep the stand-in inactive for an hour after it
+ * died.
  */
 import type { LeaseRecord } from '../../election/record.ts';
 import { parseTimestampMs, formatMicroTime } from '../../core/locks/recorded-time.ts';
 
-/** One replica's proof that the API server called lockwarden at `atMs` or later. */
+/**
+ * A reason to renew the heartbeat Lease: the replica `by` has proven with a dry run that the API server called the webhook at `atMs` or
+ * later.
+ */
 export interface HeartbeatRenewal {
   readonly by: string;
-  /** The time of the proof, in Unix milliseconds of the API server. */
+  /** The earliest time at which the API server may have made the proven call of the webhook, in Unix milliseconds by its own clock. */
   readonly atMs: number;
 }
 
-/** A period in which the heartbeat Lease was expired or released, so the stand-in was awake. In Unix milliseconds of the API server. */
+/**
+ * A period in which the stand-in was active, because lockwarden's heartbeat Lease was expired or released. Times are Unix milliseconds by
+ * the API server's clock.
+ */
 export interface WebhookOutage {
   readonly sinceMs: number;
   readonly untilMs: number;
-  /** Whether the last replica shut down gracefully and released the Lease. */
+  /**
+   * Whether the outage began with a release of the heartbeat Lease, as when the last replica shuts down gracefully, and not with its
+   * expiry.
+   */
   readonly wasGraceful: boolean;
 }
 
 /**
- * How long the stand-in stays inactive after a successful canary attempt. LIMIT: three intervals between attempts, so one late and one lost
- * attempt do not activate it.
+ * The duration of the heartbeat Lease: how long the stand-in stays inactive after a successful dry-run test of the webhook. LIMIT: it spans
+ * three intervals between tests, so one late and one lost test do not activate the stand-in.
  */
 export const heartbeatLeaseDurationSeconds = 10;
 /**
- * LIMIT: proofs come every three seconds. The holder renews on each proof, other replicas only if it has missed one. So several replicas
- * write no more than one would, and the holder stays the same. At worst another takes over on its second proof, after seven seconds.
+ * LIMIT: how old the heartbeat Lease must be before its holder renews it, and before another replica does. Each replica tests the webhook
+ * every three seconds, so the holder renews after each test, and the others only if it has missed one. Several replicas thus write no more
+ * than one would. At worst, another takes over after its second test, seven seconds after the last renewal.
  */
 const ownRenewalMs = 2_500;
 const othersRenewalMs = 4_000;
-/** SOURCE: src/enforcement/stand-in/expressions.ts: the stand-in ignores a renew time that is further in the future than this. */
+/**
+ * The stand-in ignores a heartbeat Lease whose renew time is further than this in the future.
+ * SOURCE: `aheadMax` in src/enforcement/stand-in/expressions.ts
+ */
 const aheadMaxMs = 10_000;
 
-/** The record of a heartbeat Lease that nobody has renewed, which makes the stand-in active. */
+/** The spec of a heartbeat Lease that no replica has renewed yet. It has no holder, so the stand-in is active. */
 export const neverRenewedHeartbeatRecord: LeaseRecord = {
   holder: '',
   durationSeconds: heartbeatLeaseDurationSeconds,
@@ -46,10 +60,10 @@ export const neverRenewedHeartbeatRecord: LeaseRecord = {
 };
 
 /**
- * The record that replaces `stored` (null: no Lease exists) for a renewal; null if no write is due.
+ * The spec that renews the heartbeat Lease `stored` (null if it does not exist); null if no write is due yet.
  *
  * INVARIANT: the renew time never moves back, unless it is in the future because the API server's clock was set back. Such a time would
- * keep the stand-in awake until the clock catches up.
+ * keep the stand-in active until the clock catches up.
  *
  * @param nowMs an upper bound on the API server's time
  */
@@ -61,7 +75,10 @@ export function renewedHeartbeatRecord(
   return stored === null || isDue(stored, renewal, nowMs) ? claimed(stored, renewal) : null;
 }
 
-/** As in an election, a renewal keeps the acquire time, and a takeover increments `transitions`. */
+/**
+ * The spec of the heartbeat Lease with this replica as its holder. As in an election, a renewal keeps the acquire time, and a takeover
+ * increments `transitions`.
+ */
 function claimed(stored: LeaseRecord | null, { by, atMs }: HeartbeatRenewal): LeaseRecord {
   const now = formatMicroTime(atMs);
   const claim = { ...neverRenewedHeartbeatRecord, holder: by, acquireTime: now, renewTime: now };
@@ -79,8 +96,8 @@ function isDue(stored: LeaseRecord, { by, atMs }: HeartbeatRenewal, nowMs: numbe
 }
 
 /**
- * The record that the last replica writes at shutdown: no holder, and the time of release as renew time. Null if already released. The
- * duration stays, so the record differs from a renewal only in its holder.
+ * The spec that releases the heartbeat Lease, and so activates the stand-in: no holder, and the time of the release as renew time. Null if
+ * the Lease is already released. The duration stays, so the spec differs from a renewal only in its holder.
  */
 export function releasedHeartbeatRecord(stored: LeaseRecord | null, atMs: number): LeaseRecord | null {
   if (stored?.holder === '') return null;
@@ -90,7 +107,10 @@ export function releasedHeartbeatRecord(stored: LeaseRecord | null, atMs: number
   return { ...record, holder: '', renewTime };
 }
 
-/** The record for recreating a deleted Lease: the last known record, updated by a newer proof. */
+/**
+ * The spec for recreating the heartbeat Lease after somebody deleted it: the last known spec, renewed if the webhook has been proven to
+ * work since.
+ */
 export function recreatedHeartbeatRecord(
   last: LeaseRecord | null,
   proof: HeartbeatRenewal | null,
@@ -100,7 +120,7 @@ export function recreatedHeartbeatRecord(
   return claimed(last, proof);
 }
 
-/** The period before a renewal in which the stand-in was awake; null if there was none or it is unknown. */
+/** The period before this renewal of the heartbeat Lease in which the stand-in was active; null if there was none or it is unknown. */
 export function outageBeforeHeartbeatRenewal(
   stored: LeaseRecord | null,
   { atMs }: HeartbeatRenewal,

@@ -1,13 +1,14 @@
 /**
- * Renews the heartbeat Lease, which keeps the stand-in asleep. A replica renews it only after its own canary proofs, so any fault
- * between the API server and lockwarden makes it expire. The exception is an administrator who has turned lockwarden off.
+ * Renews the heartbeat Lease, which keeps the stand-in inactive. A replica renews it only after its own dry-run theft has proven that the
+ * API server calls the webhook, so any fault between the two makes the Lease expire. The exception is when an administrator has turned
+ * lockwarden off.
  *
- * While one API server does not call lockwarden and another does, the Lease is released. It carries that finding, so that a replica that
- * has not met the faulty server does not renew it. The same holds while calls fail on and off (failed-calls.ts).
+ * While one API server does not call the webhook and another does, the Lease is released. An annotation says why, so that a replica that
+ * has not met the faulty server does not renew the Lease. The same holds while calls fail on and off (failed-calls.ts).
  *
  * Several replicas write the Lease, so each write is a compare-and-swap on the resource version. A patch would save a request, but
  * concurrent patches could move the renew time back, and a paused replica could write long after the last one released the Lease. The Lease
- * is read only if a write is due, and the last one was not this replica's own.
+ * is read only if a write is due, and the last write was not this replica's own.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { KubeClient } from '../../api-server/client.ts';
@@ -59,8 +60,8 @@ import {
 import { outageLogFields } from './outage-report.ts';
 
 /**
- * Proof that the API server called lockwarden. Both times are lower bounds on that moment. `serverAt` is the API server's time, and may
- * be a second too early.
+ * The proof, from a dry-run theft, that the API server has called the webhook. Both times are lower bounds on the moment of that call.
+ * `serverAt` is by the API server's clock, and may be a second too early.
  */
 export interface ProofThatWebhookWasCalled {
   readonly serverAt: number;
@@ -79,33 +80,48 @@ export interface HeartbeatLeaseRenewerOptions {
   readonly logger: Logger;
 }
 
-/** LIMIT: even if one request hangs, the Lease is renewed well before the stand-in wakes. */
+/**
+ * LIMIT: the timeout of each request for the heartbeat Lease. Even if one request hangs, the Lease is renewed well before it expires and
+ * activates the stand-in.
+ */
 const timeoutMs = 2_000;
-/** LIMIT: the interval between canary attempts, so a failed write of the heartbeat is retried just as soon when no proof follows. */
+/**
+ * LIMIT: the delay before a failed write of the heartbeat Lease is retried. It equals the interval between tests of the webhook, so the
+ * retry comes just as soon if no successful test triggers it.
+ */
 const retryMs = 3_000;
 /**
- * LIMIT: a conflict means that another replica has renewed the heartbeat, or that somebody edits its labels. The next renewal is seconds
- * away anyway.
+ * LIMIT: how often a write of the heartbeat Lease is retried after a conflict. A conflict means that another replica has renewed the Lease,
+ * or that somebody edits its labels, and the next renewal is seconds away anyway.
  */
 const conflictsMax = 2;
-/** LIMIT: calls of the webhook fail after each installation, until a readiness probe has passed and the Service has an endpoint. */
+/**
+ * LIMIT: failed calls of the webhook are ignored for this long after a replica starts. They fail after each installation, until a readiness
+ * probe has passed and the Service has an endpoint.
+ */
 const startsMs = 20_000;
-/** LIMIT: less than the pause between two rounds of canary attempts. */
+/**
+ * LIMIT: a failed test of the webhook that was sent within this time of the previous failure is not counted again. It is less than the
+ * pause between two rounds of tests.
+ */
 const overlapMs = 500;
 
-/** A heartbeat record to write, and the report about API servers that goes with it; null: the stored report stays. */
+/**
+ * One write of the heartbeat Lease: its new spec, and the report about the API servers for its annotation. If the report is null, the
+ * stored one stays.
+ */
 interface Change {
   readonly record: LeaseRecord;
   readonly report: StoredApiServerHealthReport | null;
-  /** Until when no replica may renew the heartbeat. Default: the stored time stays. */
+  /** Until when the stand-in must stay active, so that no replica may renew the heartbeat Lease. Default: the stored time stays. */
   readonly awakeUntilMs?: number;
 }
 
 const isConflict = (error: unknown): boolean => error instanceof LeaseConflict;
 
 /**
- * Keeps the heartbeat Lease. Call `proven` or `failed` for each canary attempt between `start` and `stop`. The last replica then calls
- * `release`.
+ * Maintains the heartbeat Lease, whose expiry activates the stand-in. Between `start` and `stop`, call `proven` or `failed` with the result
+ * of each dry-run test of the webhook. The last replica to shut down then calls `release`.
  */
 export class HeartbeatLeaseRenewer {
   readonly #options: HeartbeatLeaseRenewerOptions;
@@ -113,18 +129,21 @@ export class HeartbeatLeaseRenewer {
   readonly #observed: SingleObjectWatch<Lease>;
   readonly #loop: Loop;
   #proof: HeartbeatRenewal | null = null;
-  /** The last known record. It is kept after a deletion, so that the Lease can be recreated from it. */
+  /** The last known spec of the heartbeat Lease. It is kept after a deletion, so that the Lease can be recreated from it. */
   #last: LeaseRecord | null = null;
-  /** The last known heartbeat Lease, whose annotations have the report about API servers. */
+  /** The last known heartbeat Lease as a whole object, whose annotations hold the replicas' report about the API servers. */
   #lastObject: Lease | null = null;
-  /** The result of this replica's last write, until it is used for the next. */
+  /** The heartbeat Lease as this replica last wrote it. The next write starts from this copy, which saves a read. */
   #written: StoredLease | null = null;
   #surveyed: ApiServerHealthReport | null = null;
   #frozen: readonly CachedHeartbeatRenewTime[] | null = null;
   #failedCalls: WebhookCallFailureSeries | null = null;
-  /** Failed calls are expected after a start: until this time, or until the first canary attempt succeeds. */
+  /**
+   * Failed calls of the webhook are expected after a replica starts, and are ignored until this time, or until the first call is proven to
+   * work.
+   */
   #startsUntil = Infinity;
-  /** Whether the current failure was already logged. */
+  /** Whether writes of the heartbeat Lease are failing, and that was already logged. */
   #isFailing = false;
 
   constructor(options: HeartbeatLeaseRenewerOptions) {
@@ -154,28 +173,33 @@ export class HeartbeatLeaseRenewer {
     });
   }
 
-  /** The last known record of the Lease. */
+  /** The last known spec of the heartbeat Lease; null if this replica has not seen the Lease yet. */
   get record(): LeaseRecord | null {
     return this.#last;
   }
 
-  /** The recent report about API servers that any replica has written into the heartbeat. */
+  /**
+   * The report on the API servers' webhook calls and clocks that some replica has put on the heartbeat Lease; null if there is no recent
+   * one.
+   */
   get report(): StoredApiServerHealthReport | null {
     const { bounds } = this.#options.serverTime;
     return bounds && readApiServerReportAnnotation(this.#lastObject, bounds.min);
   }
 
-  /** The frozen views of Leases that a leader has noted. */
+  /**
+   * The renew times at which the Lease caches of API servers are frozen, as lockwarden's leader has annotated them on the heartbeat Lease.
+   */
   get frozenViews(): readonly CachedHeartbeatRenewTime[] {
     return frozenLeaseViewsNotedIn(this.#lastObject);
   }
 
-  /** Whether any replica has found that calls fail on and off. */
+  /** Whether any replica has found that calls of the webhook fail on and off. */
   get isIntermittent(): boolean {
     return hasIntermittentCallFailures(this.#lastObject, this.#options.serverTime.bounds?.min ?? Infinity);
   }
 
-  /** Whether calls have failed so recently that the canary should be tried more often. */
+  /** Whether a call of the webhook has failed so recently that the replica should test the webhook more often. */
   get isInDoubt(): boolean {
     return this.#options.clock.monotonicMs() < callFailuresCountAsOverAt(this.#failedCalls);
   }
@@ -186,27 +210,28 @@ export class HeartbeatLeaseRenewer {
     this.#loop.start();
   }
 
-  /** Records a canary proof, and renews the Lease if that is due. */
+  /** Records that a dry-run theft has proven that the API server calls the webhook, and renews the heartbeat Lease if that is due. */
   proven({ serverAt, sentAt }: ProofThatWebhookWasCalled): void {
     const { config, controls, memories } = this.#options;
     this.#startsUntil = -Infinity;
     if (controls?.isTurnedOff === true) this.#failedCalls = null;
-    // While one API server fails, a proof from another does not mean that calls work again.
+    // While one API server fails to call the webhook, a successful call by another does not count as a recovery.
     else if (!this.#surveyed?.uncalled.length)
       this.#failedCalls = recordSuccessfulWebhookCall(this.#failedCalls);
     if (sentAt < heartbeatRenewalsResumeAt(this.#failedCalls)) return;
-    // The proof's time has whole seconds, which would lose up to one of the heartbeat's ten. The replica's finer estimate is trusted only
-    // if it lies in the same second.
+    // The API server's time in the proof has whole seconds, which would cost the heartbeat Lease up to one of its ten seconds. So the
+    // replica's finer estimate of that clock is used, but only if it lies in the same second.
     const estimate = memories.serverTimeAt(sentAt);
     const finer = estimate?.min ?? serverAt;
-    // If the clocks of API servers differ, all replicas write the time of the slowest, so that the renew time does not jump.
+    // If the clocks of the API servers differ, all replicas write the time of the slowest clock, so that the heartbeat Lease's renew time
+    // does not jump back and forth.
     const isTrusted = estimate?.isSpread === true || (finer > serverAt && finer < serverAt + 1_000);
     const atMs = isTrusted ? finer : serverAt;
     this.#proof = { by: config.replicaName, atMs };
     this.#loop.wake();
   }
 
-  /** Records a canary attempt whose call of the webhook has failed. Attempts that overlap count as one. */
+  /** Records that the API server failed to call the webhook for a dry-run test. Tests that overlap in time count as one failure. */
   failed(sentAt: MonotonicMs): void {
     const { clock, controls } = this.#options;
     const at = clock.monotonicMs();
@@ -216,13 +241,19 @@ export class HeartbeatLeaseRenewer {
     this.#loop.wake();
   }
 
-  /** Records this replica's findings about the API servers; null: it has none. */
+  /**
+   * Records what this replica has found out about the API servers' webhook calls and clocks, to be put on the heartbeat Lease; null if it
+   * has no findings.
+   */
   surveyed(report: ApiServerHealthReport | null): void {
     this.#surveyed = report;
     this.#loop.wake();
   }
 
-  /** Records the frozen views that this replica has found as leader; null: the note in the Lease stays as it is. */
+  /**
+   * Records the renew times at which this replica, as leader, has found the Lease caches of API servers frozen. Null leaves the annotation
+   * on the heartbeat Lease as it is.
+   */
   foundFrozen(views: readonly CachedHeartbeatRenewTime[] | null): void {
     this.#frozen = views;
     if (this.#isNoteDue) this.#loop.wake();
@@ -232,12 +263,12 @@ export class HeartbeatLeaseRenewer {
     return this.#frozen !== null && !isDeepStrictEqual(this.#frozen, this.frozenViews);
   }
 
-  /** Stops writing. The Lease expires unless another replica renews it. */
+  /** Stops renewing the heartbeat Lease. Unless another replica renews it, the Lease expires and the stand-in becomes active. */
   async stop(): Promise<void> {
     await Promise.all([this.#loop.stop(), this.#observed.stop()]);
   }
 
-  /** Releases the heartbeat Lease, which activates the stand-in. Never throws. */
+  /** Releases the heartbeat Lease, which tells the stand-in that lockwarden is down, and activates it at once. Never throws. */
   async release(signal: AbortSignal): Promise<void> {
     const { serverTime, logger } = this.#options;
     const neverExisted = this.#last === null && this.#observed.known;
@@ -267,7 +298,10 @@ export class HeartbeatLeaseRenewer {
     this.#last = leaseRecordFromSpec(object.spec);
   }
 
-  /** The write that the latest proof and the findings about the API servers call for, if any. */
+  /**
+   * Decides how to write the heartbeat Lease: renew it after a proven webhook call, release it if some calls fail, or only update its
+   * annotations. Null if no write is due.
+   */
   #changeOf(stored: LeaseRecord | null, proof: HeartbeatRenewal | null): Change | null {
     const { config, controls, serverTime } = this.#options;
     const { bounds } = serverTime;
@@ -299,7 +333,8 @@ export class HeartbeatLeaseRenewer {
     const { serverTime, clock, controls } = this.#options;
     const serverMs = serverTime.bounds?.min;
     if (serverMs === undefined || controls?.isTurnedOff === true) return { awakeUntilMs: 0, isLater: false };
-    // An earlier release may renew the Lease and leave an old note in it.
+    // The annotation that keeps the stand-in active counts only while the heartbeat Lease is released, because an earlier lockwarden
+    // version may renew the Lease and leave the annotation on it.
     const isReleased = leaseRecordFromSpec(this.#lastObject?.spec).holder === '';
     const notedMs = readStandInActiveUntilMs(this.#lastObject, serverMs);
     const untilMs = nextStandInActiveUntilMs(notedMs, this.#failedCalls, {
@@ -310,7 +345,7 @@ export class HeartbeatLeaseRenewer {
     return { awakeUntilMs: isReleased || isLater ? untilMs : 0, isLater };
   }
 
-  /** Creates the Lease if it is missing, and writes it if that is due. */
+  /** Creates the heartbeat Lease if it is missing, and updates it if a write is due. */
   async #renew(signal: AbortSignal): Promise<void> {
     const proof = this.#proof;
     const isMissing = this.#observed.known && this.#observed.object === null;
@@ -321,7 +356,9 @@ export class HeartbeatLeaseRenewer {
       this.#reportRenewal(before, proof);
   }
 
-  /** Reads the Lease, and writes the result of `change` unless it is null. */
+  /**
+   * Reads the heartbeat Lease, unless this replica's last write is still current, and writes the result of `change` unless that is null.
+   */
   async #update(change: (stored: LeaseRecord | null) => Change | null, signal: AbortSignal) {
     const limits = { timeoutMs, signal };
     const own = this.#written;
@@ -355,7 +392,8 @@ export class HeartbeatLeaseRenewer {
     if (before === null || before.renewTime === '') logger.info({}, 'switch asleep');
     const outage = outageBeforeHeartbeatRenewal(before, proof);
     if (outage === null) return;
-    // An operator who stopped the last replica knows about the outage. A crash may have gone unnoticed, so it is a warning.
+    // An outage after a graceful shutdown is logged as info, because whoever stopped the last replica knows about it. A crash may have gone
+    // unnoticed, so it is a warning.
     const level = outage.wasGraceful ? 'info' : 'warn';
     logger[level](outageLogFields(outage, memories, config.namespace), 'switch stood watch');
   }

@@ -1,6 +1,7 @@
 /**
- * Reads the stand-in's scope back from its installed objects: the inverse of `tables.ts`. Policies may have changed since a leader wrote
- * them, and an earlier release or `lockwarden render` may have written them. Pure.
+ * Reads from the stand-in's installed admission policy which locks it covers: the inverse of `tables.ts`. That can differ from what the
+ * LockPolicies ask for, because they may have changed since, or an earlier lockwarden version or `lockwarden render` may have written the
+ * admission policy. Pure.
  */
 import { z } from 'zod';
 import type { AdmissionPolicySpec } from '../../api-server/objects.ts';
@@ -9,7 +10,7 @@ import { parseJson } from '../../core/locks/json.ts';
 import { noOpStandInObjects, standInNames } from './policies.ts';
 import type { StandInNamespaceCoverage, StandInScope, StandInSettings } from './scope.ts';
 
-/** The policy and the binding that reject thefts, as they are in the manifests. */
+/** The stand-in's admission policy that rejects thefts, and its binding, in the no-op form that the manifests install. */
 export const standInTheftPolicyAndBinding = noOpStandInObjects.filter(
   (object) => object.metadata?.name === standInNames.locks,
 );
@@ -19,7 +20,7 @@ const texts = z.array(z.string());
 /**
  * The locks that the installed stand-in covers. Null if its objects reject nothing, or are not understood.
  *
- * @param objects the stored policy and binding (`standInLockObjects`); null for one that does not exist
+ * @param objects the stand-in's stored admission policy and binding (`standInTheftPolicyAndBinding`); null for one that does not exist
  */
 export function installedStandInScope(objects: readonly (AdmissionObject | null)[]): StandInScope | null {
   const found = objects.filter((each) => each !== null);
@@ -62,7 +63,7 @@ export function installedStandInScope(objects: readonly (AdmissionObject | null)
   };
 }
 
-/** Reads a CEL map back from the policy's variables, over which it may be split. */
+/** Reads a CEL map literal back from the variables of the stand-in's admission policy. A large map is split over several variables. */
 function tableOf<Value>(
   { variables = [] }: AdmissionPolicySpec,
   name: string,
@@ -77,7 +78,7 @@ function tableOf<Value>(
   );
 }
 
-/** Converts a CEL map to JSON, from which it differs in its quotes, and in numbers as keys. */
+/** Converts a CEL map literal to JSON, by replacing its single quotes and quoting its numeric keys. */
 function asJson(map: string): string {
   const parts: string[] = [];
   for (let at = 0; at < map.length;) {

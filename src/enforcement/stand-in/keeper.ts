@@ -1,8 +1,8 @@
 /**
- * Keeps the admission policies of the stand-in, and their bindings, in the desired state while this replica leads.
+ * Reconciles the stand-in's admission policies and their bindings while this replica is lockwarden's leader.
  *
- * The manifests install inert objects and do not allow lockwarden to create them, so a deleted object stays deleted. A standalone process
- * creates them, and deletes those it created at shutdown.
+ * The manifests install these objects in a form that validates nothing, and do not allow lockwarden to create them, so a deleted object
+ * stays deleted. A standalone process, which runs without the manifests, creates them, and deletes those it created at shutdown.
  */
 import type { Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
@@ -38,9 +38,12 @@ export interface StandInReconcilerOptions {
     readonly generatePolicies: boolean;
   };
   readonly isStandalone: boolean;
-  /** While lockwarden is turned off, the stand-in is made inert. So it stays off when the replicas stop. */
+  /**
+   * Whether an administrator has turned lockwarden off. The stand-in is then rewritten to validate nothing, so that it stays off when the
+   * replicas stop.
+   */
   readonly controls: { readonly isTurnedOff: boolean };
-  /** lockwarden's own user name. The keeper fills it in if it is not known yet. */
+  /** The user name under which lockwarden calls the API server. If it is null, the stand-in's reconciler looks it up and stores it here. */
   readonly identity: { username: string | null };
   readonly heartbeat?: { readonly frozenViews: readonly CachedHeartbeatRenewTime[] } | null;
   readonly client: KubeClient;
@@ -49,9 +52,12 @@ export interface StandInReconcilerOptions {
   readonly logger: Logger;
 }
 
-/** LIMIT: what the watches have missed is found within this time. */
+/** LIMIT: how often the stand-in's objects are read again, to find changes that the watches have missed. */
 const resyncMs = 300_000;
-/** LIMIT: permissions and API server versions change about once a month, so a minute's delay is acceptable. */
+/**
+ * LIMIT: the delay before writing the stand-in is retried after a missing permission, a missing API or an invalid object. Permissions and
+ * API server versions change about once a month, so a minute is acceptable.
+ */
 const slowRetryMs = 60_000;
 
 export class StandInReconciler implements LeaderTask {
@@ -64,19 +70,28 @@ export class StandInReconciler implements LeaderTask {
     readonly objects: readonly AdmissionObject[];
   } | null = null;
   #loop: Loop | null = null;
-  /** Each term as leader waits for the previous one to end. */
+  /**
+   * Resolves when the reconciliation of this replica's latest leadership term has ended. The next term waits for it, so that two never
+   * overlap.
+   */
   #running = Promise.resolve();
   #isEnabled = false;
   /** The last warning that was logged, so that it is not repeated. */
   #lastWarning: string | null = null;
   #watches: readonly Watch<AdmissionObject>[] = [];
   #resyncedAt = -Infinity;
-  /** Whether the last check found all objects in place and not inert. */
+  /** Whether the last reconciliation found all of the stand-in's objects in place, with their validations. */
   #standsIn = false;
   #installed: StandInScope | null = null;
-  /** Whether the installed policy can tell which heartbeat its API server sees. */
+  /**
+   * Whether the stand-in's installed admission policy answers the dry run that asks for the API server's cached copy of the heartbeat
+   * Lease.
+   */
   #answers = false;
-  /** Whether `#installed` must be read again, if it does not come from this keeper's own writes. */
+  /**
+   * Whether the stand-in's objects must be read again. It matters only if somebody else manages them, so that this replica cannot rely on
+   * its own writes.
+   */
   #mayHaveChanged = true;
 
   constructor(options: StandInReconcilerOptions, store: PolicyStore) {
@@ -87,20 +102,21 @@ export class StandInReconciler implements LeaderTask {
   }
 
   /**
-   * The scope of the installed objects, as far as this replica has seen them as leader; null if the stand-in is off, missing or
-   * has a frozen view. One frozen view is enough, because a thief can choose its API server.
+   * The locks that the installed stand-in covers, as far as this replica has seen as leader. Null if the stand-in is off or missing, or if
+   * the Lease cache of any API server is frozen, which disables the stand-in there. One such API server is enough, because a thief can
+   * choose its API server.
    */
   get activeScope(): StandInScope | null {
     const { config, heartbeat } = this.#options;
     return config.standIn && !heartbeat?.frozenViews.length ? this.#installed : null;
   }
 
-  /** Whether API servers can be asked which heartbeat they see. */
+  /** Whether the installed stand-in can be asked, with a dry run, how fresh each API server's cached copy of the heartbeat Lease is. */
   get answersQuestion(): boolean {
     return this.#installed !== null && this.#answers;
   }
 
-  /** Call this once the webhook is registered and all policies are known. Until then, no active stand-in is written. */
+  /** Allows the stand-in to be written with its validations. Call this once the webhook is registered and all policies are known. */
   enable(): void {
     this.#isEnabled = true;
     this.wake();
@@ -115,11 +131,14 @@ export class StandInReconciler implements LeaderTask {
     return this.#running;
   }
 
-  /** After the term: deletes what this process has created, bindings first, and leaves the rest inert. @throws KubeError */
+  /**
+   * Cleans up after this replica's leadership term: deletes the stand-in's objects that this process has created, bindings first, and
+   * rewrites the other admission policies to validate nothing. @throws KubeError
+   */
   async remove(signal: AbortSignal): Promise<void> {
-    // A write that is under way may still be stored.
+    // The cleanup waits for the reconciliation to end, because one of its writes may still be under way, and be stored afterwards.
     await Promise.race([this.#running, untilAborted(signal)]);
-    // A process that was not allowed to read the objects has created none.
+    // A process that was never allowed to read the stand-in's objects has created none, and has nothing to clean up.
     const hasKept = [...this.#kept.values()].some(({ applied }) => applied !== null);
     if (!hasKept) return;
     const conditions = { signal, writeTimeoutMs: () => defaultRequestTimeoutMs, mayCreate: false };
@@ -136,7 +155,7 @@ export class StandInReconciler implements LeaderTask {
       check: () => this.#check(term),
       onError: (error, retryInMs) => this.#failed(error, retryInMs),
       retryAfterMs: (error) => {
-        // A policy change cannot fix a missing permission or API, so these errors are retried rarely.
+        // A missing permission or API is retried only rarely, and not on each policy change, which cannot fix it.
         if (isPathNotServedError(error) || isKubeErrorOfKind(error, 'forbidden')) return slowRetryMs;
         return error instanceof KubeError ? error.retryAfterMs : 0;
       },
@@ -168,14 +187,15 @@ export class StandInReconciler implements LeaderTask {
       return Math.min(waitMs, scope?.dueInMs ?? Infinity, resyncMs);
     } catch (error) {
       this.#installed = null;
-      // An object that the API server rejects as invalid may become valid after a policy change.
+      // If the API server rejects the stand-in as invalid, the error is only logged, so that the next change of a LockPolicy, which may fix
+      // it, is tried at once.
       if (!isKubeErrorOfKind(error, 'invalid')) throw error;
       this.#warn('switch not written', { reason: messageOf(error) });
       return slowRetryMs;
     }
   }
 
-  /** Somebody else manages the objects, so they are only read. */
+  /** Reads the stand-in's objects without writing them, for installations in which somebody else manages them. */
   async #follow(term: Term): Promise<number> {
     if (!this.#mayHaveChanged) return resyncMs;
     this.#mayHaveChanged = false;
@@ -200,7 +220,10 @@ export class StandInReconciler implements LeaderTask {
     return installedStandInScope(objects);
   }
 
-  /** Builds the stand-in's objects, and caches them, because the keeper is woken far more often than its scope changes. */
+  /**
+   * Builds the stand-in's admission policies and bindings, and caches them, because reconciliations are far more frequent than changes of
+   * the covered locks.
+   */
   #objectsFor(scope: StandInScope, username: string): readonly AdmissionObject[] {
     const ownNamespace = this.#options.config.namespace;
     const frozenViews = this.#options.heartbeat?.frozenViews ?? [];
@@ -218,11 +241,14 @@ export class StandInReconciler implements LeaderTask {
     for (const kept of this.#kept.values()) kept.invalidate();
   }
 
-  /** Writes the objects that differ. Resolves to the delay before an object that somebody else keeps changing is restored again. */
+  /**
+   * Writes those of the stand-in's objects that differ from the desired state. If somebody else keeps changing an object, resolves to the
+   * delay before it is restored again; otherwise to Infinity.
+   */
   async #keepAll(desired: readonly AdmissionObject[], term: Term): Promise<number> {
     const { isStandalone, logger } = this.#options;
     const inert = objectsValidateNothing(desired);
-    // Objects that validate nothing need not exist.
+    // A missing object of the stand-in is not created if it would validate nothing anyway.
     const conditions = { ...leaderOnlyWriteOptions(term), mayCreate: isStandalone && !inert };
     const written: string[] = [];
     const missing: string[] = [];
@@ -243,14 +269,17 @@ export class StandInReconciler implements LeaderTask {
     return waitMs;
   }
 
-  /** Creates the anchors. They stay when this process deletes its own policies, so that API servers keep watching Leases. */
+  /**
+   * Creates the no-op admission policies that keep API servers watching Leases (anchors.ts). They stay when this process deletes the
+   * stand-in, or later admission policies could see stale Leases.
+   */
   async #createAnchors(term: Term): Promise<void> {
     const conditions = { ...leaderOnlyWriteOptions(term), mayCreate: true };
     for (const object of [...leaseWatchAnchorObjects('Validating'), ...leaseWatchAnchorObjects('Mutating')]) {
       try {
         await this.#keptFor(object).keep(object, conditions);
       } catch (error) {
-        // Before Kubernetes 1.36 there are no mutating policies.
+        // An unknown API is no error here, because Kubernetes before 1.36 has no MutatingAdmissionPolicies.
         if (!isPathNotServedError(error)) throw error;
       }
     }
@@ -274,7 +303,7 @@ export class StandInReconciler implements LeaderTask {
   #watch(objects: readonly AdmissionObject[]): void {
     if (this.#watches.length > 0) return;
     const { client, logger } = this.#options;
-    // One watch per object, because RBAC with `resourceNames` allows a list or watch only for a single name.
+    // Each of the stand-in's objects has its own watch, because RBAC with `resourceNames` allows a list or watch only for a single name.
     this.#watches = objects.map((object) => {
       const { name, ...collection } = admissionObjectPlaceOf(object);
       const resource = { ...collection, fieldSelector: `metadata.name=${name}` };

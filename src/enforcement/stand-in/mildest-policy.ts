@@ -1,4 +1,7 @@
-/** The fields of a policy that the stand-in reads, and their mildest values among many policies. Pure. */
+/**
+ * Finds the fields of a lock policy that affect the stand-in, and merges several policies into one with the mildest value of each field.
+ * Pure.
+ */
 import { fieldsWithTrait, type FieldWithTrait } from '../../policy/field-traits.ts';
 import type { ValuesSetByOnePolicy, Policy } from '../../policy/policy.ts';
 import { PolicyLockMatcher } from '../../policy/scope.ts';
@@ -17,7 +20,10 @@ export function policyAffectsStandIn({ spec, layer }: Policy): boolean {
   return spec.floor !== undefined || fields.some((field) => layer[field] !== undefined);
 }
 
-/** Replaces the policies by at most one. It has no floor, covers all locks, and relaxes each value as far as any of them does. */
+/**
+ * Merges lock policies into one that has no floor, covers all locks, and relaxes each value as far as any of them does. Returns an empty
+ * list if there are no policies.
+ */
 export function mergeIntoMildestPolicy(policies: readonly Policy[]): readonly Policy[] {
   const layer = mildestLayer(policies);
   return policies
@@ -25,13 +31,13 @@ export function mergeIntoMildestPolicy(policies: readonly Policy[]): readonly Po
     .map((first) => ({ ...first, spec: {}, scope: new PolicyLockMatcher(first.ref, {}), layer }));
 }
 
-/** The mildest value of each field among the policies. The stand-in can only reject, so `Warn` also stands for `Audit`. */
+/** The mildest value of each field among the policies. The stand-in can only reject or allow, so both `Warn` and `Audit` become `Warn`. */
 function mildestLayer(policies: readonly Policy[]): ValuesSetByOnePolicy {
   const valuesOf = <F extends keyof ValuesSetByOnePolicy>(field: F) =>
     policies.map(({ layer }) => layer[field]).filter((value) => value != null);
   const [tolerances, exempt] = [valuesOf('tolerance'), valuesOf('exempt')];
   const layer: ValuesSetByOnePolicy = {
-    // Any profile in a LockPolicy replaces the rules that ClusterLockPolicies set.
+    // It does not matter which `profile` is taken: any profile in a LockPolicy replaces the rules that ClusterLockPolicies set.
     profile: valuesOf('profile')[0],
     tolerance: tolerances.length > 0 ? Math.max(...tolerances) : undefined,
     exempt: exempt.length > 0 ? mergeExemptions(exempt) : undefined,

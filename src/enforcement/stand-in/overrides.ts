@@ -4,7 +4,7 @@ import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import { patternSpecificity, compilePattern, patternsOverlap } from '../../policy/pattern.ts';
 import { mildestSettingsOf, type LockNameSettingsOverride, type StandInSettings } from './scope.ts';
 
-/** The settings that the policies give to the names of one pattern. */
+/** The settings that the policies give to the locks whose names match one pattern. */
 export interface LockNamePatternSettings {
   readonly pattern: string;
   readonly settings: Settings;
@@ -16,10 +16,11 @@ interface StandInPattern {
 }
 
 /**
- * The settings of the widest pattern, and overrides for the narrower ones.
+ * The stand-in's default settings for a namespace, taken from the widest lock name pattern, and overrides for the narrower patterns.
  *
- * INVARIANT: no lock gets stricter settings than its policies give it. The stand-in goes by the narrowest pattern that a name matches. So
- * each of `patterns` gets the mildest settings of all `regions` for which it is the narrowest.
+ * INVARIANT: no lock gets stricter settings than its policies give it. The stand-in goes by the narrowest pattern that a lock's name
+ * matches. So each of `patterns` gets the mildest settings of all `regions` (patterns and their intersections) for which it is the
+ * narrowest.
  */
 export function defaultAndPerNameSettings(
   patterns: readonly string[],
@@ -30,7 +31,8 @@ export function defaultAndPerNameSettings(
   const overrides: { names: string[]; settings: StandInSettings }[] = [];
   const kept: StandInPattern[] = [];
   for (const entry of entries.toReversed()) {
-    // A pattern with the usual settings is listed only if the override of a wider pattern would otherwise apply to its names.
+    // A lock name pattern with the namespace's default settings needs an override only if the override of a wider pattern would otherwise
+    // apply to its locks.
     if (entry.settings !== usual || kept.some(({ pattern }) => patternsOverlap(entry.pattern, pattern)))
       kept.unshift(entry);
   }
@@ -62,18 +64,18 @@ function narrowestFirst(
   });
 }
 
-/** The number of `*` breaks ties between equally specific patterns: `db*` lies within `*db*`. */
+/** Counts the `*` in a lock name pattern. Of two equally specific patterns, the one with fewer is narrower: `db*` lies within `*db*`. */
 const starsOf = (pattern: string): number => pattern.split('*').length;
 
 export function toStandInSettings({ toleranceMs, exempt, enforcement }: Settings): StandInSettings {
   const denies = (...rules: readonly ViolationReason[]): boolean =>
     rules.every((rule) => enforcement[rule] === 'Deny');
   const stamps = denies('StrippedTiming', 'EvidenceTampered');
-  // `mildestSettingsOf` sorts the lists of exempt users, so that equal settings give equal text.
+  // `mildestSettingsOf` is called only to sort the lists of exempt users, so that equal settings serialize to equal text.
   return mildestSettingsOf([{ toleranceMs, exempt, shortening: denies('ForeignRelease'), stamps }]);
 }
 
-/** Makes a function that returns the same object for equal settings. */
+/** Makes a function that returns the same object for equal stand-in settings, so that they can be compared with `===`. */
 function interner(): (settings: StandInSettings) => StandInSettings {
   const byText = new Map<string, StandInSettings>();
   return (settings) => {

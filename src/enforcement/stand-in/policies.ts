@@ -1,11 +1,12 @@
 /**
  * Builds the ValidatingAdmissionPolicies of the stand-in, and their bindings. There are always two:
  *
- * - lockwarden-switch rejects certainly early writes while the heartbeat Lease is expired.
+ * - lockwarden-switch rejects certainly early takeovers once the heartbeat Lease, which replicas renew while the webhook works, has
+ *   expired.
  * - lockwarden-guard lets only lockwarden write the heartbeat Lease. Others may label and annotate it.
  *
- * One policy covers all locks, because each matching policy costs a renewal a tenth of a millisecond, mostly for
- * converting both objects for CEL.
+ * One admission policy covers all locks, because each matching policy costs a renewal a tenth of a millisecond, mostly for converting both
+ * objects for CEL.
  */
 import type { AdmissionObject } from '../cel/admission-paths.ts';
 import type {
@@ -48,38 +49,54 @@ import {
 import { scopeLookupCelVariables } from './tables.ts';
 import type { StandInScope } from './scope.ts';
 
-/** The heartbeat Lease. Its renewals show that the API server is calling the webhook. */
+/**
+ * The name of the heartbeat Lease. Replicas renew it while the API server calls the webhook, and the stand-in becomes active when it
+ * expires.
+ */
 export const heartbeatLeaseName = 'lockwarden-guard';
 
 export interface StandInOptions {
   readonly scope: StandInScope;
   readonly ownNamespace: string;
-  /** lockwarden's user name, the only one that may write the heartbeat Lease. */
+  /**
+   * The user name under which lockwarden calls the API server. Only this user may write the heartbeat Lease, which keeps the stand-in
+   * inactive.
+   */
   readonly username: string;
-  /** The heartbeats that the stand-in ignores, because only API servers with a frozen view of Leases see them. */
+  /**
+   * The renew times of the heartbeat Lease at which some API server's cache is frozen. The stand-in rejects nothing at an API server that
+   * sees one of them.
+   */
   readonly frozenViews?: readonly CachedHeartbeatRenewTime[];
 }
 
-/** Names of the policies, and of their bindings. */
+/**
+ * The names of the stand-in's two admission policies, and of their bindings: `locks` rejects thefts, and `guard` protects lockwarden's own
+ * heartbeat Lease.
+ */
 export const standInNames = { locks: 'lockwarden-switch', heartbeat: 'lockwarden-guard' } as const;
 
 /**
- * LIMIT: the API server rereads a binding's namespaces on each write, so only this many are excluded there. That only saves evaluating the
- * policy, which ignores all excluded namespaces anyway.
+ * LIMIT: the selector of the stand-in's policy binding excludes at most this many namespaces, because the API server parses it again on
+ * each write. The selector only saves evaluating the admission policy, which ignores all excluded namespaces anyway.
  */
 const bindingExclusionsMax = 50;
 
-/** The parts of the specs that depend on lock policies and on lockwarden's identity. */
+/**
+ * The parts of the stand-in's admission policies and bindings that the manifests leave empty, because they depend on lock policies and on
+ * lockwarden's user name.
+ */
 type Contents = Partial<
   Record<'locks' | 'heartbeat', AdmissionPolicySpec> &
     Record<'locksBinding' | 'heartbeatBinding', AdmissionBindingSpec>
 >;
 
-/** The stand-in's policies and bindings, policies first. Equal options give equal objects. */
+/** Builds the stand-in's admission policies and their bindings, policies first. Equal options give equal objects. */
 export function standInObjects(options: StandInOptions): readonly AdmissionObject[] {
   const { scope, ownNamespace, username } = options;
   if (scope.others === null && scope.classes.length === 0) return noOpStandInObjects;
-  // lockwarden's own namespace stays selected, so that a dry run on the canary can ask which heartbeat an API server sees.
+  // The binding still selects lockwarden's own namespace, because the dry run that asks the stand-in how fresh an API server's Lease cache
+  // is goes to a Lease there.
   const excluded = scope.unguarded.filter((each) => each !== ownNamespace).slice(0, bindingExclusionsMax);
   const [locks, ...others] = objectsWith({
     locks: lockPolicy(options),
@@ -97,8 +114,8 @@ export function standInObjects(options: StandInOptions): readonly AdmissionObjec
 }
 
 /**
- * Adds the validation that tells a dry run which heartbeat the API server sees. It also answers during a suspension, because silence means
- * that the API server sees no heartbeat.
+ * Adds the validation that answers a special dry run with the renew time of the heartbeat Lease in the API server's cache. It also answers
+ * while lockwarden is suspended, because no answer means that the cache lacks that Lease.
  */
 function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPolicy {
   const { spec = {} } = policy;
@@ -109,15 +126,16 @@ function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPoli
 }
 
 /**
- * The stand-in's objects with policies that validate nothing, as in the manifests and whenever it covers no lock.
+ * The stand-in's admission policies and bindings in a form that validates nothing, as in the manifests and whenever the stand-in covers no
+ * lock.
  *
  * INVARIANT: each equals its counterpart in `standInObjects`, minus some `spec` fields. So reapplying the manifests removes nothing that
- * the leader has filled in. A server-side apply replaces `matchConstraints` as a whole, so the bindings select the namespaces. The binding
- * has no parameter: if the heartbeat Lease is missing, Kubernetes 1.37 fetches it again on every matching write.
+ * lockwarden has filled in. A server-side apply replaces `matchConstraints` as a whole, so the bindings select the namespaces. The binding
+ * has no parameter: if the parameter Lease is missing, Kubernetes 1.37 fetches it again on every matching write.
  */
 export const noOpStandInObjects: readonly AdmissionObject[] = objectsWith({});
 
-/** Whether the objects validate nothing. Then they need not exist. */
+/** Whether none of these admission policies has a validation. Such objects need not exist in the cluster. */
 export function objectsValidateNothing(objects: readonly AdmissionObject[]): boolean {
   return objects.every((object) => !('validations' in (object.spec ?? {})));
 }
@@ -150,7 +168,7 @@ function objectsWith(contents: Contents): readonly [AdmissionPolicy, ...Admissio
 function inertSpec(resourceRules: readonly ResourceRule[]): AdmissionPolicySpec {
   return {
     matchConstraints: { matchPolicy: 'Equivalent', resourceRules },
-    // A no-op annotation, because the API server rejects a policy that does nothing.
+    // A no-op audit annotation, because the API server rejects an admission policy that has neither validations nor audit annotations.
     auditAnnotations: [{ key: 'nothing', valueExpression: 'null' }],
   };
 }
@@ -176,7 +194,10 @@ function lockPolicy({ scope, ownNamespace, frozenViews = [] }: StandInOptions): 
   };
 }
 
-/** A validation that rejects the tampering that `variable` detects. */
+/**
+ * Builds a validation that rejects one way of tampering with a Lease's times or managedFields: the one that the CEL variable `variable`
+ * detects.
+ */
 function keepsEvidence(
   variable: string,
   clause: SpecClauseId,
@@ -190,7 +211,10 @@ function keepsEvidence(
   };
 }
 
-/** Whether `to` has each of lockwarden's annotations that `from` has. The stand-in and the replicas act on them. */
+/**
+ * A CEL test that the object `to` has every `lockwarden.dev/` annotation of `from`, with the same value. The stand-in and the replicas act
+ * on these annotations, so nobody else may change them.
+ */
 function keepsNotes(from: string, to: string): string {
   const [ours, theirs] = [from, to].map((each) => `${each}.metadata.?annotations.orValue({})`) as [
     string,
@@ -200,8 +224,8 @@ function keepsNotes(from: string, to: string): string {
 }
 
 /**
- * Whether a write changes only the heartbeat's labels or foreign annotations. An owner would let the garbage collector delete the Lease,
- * and a finalizer would block the removal of lockwarden.
+ * A CEL test of whether a write to lockwarden's heartbeat Lease changes only labels, or annotations that are not lockwarden's. An owner
+ * reference would let the garbage collector delete the Lease, and a finalizer would block the removal of lockwarden.
  */
 const onlyLabels = all(
   isUpdateCel,

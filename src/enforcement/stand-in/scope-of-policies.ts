@@ -1,6 +1,7 @@
 /**
- * Derives the stand-in's scope from the policies, by namespace and name pattern, because the API server has nothing else to tell locks apart.
- * Where patterns cannot express the settings of each lock, milder ones apply: the stand-in must not reject a takeover that lockwarden itself would allow.
+ * Derives from the lock policies which locks the stand-in covers, by namespace and name pattern, because the API server has nothing else to
+ * tell locks apart. Where patterns cannot express the settings of each lock, milder ones apply: the stand-in must not reject a takeover
+ * that the webhook would allow.
  */
 import {
   isExcludedOrOwnNamespace,
@@ -22,27 +23,38 @@ import { policyAffectsStandIn, mergeIntoMildestPolicy } from './mildest-policy.t
 import { sortedUnion, type StandInNamespaceCoverage, type StandInScope } from './scope.ts';
 import { fitScopeToObjectSizeLimit } from './tables.ts';
 
-/** Namespaces with built-in rules. They are included even if they have not been seen yet. */
+/**
+ * The namespaces for which lockwarden has built-in rules, such as kube-system. The stand-in's scope lists them even if the replica has not
+ * seen them in the cluster.
+ */
 const builtIn = [...excludedNamespaces, istioPreemptibleLocks.namespace];
 
-/** LIMIT: not a valid namespace name, so it can stand for all namespaces that have not been seen yet. */
+/**
+ * LIMIT: a placeholder for all namespaces that the replica has not seen yet. It is not a valid namespace name, so it collides with none.
+ */
 const unseen = '-';
 
 interface KeyedCoverage {
   readonly coverage: StandInNamespaceCoverage | null;
   readonly key: string;
-  /** A smaller coverage that still keeps the namespace's floors. It is used if the full one exceeds the policy's size limit. */
+  /**
+   * Simpler stand-in settings for the namespace, which ignore the name patterns of its LockPolicies but still respect its floors. They are
+   * used if the exact settings do not fit into the admission policy.
+   */
   readonly atFloor?: KeyedCoverage;
 }
 
-/** A cache keyed by a namespace's policy array, which is replaced on any change. So one tenant's change recomputes no others. */
+/**
+ * Caches the stand-in's settings for each namespace, keyed by the namespace's array of policies. That array is replaced on any change, so
+ * one tenant's change recomputes no other namespace.
+ */
 const cache = new WeakMap<readonly Policy[], KeyedCoverage>();
 
 type Coverages = (namespace: string) => KeyedCoverage;
 
 /**
- * Computes the coverage of each namespace. Those with equal policies share one result, because a change of a ClusterLockPolicy concerns
- * thousands of them.
+ * Makes a function that computes which locks of a namespace the stand-in covers. Namespaces with equal policies share one result, because a
+ * change of a ClusterLockPolicy concerns thousands of them.
  */
 function coveragesIn(store: PolicyStore): Coverages {
   const byPolicies = new Map<string, KeyedCoverage>();
@@ -72,11 +84,12 @@ function keyed(wanted: StandInNamespaceCoverage | null, namespace: string): Keye
 }
 
 /**
- * The policies that shape the stand-in. They are sorted, so that the patterns beyond the limit of overlaps are a team's, and the same in
- * every replica.
+ * The lock policies that affect the stand-in in a namespace, ClusterLockPolicies first and then by name. With that order, any name patterns
+ * that are dropped for having too many intersections are a team's, and the same in every replica.
  */
 function relevantOf(policies: readonly Policy[], namespace: string): readonly Policy[] {
-  // In a system namespace, even an empty policy turns protection on.
+  // In a namespace that is excluded by default, such as kube-system, even a policy without settings matters, because it turns protection
+  // on.
   const matters = (policy: Policy) => policyAffectsStandIn(policy) || isExcludedNamespace(namespace);
   return policies
     .filter((policy) => policy.scope.kinds.includes('Lease') && matters(policy))
@@ -93,7 +106,7 @@ function coverageWithFloors(
   const settingsAmong = (among: readonly Policy[]): EnforcedSettingsForNamePattern => {
     const shared = new Map<string, EffectivePolicy>();
     return (pattern) => {
-      // The real locks are not known here, so a made-up name stands for each pattern.
+      // The real locks are not known here, so the policies are resolved for a made-up lock name that matches the name pattern.
       const lock = { kind: 'Lease', namespace, name: placeholderNameForPattern(pattern) } as const;
       const settings = store.resolveAmong(lock, among, shared)?.settings;
       return settings?.enforcement.PrematureTakeover === 'Deny' ? settings : undefined;
@@ -111,7 +124,10 @@ function coverageWithFloors(
     : { ...exact, atFloor };
 }
 
-/** The scope that the policies in force ask for. */
+/**
+ * Computes which locks the stand-in should cover, and with which settings, from the lock policies in force. The result is reduced until it
+ * fits into one admission policy.
+ */
 export function standInScopeFromPolicies(store: PolicyStore, ownNamespace: string): StandInScope {
   const coverageIn = coveragesIn(store);
   const wanted = scopeOf(store, ownNamespace, coverageIn);
@@ -145,7 +161,8 @@ function scopeOf(store: PolicyStore, ownNamespace: string, coverageIn: Coverages
     }
   }
   return {
-    // If unlisted namespaces are not covered anyway, only lockwarden's own and the built-in exclusions stay listed.
+    // If the stand-in does not cover unlisted namespaces anyway, the list of excluded namespaces keeps only lockwarden's own and those that
+    // are excluded by default.
     unguarded: [...unguarded]
       .filter((name) => others !== null || isExcludedOrOwnNamespace(name, ownNamespace))
       .sort(),

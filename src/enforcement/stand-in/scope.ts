@@ -1,17 +1,17 @@
-/** The locks that the stand-in covers, and its settings for them. */
+/** The types and lookups for the stand-in's scope: the locks that it covers, and its settings for them. */
 import type { LabelSelector } from '../../api-server/objects.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { Settings } from '../../core/settings.ts';
 import { unenforcedLockNames, openShiftNamespacePrefix } from '../../policy/built-in.ts';
 import { matchesPattern } from '../../policy/pattern.ts';
 
-/** How the stand-in judges a lock. */
+/** The settings with which the stand-in checks the writes to a lock. */
 export interface StandInSettings {
-  /** How early a takeover may be, in milliseconds. */
+  /** How long before a lease expires the stand-in already allows a takeover, in milliseconds. */
   readonly toleranceMs: number;
   /** The requesters that the stand-in never rejects. */
   readonly exempt: Settings['exempt'];
-  /** Whether the stand-in also stops other clients from shortening a lease (`ForeignRelease`). */
+  /** Whether the stand-in also stops clients other than the holder from shortening a lease (the rule `ForeignRelease`). */
   readonly shortening: boolean;
   /**
    * Whether the stand-in rejects the removal of a lease's times and tampering with managedFields (`StrippedTiming`, `EvidenceTampered`).
@@ -19,23 +19,23 @@ export interface StandInSettings {
   readonly stamps: boolean;
 }
 
-/** Other settings for the locks whose names match one of the patterns. */
+/** Stand-in settings that replace the namespace's default ones for the locks whose names match one of the patterns. */
 export interface LockNameSettingsOverride {
   readonly names: readonly string[];
   readonly settings: StandInSettings;
 }
 
-/** The locks of a namespace that the stand-in covers, and its usual settings for them. */
+/** The locks of a namespace that the stand-in covers, and its default settings for them. */
 export interface StandInNamespaceCoverage extends StandInSettings {
   /** Patterns of the lock names that the stand-in covers (`*` is any run of characters); null: all. */
   readonly names: readonly string[] | null;
   /** Patterns of the lock names that the stand-in excludes. */
   readonly excludeNames: readonly string[];
-  /** Other settings for some lock names. The first override that matches a lock applies. */
+  /** Settings that replace the namespace's default ones for some lock names. The first override that matches a lock applies. */
   readonly overrides?: readonly LockNameSettingsOverride[];
 }
 
-/** Namespaces with equal coverage. */
+/** A group of namespaces in which the stand-in covers the same lock names, with the same settings. */
 export interface NamespacesWithSameCoverage {
   readonly coverage: StandInNamespaceCoverage;
   readonly namespaces: readonly string[];
@@ -45,19 +45,25 @@ export interface NamespacesWithSameCoverage {
 export interface StandInScope {
   /** The namespaces that the stand-in excludes. */
   readonly unguarded: readonly string[];
-  /** The coverage of all namespaces that are not listed, except those of OpenShift. Null if those are not covered. */
+  /**
+   * The lock names that the stand-in covers, and its settings, in all namespaces that the scope does not list, except those of OpenShift.
+   * Null if it does not cover unlisted namespaces.
+   */
   readonly others: StandInNamespaceCoverage | null;
   readonly classes: readonly NamespacesWithSameCoverage[];
   /**
-   * Namespaces that are not covered because their policies are too large. The empty string stands for `others`. It is also the namespace of
-   * cluster-wide policies.
+   * The namespaces that the stand-in does not cover because their lock policies do not fit into its admission policy. The empty string,
+   * which is also the namespace of cluster-wide policies, stands for all unlisted namespaces.
    */
   readonly leftOut: readonly string[];
-  /** The namespace selector of the binding, if the scope was read from installed objects. */
+  /** The namespace selector of the stand-in's policy binding. It is present only if this scope was read from the installed objects. */
   readonly selector?: LabelSelector;
 }
 
-/** Caches each scope's coverage by namespace, because thousands of locks are looked up among thousands of namespaces. */
+/**
+ * Caches an index from namespace to stand-in settings for each scope, because thousands of locks are looked up among thousands of
+ * namespaces.
+ */
 const cache = new WeakMap<StandInScope, ReadonlyMap<string, StandInNamespaceCoverage | null>>();
 
 /** The stand-in's settings for a lock; null: it does not cover the lock. */
@@ -83,7 +89,7 @@ export function standInSettingsForLockName(
   return { toleranceMs, exempt, shortening, stamps };
 }
 
-/** The strictest settings that reject nothing that one of `all` allows. */
+/** Merges several stand-in settings into the strictest ones that still allow every write that any of them allows. */
 export function mildestSettingsOf(all: readonly StandInSettings[]): StandInSettings {
   return {
     toleranceMs: Math.max(...all.map(({ toleranceMs }) => toleranceMs)),

@@ -1,8 +1,9 @@
 /**
- * A replica's findings about the API servers, in annotations of the heartbeat Lease. Pure.
+ * Stores a replica's findings about the API servers (which of them call the webhook, and how far their clocks differ) in annotations of
+ * lockwarden's heartbeat Lease. Pure.
  *
- * Replicas may reach different API servers, and the Lease holds one report. A recent report therefore gives way only to its author, or to
- * one that is at least as bad. Earlier releases keep the annotations and ignore them.
+ * Replicas may reach different API servers, and the Lease holds one report. A recent report is therefore replaced only by its author, or by
+ * a report that is at least as bad. Earlier lockwarden versions keep the annotations and ignore them.
  */
 import { z } from 'zod';
 import { withAnnotations } from '../../api-server/annotations.ts';
@@ -10,34 +11,58 @@ import type { Lease } from '../../api-server/objects.ts';
 import { parseJson } from '../../core/locks/json.ts';
 
 const reportKey = 'lockwarden.dev/api-servers';
-/** An upper bound on the difference between the clocks, such as `21s`, for the stand-in. It stays while lockwarden is down. */
+/**
+ * The annotation that tells the stand-in how far the clocks of the API servers differ at most, such as `21s`. It stays on the heartbeat
+ * Lease while lockwarden is down.
+ */
 export const clockSkewAnnotationKey = 'lockwarden.dev/clock-skew';
 export const clockSkewAnnotationPattern = '^[0-9]{1,9}s$';
 
-/** A replica's report about the API servers. The keys are stored, so they must keep their names. */
+/**
+ * A replica's report on whether each API server calls the webhook, and whether their clocks agree. It is stored as JSON in an annotation,
+ * so the keys must keep their names.
+ */
 const reportSchema = z.object({
-  /** How many API servers a replica has reached or found listed, and how many of them have just called the webhook. */
+  /**
+   * `count` is the number of API servers that the replica has reached or found listed. `proven` is how many of them have just called the
+   * webhook.
+   */
   count: z.number(),
   proven: z.number(),
-  /** The API servers that do not call the webhook, while another does. `cause` is that of the canary's failure. */
+  /** The API servers that do not call the webhook, while another does. `cause` says why the dry-run test of the webhook failed there. */
   uncalled: z.array(z.object({ name: z.string(), cause: z.string() })),
-  /** Bounds on the largest difference between the API servers' clocks; null unless it exceeds the default tolerance. */
+  /**
+   * Bounds on the largest difference between the API servers' clocks; null unless it exceeds the default tolerance for slightly early
+   * takeovers.
+   */
   clockSkewMs: z.object({ min: z.number(), max: z.number() }).nullable(),
-  /** The replica's watch of Leases is behind, although it was moved to a new connection. */
+  /** Whether the replica's watch of Leases lags behind what is stored, even after it was restarted on a new connection. */
   isViewStale: z.boolean(),
 });
-/** A report with its author and time. `atMs` is by the clock of the slowest API server. */
+/**
+ * A report about the API servers as it is stored, with the replica that made it and its time. `atMs` is by the clock of the slowest API
+ * server.
+ */
 const notedSchema = reportSchema.extend({ by: z.string(), atMs: z.number() });
 
 export type ApiServerHealthReport = z.infer<typeof reportSchema>;
 export type StoredApiServerHealthReport = z.infer<typeof notedSchema>;
 
-/** LIMIT: how often an unchanged report is written if no renewal of the heartbeat carries it along. Renewals come about twice as often. */
+/**
+ * LIMIT: how often an unchanged report about the API servers is written again, if no renewal of the heartbeat Lease carries it along.
+ * Renewals come about twice as often.
+ */
 const refreshMs = 5_000;
-/** LIMIT: how long a report stays valid. Two writes in a row may fail, and a new replica has made its own findings by then. */
+/**
+ * LIMIT: how long a stored report about the API servers stays valid. That allows for two failed writes in a row, and a new replica has made
+ * its own findings by then.
+ */
 const validMs = 20_000;
 
-/** The report in a heartbeat Lease; null if it has none that is recent at `nowMs`, the time of any API server. */
+/**
+ * Reads the report about the API servers from the heartbeat Lease's annotation; null if there is none that is recent at `nowMs`, the time
+ * of any API server.
+ */
 export function readApiServerReportAnnotation(
   lease: Lease | null,
   nowMs: number,
@@ -47,7 +72,10 @@ export function readApiServerReportAnnotation(
   return Math.abs(nowMs - data.atMs) <= validMs + (data.clockSkewMs?.max ?? 0) ? data : null;
 }
 
-/** The clock skew between API servers that the heartbeat notes. The stand-in adds it to its tolerance, however old the report is. */
+/**
+ * Reads the clock skew between API servers from the heartbeat Lease's annotation; 0 if there is none. The stand-in allows takeovers that
+ * much earlier, however old the annotation is.
+ */
 export function annotatedClockSkewMs(lease: Lease | null): number {
   const noted = lease?.metadata?.annotations?.[clockSkewAnnotationKey] ?? '';
   return new RegExp(clockSkewAnnotationPattern, 'u').test(noted) ? Number.parseInt(noted, 10) * 1000 : 0;
@@ -58,7 +86,10 @@ export function withApiServerReport(lease: Lease, report: StoredApiServerHealthR
   return withAnnotations(lease, { [reportKey]: JSON.stringify(report), [clockSkewAnnotationKey]: skew });
 }
 
-/** The report that the Lease should hold, and whether that alone is a reason to write it. */
+/**
+ * Chooses between the stored report about the API servers and this replica's own, and says whether the heartbeat Lease must be written just
+ * to store the choice.
+ */
 export function apiServerReportToStore(
   stored: StoredApiServerHealthReport | null,
   own: StoredApiServerHealthReport | null,
@@ -69,7 +100,7 @@ export function apiServerReportToStore(
   return { report: own, isDue: order !== 0 || own.atMs - stored.atMs >= refreshMs };
 }
 
-/** The worse of two reports about API servers; `a` if they are equal. */
+/** Of two reports about the API servers, the one that shows the worse problems; `a` if they are equal. */
 export function worseApiServerReportOf(
   a: ApiServerHealthReport | null,
   b: ApiServerHealthReport | null,
@@ -77,7 +108,10 @@ export function worseApiServerReportOf(
   return a === null || (b !== null && compare(b, a) > 0) ? b : a;
 }
 
-/** Positive if `a` is worse. Between two good reports, the one that knows more API servers counts. */
+/**
+ * Compares two reports about the API servers: positive if `a` shows worse problems. Between two reports without problems, the one that
+ * knows more API servers ranks higher.
+ */
 function compare(a: ApiServerHealthReport, b: ApiServerHealthReport): number {
   const measures: readonly ((report: ApiServerHealthReport) => number)[] = [
     ({ uncalled }) => uncalled.length,

@@ -1,9 +1,10 @@
 /**
- * Encodes the stand-in's scope as CEL maps: from namespaces to numbers, and from numbers to coverage. Only these maps depend on lock policies.
- * So the deciding expressions are the same for any number of policies, and no policy can break them.
+ * Encodes which locks the stand-in covers as CEL maps: from a namespace to the number of its group, and from that number to lock name
+ * patterns and settings. Only these maps depend on lock policies. So the deciding expressions are the same for any number of policies, and
+ * no policy can break them.
  *
- * Lock names often differ per namespace, and settings are mostly shared. So each settings value is stored once, and referred to by index.
- * INVARIANT: `installed.ts` reads these maps back, also those of earlier releases.
+ * Lock names often differ per namespace, and settings are mostly shared. So each set of settings is stored once, and referred to by index.
+ * INVARIANT: `installed.ts` reads these maps back, also those of earlier lockwarden versions.
  */
 import { apiServerUser } from '../../core/identity.ts';
 import { longhornServiceAccountName } from '../../core/succession.ts';
@@ -18,14 +19,21 @@ import {
   type StandInSettings,
 } from './scope.ts';
 
-/** LIMIT: CEL allows 100,000 characters per expression. A larger map is split over several variables. */
+/**
+ * LIMIT: the longest CEL map literal in one variable. Kubernetes allows 100,000 characters per expression, so a larger map is split over
+ * several variables.
+ */
 const expressionMax = 90_000;
-/** LIMIT: etcd allows 1.5 MiB per object. The remainder is for the expressions and the syntax around the entries. */
+/**
+ * LIMIT: the most bytes for all CEL maps in the stand-in's admission policy. etcd allows 1.5 MiB per object, and the remainder is for the
+ * other expressions and the syntax around the map entries.
+ */
 const tablesMax = 1_200_000;
 
 /**
- * Reduces a scope until it fits into one object. The largest namespaces give way first, so that one tenant's policies cannot push out those
- * of others. Their locks first share the mildest of their settings. If that is not enough, they are left out.
+ * Reduces the stand-in's scope until it fits into one admission policy. The namespaces with the largest settings are reduced first, so that
+ * one tenant's policies cannot push out those of others. Their locks first all get the mildest of their settings; if that is not enough,
+ * the stand-in excludes those namespaces.
  */
 export function fitScopeToObjectSizeLimit({
   unguarded,
@@ -34,8 +42,8 @@ export function fitScopeToObjectSizeLimit({
 }: StandInScope): StandInScope {
   const listingSize = sizeOfNamespaces([...unguarded, ...classes.flatMap(({ namespaces }) => namespaces)]);
   const room = new Room(tablesMax - listingSize);
-  // If unlisted namespaces (`others`) stay covered, dropped namespaces must still be listed, or the settings of the unlisted ones would
-  // apply to them.
+  // If the stand-in covers unlisted namespaces, space is reserved for naming every listed one: a namespace whose settings do not fit must
+  // be listed as excluded, or the settings of the unlisted ones would apply to it.
   const others = wanted && room.admit(wanted, 0);
   if (others === null) room.free += listingSize;
   const smallestFirst = classes
@@ -57,10 +65,10 @@ export function fitScopeToObjectSizeLimit({
     : { unguarded, others, classes: kept, leftOut: wanted === null ? leftOut : ['', ...leftOut] };
 }
 
-/** LIMIT: for the key of an entry, and for indexes of up to six digits. */
+/** LIMIT: the bytes that are reserved for the key of each CEL map entry, and for its index of up to six digits. */
 const keySize = 16;
 
-/** The space that is left for the CEL maps in one admission policy. */
+/** Tracks how many bytes are left for the CEL maps in the stand-in's admission policy. */
 class Room {
   free: number;
   readonly #storedSettings = new Set<string>();
@@ -69,7 +77,10 @@ class Room {
     this.free = free;
   }
 
-  /** Takes the space for a coverage, or else for its merged form. Returns the one that fits, or null. */
+  /**
+   * Reserves space for a namespace's stand-in settings, or else for a smaller form in which all its locks get the mildest of them. Returns
+   * the form that fits, or null.
+   */
   admit(coverage: StandInNamespaceCoverage, extraSize: number): StandInNamespaceCoverage | null {
     const [names, settings] = entriesOf(coverage);
     const added = [...new Set(settings)].filter((each) => !this.#storedSettings.has(each));
@@ -97,7 +108,8 @@ function entriesOf(
 }
 
 /**
- * The CEL variables that look up the request's lock: `variables.names` (empty if its namespace is not covered) and `variables.settings`.
+ * The CEL variables that look up the request's lock in the stand-in's scope: `variables.names` has the lock name patterns of its namespace
+ * (empty if that is not covered), and `variables.settings` the lock's settings.
  */
 export function scopeLookupCelVariables({ unguarded, others, classes }: StandInScope): readonly Variable[] {
   const numbers = [
@@ -139,15 +151,15 @@ const user = 'request.userInfo';
 const isNamedIn = (patterns: string): string => `request.name.matches('^(' + ${patterns} + ')$')`;
 
 /**
- * Whether Longhorn writes a Lease that it keeps for a node, which the core allows too. Only an identity of the form `HOST_UUID` shows here
- * that the Lease is one of Longhorn's own elections.
+ * A CEL test of whether Longhorn writes one of the Leases that it manages on behalf of a node, which the webhook allows too. A holder of
+ * the form `HOST_UUID` is the only sign here that the Lease belongs to a real election of Longhorn instead.
  */
 const isLonghornShare = all(
   `${user}.?username.orValue('') == 'system:serviceaccount:' + request.namespace + ${celString(`:${longhornServiceAccountName}`)}`,
   not(`${oldLeaseCel.holder}.matches('_[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$')`),
 );
 
-/** Whether the stand-in covers the lock, and the requester is not exempt. */
+/** A CEL test of whether the stand-in covers the lock, and the requester is not exempt. */
 export const isLockCoveredCel = all(
   'size(variables.names) > 0',
   isNamedIn('variables.names[1]'),
@@ -159,17 +171,26 @@ export const isLockCoveredCel = all(
   not(`${user}.?groups.orValue([]).exists(group, group in variables.settings[2])`),
 );
 
-/** Whether the stand-in covers the lock, and its settings enable an optional rule. */
+/**
+ * A CEL test of whether the stand-in covers the lock, and the lock's settings enable an optional rule: against shortening the lease, or
+ * against tampering with its timestamps.
+ */
 export function enforcesRuleCel(rule: 'shortening' | 'stamps'): string {
   return all('variables.isCovered', `${celString(rule)} in variables.settings[0]`);
 }
 
-/** A CEL list: the index of the settings, the pattern of included names, and the pattern of excluded names. */
+/**
+ * Encodes a namespace's stand-in coverage as a CEL list: the index of its default settings, a regular expression for the covered lock
+ * names, and one for the excluded names.
+ */
 function namesOf({ names, excludeNames }: StandInNamespaceCoverage, settings: number): string {
   return celList([String(settings), names === null ? '.*' : patternOf(names), patternOf(excludeNames)]);
 }
 
-/** A CEL list with a pair for each override: the index of its settings, and the pattern of its names. */
+/**
+ * Encodes a namespace's per-name stand-in settings as a CEL list of pairs: the index of the settings, and a regular expression for their
+ * lock names.
+ */
 function overridesOf(
   overrides: readonly LockNameSettingsOverride[],
   indexOf: (settings: StandInSettings) => number,
@@ -184,8 +205,8 @@ function settingsOf({ toleranceMs: ms, exempt, shortening, stamps }: StandInSett
 }
 
 /**
- * Converts name patterns to a regular expression. No patterns give the empty one, which matches no name. Object names contain only letters,
- * digits, `-`, `.` and `:`, so other characters in a pattern cannot match.
+ * Converts lock name patterns with `*` to one regular expression. No patterns give the empty expression, which matches no name. Object
+ * names contain only letters, digits, `-`, `.` and `:`, so other characters in a pattern cannot match.
  */
 function patternOf(patterns: readonly string[]): string {
   const escaped = patterns.map((pattern) =>
@@ -194,7 +215,10 @@ function patternOf(patterns: readonly string[]): string {
   return escaped.join('|');
 }
 
-/** One entry of the map from namespaces to numbers. -1 marks a namespace that is not covered. */
+/**
+ * One entry of the CEL map from each namespace to the number of its group of stand-in settings. -1 marks a namespace that the stand-in does
+ * not cover.
+ */
 function entryOf(namespace: string, number = -1): string {
   return `${celString(namespace)}: ${number}`;
 }
@@ -207,7 +231,10 @@ function sizeOf(entries: readonly string[]): number {
   return entries.reduce((sum, entry) => sum + Buffer.byteLength(entry) + ', '.length, 0);
 }
 
-/** The variables that hold the parts of a map, followed by the variable that looks up `key` in them. */
+/**
+ * Builds the CEL variables for one map: those that hold its parts, each within the length limit of an expression, and then the variable
+ * that looks up `key` in them.
+ */
 function lookUp(
   name: string,
   key: string,
