@@ -1,4 +1,4 @@
-/** Validates and parses the options of `serve`. Flags and environment variables are declared in src/commands/cli. */
+/** Validates and parses the options of `lockwarden serve`. The flags and environment variables are declared in src/commands/cli. */
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { defaultLifetimes, whyLifetimesAreInvalid, type Lifetimes } from '../certificates/lifetimes.ts';
@@ -9,7 +9,7 @@ import { usageError, type LockwardenError } from '../runtime/errors.ts';
 import { parseDurationToMs } from '../policy/duration.ts';
 import { logLevels, type LogLevel } from '../reports/records/log-level.ts';
 
-/** The timing of the leader election, with the same meaning as in client-go. */
+/** The timing of the leader election among lockwarden's own replicas. The fields mean the same as in client-go. */
 export interface ElectionConfig {
   readonly leaseDurationMs: number;
   readonly renewDeadlineMs: number;
@@ -25,48 +25,63 @@ export type CertificateSource =
   | { readonly kind: 'secret'; readonly name: string; readonly publishDwellMs: number }
   | { readonly kind: 'folder'; readonly path: string; readonly publishDwellMs: number };
 
-/** The settings of a serving process. */
+/** The validated settings of `lockwarden serve`, the process that runs the webhook. */
 export interface ServeConfig {
   /** Path of a kubeconfig, or null for the usual chain ($KUBECONFIG, ~/.kube/config, in-cluster). */
   readonly kubeconfig: string | null;
-  /** Context of the kubeconfig, or null for its current one. */
+  /** The kubeconfig context to use, or null for the kubeconfig's current context. */
   readonly context: string | null;
-  /** The namespace of lockwarden's Service. Locks in it are excluded. */
+  /** The namespace of lockwarden's Service. lockwarden does not check writes to locks in this namespace. */
   readonly namespace: string;
   /** The webhook's port: 1 to 65535, or 0 for any free port. */
   readonly port: number;
   readonly healthPort: number;
-  /** The port of the read API, or null to disable it. */
+  /** The port of the read API, which serves lists of locks and recent rejections. Null disables that API. */
   readonly readPort: number | null;
   /** The address to listen on. `::` stands for all addresses, also on a machine without IPv6. */
   readonly bindAddress: string;
-  /** The file with the CAs of the webhook's callers, or null if callers need no certificate. */
+  /** The file with the CAs that verify the client certificates of the webhook's callers. Null if callers need no certificate. */
   readonly clientCaFile: string | null;
-  /** Where the API server reaches this process, or null to register the Service. Always https. */
+  /** The https URL at which API servers call this process. Null if the webhook configuration refers to lockwarden's Service instead. */
   readonly webhookUrl: URL | null;
-  /** The default enforcement, unless a label of the namespace sets it. Helm cannot label the namespace of its own release. */
+  /**
+   * The default response to a violation: Deny, Warn or Audit. A label on lockwarden's namespace overrides this setting. The flag is needed
+   * because Helm cannot label the namespace of its own release.
+   */
   readonly enforcement: Enforcement;
-  /** Omit the match condition that keeps plain renewals away from the webhook. */
+  /**
+   * Whether API servers also send ordinary renewals to the webhook. If false, a match condition in the webhook configuration filters them
+   * out.
+   */
   readonly inspectRenewals: boolean;
-  /** Have the API server itself reject premature takeovers while lockwarden is down. */
+  /** Whether the stand-in is enabled, so that the API server itself rejects premature takeovers while lockwarden is down. */
   readonly standIn: boolean;
-  /** Whether the leader writes the stand-in admission policies. False if users apply the output of `lockwarden render`. */
+  /**
+   * Whether the leading replica writes the stand-in's admission policies. False if users apply the output of `lockwarden render`
+   * themselves.
+   */
   readonly generatePolicies: boolean;
-  /** Whether the leader maintains the admission policies for LockFences. */
+  /** Whether the leading replica creates and updates the admission policy of each LockFence object. */
   readonly fences: boolean;
-  /** Whether the canary's webhook entry for Leases has the failure policy `Ignore`. */
+  /**
+   * Whether the webhook entry for lockwarden's self-test (dry-run thefts of the canary Lease) has the failure policy `Ignore` instead of
+   * `Fail`.
+   */
   readonly canaryFailsOpen: boolean;
-  /** The election of the replica that manages certificates and registration. Null if this process runs alone. */
+  /**
+   * The timing for electing the replica that manages certificates and the webhook configuration. Null if this process runs alone, without
+   * an election.
+   */
   readonly election: ElectionConfig | null;
-  /** The name of this replica's pod. */
+  /** The name of this replica's pod, which identifies the replica in the election and in shared ConfigMaps. */
   readonly replicaName: string;
   readonly certificates: CertificateSource;
-  /** How long a shutdown waits for callers to disconnect. */
+  /** How long a stopping replica waits for the webhook's callers to disconnect, before it closes their connections. */
   readonly shutdownGraceMs: number;
   readonly logLevel: LogLevel;
 }
 
-/** The raw values from the command line. Omitted flags without a default are undefined. */
+/** The unparsed flag values of `lockwarden serve`. An omitted flag that has no default is undefined. */
 export interface RawServeFlags {
   readonly kubeconfig?: string;
   readonly context?: string;
@@ -98,10 +113,13 @@ export interface RawServeFlags {
   readonly logLevel: string;
 }
 
-/** The URL path that receives admission reviews. */
+/** The URL path at which the webhook receives AdmissionReviews. */
 export const admissionReviewUrlPath = '/validate';
 
-/** @throws LockwardenError `UsageInvalid` naming the flag */
+/**
+ * Validates the flags of `lockwarden serve`, and fills in their defaults.
+ * @throws LockwardenError `UsageInvalid`, which names the invalid flag
+ */
 export function parseServeConfig(options: RawServeFlags): ServeConfig {
   const election = electionOf(options);
   const graceMs = election === null ? standaloneGraceMs : replicaGraceMs;
@@ -129,19 +147,31 @@ export function parseServeConfig(options: RawServeFlags): ServeConfig {
   };
 }
 
-/** LIMIT: API servers keep idle connections for 90 s, so any later call uses a newer connection. */
+/**
+ * LIMIT: by default, a stopping replica waits this long for API servers to disconnect. They keep idle connections for 90 s, so any later
+ * call uses a new connection.
+ */
 const replicaGraceMs = 100_000;
-/** LIMIT: no new calls arrive once the registration is removed, and a call in flight takes at most two seconds. */
+/**
+ * LIMIT: by default, a stopping process that runs alone waits this long for its callers. No new calls arrive once it has removed the
+ * webhook configuration, and a call in flight takes at most two seconds.
+ */
 const standaloneGraceMs = 2_500;
 
-/** LIMIT: `breakGlassMs` is at most a third of the leader's renewal window, which is the last third of the leaf's lifetime. */
+/**
+ * LIMIT: a replica issues itself an emergency certificate only in the last ninth of the serving certificate's lifetime. That is a third of
+ * the period in which the leader should renew it, which is the last third of the lifetime.
+ */
 const breakGlassPart = 1 / 9;
 
 const leaseFlag = '--leader-elect-lease-duration';
 const renewFlag = '--leader-elect-renew-deadline';
 const retryFlag = '--leader-elect-retry-period';
 
-/** The election is off by default with `--webhook-url`, because such a process usually runs alone. */
+/**
+ * Parses the flags for the leader election among replicas, and returns null if the election is off. With `--webhook-url` it is off by
+ * default, because such a process usually runs alone.
+ */
 function electionOf(options: RawServeFlags): ElectionConfig | null {
   if (!(options.leaderElect ?? options.webhookUrl === undefined)) return null;
   const {
@@ -149,15 +179,16 @@ function electionOf(options: RawServeFlags): ElectionConfig | null {
     leaderElectRenewDeadline: deadline,
     leaderElectRetryPeriod: retry,
   } = options;
-  // LIMIT: client-go's defaults, which Kubernetes' own components also use.
+  // LIMIT: the election timings default to those of client-go, which Kubernetes' own components also use.
   const leaseDurationMs = durationOf(leaseFlag, lease, 15_000);
   const renewDeadlineMs = durationOf(renewFlag, deadline, 10_000);
   const retryPeriodMs = durationOf(retryFlag, retry, 2_000);
 
-  // Report common mistakes as usage errors. The elector checks the rest, but its errors are reported as defects.
+  // Common mistakes in the election flags are reported here, as usage errors. The elector validates the timings too, but its errors are
+  // reported as bugs in lockwarden.
   if (leaseDurationMs < 1_000 || leaseDurationMs % 1_000 !== 0)
     throw invalid(leaseFlag, lease ?? '', 'give whole seconds');
-  // Each message names a flag that was given, because the other one may have its default.
+  // When two timing flags conflict, the error names a flag that the user has set, because the other flag may just have its default.
   if (leaseDurationMs <= renewDeadlineMs) {
     const less = `give less than the lease duration of ${formatTimeSpan(leaseDurationMs)}`;
     const more = `give more than the renew deadline of ${formatTimeSpan(renewDeadlineMs)}`;
@@ -204,7 +235,9 @@ function durationOf(flag: string, value: string | undefined, defaultMs: number):
   throw invalid(flag, value, 'give a duration such as 500ms, 30s, 10m or 720h');
 }
 
-/** SOURCE: the rules for pod names and ConfigMap keys. The name is used as such a key. */
+/**
+ * Validates the replica's name, which is also used as a key in ConfigMaps. SOURCE: the Kubernetes rules for pod names and ConfigMap keys.
+ */
 function replicaNameOf(value: string): string {
   if (/^[a-zA-Z0-9][-.a-zA-Z0-9]{0,252}$/.test(value)) return value;
   throw invalid('--replica-name', value, 'give letters, digits, dots and dashes, as in the name of a pod');
@@ -221,7 +254,10 @@ export function parsePort(flag: string, value: string): number {
   throw invalid(flag, value, 'give a port from 0 (any free one) to 65535');
 }
 
-/** SOURCE: https://www.rfc-editor.org/rfc/rfc1123 (labels), as the API server checks the name of a namespace */
+/**
+ * Validates a namespace name as the API server does: it must be a DNS label.
+ * SOURCE: https://www.rfc-editor.org/rfc/rfc1123
+ */
 export function parseNamespace(value: string): string {
   if (/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(value)) return value;
   throw invalid('--namespace', value, 'give the name of a namespace');

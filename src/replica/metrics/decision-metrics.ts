@@ -1,4 +1,6 @@
-/** Metrics about decisions. No label takes its value from a write. */
+/**
+ * The Prometheus metrics about admission decisions. No label value is copied from the checked write, so clients cannot create new series.
+ */
 import type { Decision } from '../../core/decision.ts';
 import { isLeaseWithDurationAndTime, type RenewalTimeSource } from '../../core/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
@@ -9,7 +11,10 @@ export interface DecisionMetrics {
   record(write: LockWrite, decision: Decision, tookMs: number): void;
 }
 
-/** LIMIT: a decision takes about ten microseconds, plus up to 800 ms for a pod lookup. More means that the process was stalled. */
+/**
+ * LIMIT: the histogram of decision times ends at one second. A decision takes about ten microseconds, plus up to 800 ms for a pod lookup,
+ * so anything longer means that the process was stalled.
+ */
 const decisionBuckets = [
   0.00001, 0.000025, 0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25,
   0.35, 1,
@@ -73,7 +78,10 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
   };
 }
 
-/** The labels come from the first violation, which is the severest. */
+/**
+ * The metric labels of an admission decision. If the write violates several rules, the labels describe the first violation, which is the
+ * most severe.
+ */
 function labelsOf({
   outcome,
   violations: [first],

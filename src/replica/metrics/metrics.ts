@@ -31,16 +31,28 @@ const rotationSteps = ['create', 'replaceBroken', 'prepare', 'switch', 'renewLea
 
 export type WebhookMetrics = Metrics['webhook'];
 
-/** LIMIT: from a tenth of a millisecond, which a plain decision takes, to the webhook's timeout of two seconds. */
+/**
+ * LIMIT: the latency buckets range from a tenth of a millisecond, which an ordinary admission decision takes, to the webhook's timeout of
+ * two seconds.
+ */
 const durationBuckets = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2,
 ];
-/** LIMIT: from the time for one write and its watch event to the delay during a flood of changes. */
+/**
+ * LIMIT: the buckets for the delay in sharing knowledge of a lock between replicas. They range from the time for one ConfigMap write and
+ * its watch event to the delay during a flood of holder changes.
+ */
 const windowBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
-/** LIMIT: up to multiples of a common lease duration (15 s). A watch that lags by a whole lease makes a holder look dead. */
+/**
+ * LIMIT: the buckets for watch lag reach several times the common lease duration of 15 s, because a watch that lags by a whole lease makes
+ * a holder look dead.
+ */
 const lagBuckets = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 30, 60];
 
-/** @param processMetrics adds prom-client's metrics of the process. They cannot be removed, so add them only once per process. */
+/**
+ * Creates all metrics of a replica.
+ * @param processMetrics whether to add prom-client's default process metrics. They cannot be removed, so add them only once per process.
+ */
 export function createMetrics(
   clock: Pick<Clock, 'monotonicMs'>,
   { processMetrics }: { readonly processMetrics: boolean },
@@ -156,7 +168,10 @@ export class Metrics {
       'state',
     ),
     suspended: this.registry.computed('lockwarden_suspended', '1 if lockwarden is suspended, else 0.'),
-    /** This gauge's labels are free text, but it has at most one series. */
+    /**
+     * The gauge that says who has suspended lockwarden, and why. Its label values are free text, which is safe because it has at most one
+     * series.
+     */
     suspension: this.registry.gauge(
       'lockwarden_suspension_info',
       'Who has suspended lockwarden, why, and until when. Absent unless it is suspended.',
@@ -237,7 +252,10 @@ export class Metrics {
     ),
   };
 
-  /** SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/metrics/prometheus/clientgo/leaderelection/metrics.go */
+  /**
+   * The metrics of lockwarden's own leader election, with the same names as in Kubernetes' components.
+   * SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/metrics/prometheus/clientgo/leaderelection/metrics.go
+   */
   readonly election = {
     leader: this.registry.gauge(
       'leader_election_master_status',
@@ -247,7 +265,7 @@ export class Metrics {
     slowpath: this.registry.counter('leader_election_slowpath_total', 'Renewals that needed a read.', 'name'),
   };
 
-  /** Named like the metrics of cert-manager. */
+  /** The metrics about the webhook's serving certificate and CA, named like those of cert-manager. */
   readonly certificates = {
     expiry: this.registry.gauge(
       'lockwarden_certificate_expiration_timestamp_seconds',
@@ -337,7 +355,9 @@ export class Metrics {
     for (const kind of lockKinds) this.watch.lagSeconds.zero({ kind });
   }
 
-  /** Exports a time as an age and not as a timestamp, because the local wall clock is not trusted. */
+  /**
+   * Creates a gauge of the seconds since an event. The gauge exports an age and not a timestamp, because the local wall clock may be wrong.
+   */
   #age(name: string, help: string, ...labelNames: string[]): ComputedGauge<MonotonicMs> {
     const gauge = this.registry.computed(name, help, ...labelNames);
     const secondsSince = (at: number | null) =>

@@ -1,17 +1,17 @@
-/** A prom-client registry that creates its metrics. */
+/** A prom-client registry with helper methods that create and register a metric in one call. */
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 
 type Labels = Readonly<Record<string, string>>;
 
 /** A gauge that is computed at each scrape. */
 export interface ComputedGauge<Value = number> {
-  /** Adds a series. It is left out of a scrape if `read` returns null. */
+  /** Adds a series to the gauge, whose value `read` computes at each scrape. The series is left out of a scrape if `read` returns null. */
   follow(read: () => Value | null, labels?: Labels): void;
 }
 
 /**
- * Creates a series with the value 0 for each combination of these label values. Prometheus sees an increase only after an earlier
- * sample, so it would miss an event that creates its series.
+ * Initializes a counter to 0 for each combination of the given label values. Prometheus sees an increase only after an earlier sample, so
+ * it would miss the first event of a series that did not exist before.
  */
 export function initCounterSeriesAtZero(
   counter: Counter,

@@ -1,4 +1,7 @@
-/** A replica's attempts on the canary. It remembers the Lease, because the API server answers an outdated version with a conflict. */
+/**
+ * Tests that API servers call the webhook, by trying to steal lockwarden's canary Lease in a dry run. The Lease is cached between attempts.
+ * The cache is dropped when the API server answers an outdated resourceVersion with a conflict.
+ */
 import { KubeError } from '../../api-server/errors.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import { retryOnConflict } from '../../api-server/retry-on-conflict.ts';
@@ -16,17 +19,29 @@ interface Options {
 }
 
 interface AttemptOptions {
-  /** Whether the attempt should also show that lockwarden is not suspended. */
+  /**
+   * Whether the dry-run theft should use a holder identity for which API servers skip the webhook during a suspension. A response from the
+   * webhook then also shows that lockwarden is not suspended.
+   */
   readonly asksSuspension: boolean;
-  /** Whether a wrong verdict is a reason to renew the Lease. */
+  /** Whether to renew the canary Lease and try again, if the webhook gives a wrong verdict on the dry-run theft of that Lease. */
   readonly mayRenew: boolean;
 }
 
-/** LIMIT: the canary is read again every five minutes. When it was read, its lease had at least half an hour left. */
+/**
+ * LIMIT: the cached copy of the canary Lease is refreshed every five minutes. It cannot expire in between, because it had at least half an
+ * hour left when it was read.
+ */
 const rereadMs = 300_000;
-/** LIMIT: a conflict means that another replica has written the Lease, once in half an hour. */
+/**
+ * LIMIT: a dry run on the canary Lease needs few retries after conflicts. A conflict means that another replica has renewed the Lease,
+ * which happens once in half an hour.
+ */
 const conflictsMax = 2;
-/** LIMIT: if renewing the Lease does not help, it is tried again before the heartbeat expires, and not on every attempt. */
+/**
+ * LIMIT: the minimum time between two renewals of the canary Lease that try to cure a wrong verdict. It is too long to renew on every
+ * probe, and short enough for a second try before lockwarden's heartbeat Lease expires and activates the stand-in.
+ */
 const renewalGapMs = 5_000;
 
 export class CachedCanaryLease {
@@ -64,8 +79,8 @@ export class CachedCanaryLease {
     if (outcome === 'proven') return { ...attempted, isUnsuspended: asksSuspension };
     if (outcome.cause === 'allowed') {
       const failure = config.canaryFailsOpen ? await lease.withCause(outcome, signal) : outcome;
-      // The routine probe has passed without a warning: a suspension may have begun, or a proxy may drop warnings. So try an attempt that
-      // must be rejected, which depends on neither.
+      // The dry-run theft was allowed without the webhook's usual warning: a suspension may have begun, or a proxy may drop warnings. So
+      // repeat it with a holder identity that the webhook rejects outright, which works in both cases.
       return failure === outcome
         ? lease.trySteal(reading, canaryTakeoverIdentities.refused, signal)
         : { ...attempted, outcome: failure };
@@ -76,7 +91,8 @@ export class CachedCanaryLease {
       clock.monotonicMs() - this.#renewedAt < renewalGapMs
     )
       return attempted;
-    // After a step of the API server's clock, the stamps contradict what replicas have observed. That doubt lasts until a renewal.
+    // After a jump of the API server's clock, the canary Lease's managedFields timestamps contradict what replicas have observed, so the
+    // webhook cannot tell whether the Lease has expired. A renewal removes the contradiction.
     const renewed = await lease.renew(await lease.ensureLive(signal), signal);
     this.#renewedAt = clock.monotonicMs();
     return lease.trySteal(this.#remember(renewed), canaryTakeoverIdentities.routine, signal);

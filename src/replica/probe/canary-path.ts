@@ -1,4 +1,7 @@
-/** Tries the canary on the API server at the end of one connection, and compares the clocks of several. For replicas and commands. */
+/**
+ * Tests whether one particular API server calls the webhook, by a dry-run theft of lockwarden's canary Lease over a dedicated connection.
+ * Also compares the clocks of several API servers. Both replicas and CLI commands use this module.
+ */
 import type { KubeClient } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
 import { readApiServerAddressAndTime } from '../../api-server/greeting.ts';
@@ -19,41 +22,54 @@ import {
 import { canaryFailureOfApiError, provesWebhookIsNotWorking } from '../../stored/canary-outcome.ts';
 import { replicaFailuresInWarnings } from '../../stored/failures.ts';
 
-/** LIMIT: one lost call, as to a replica that has just died, must not wake the stand-in. */
+/**
+ * LIMIT: an API server is reported as unable to call the webhook only after this many failed probes in a row. A single lost call, for
+ * example to a replica that has just died, must not activate the stand-in.
+ */
 export const failedProbesToBlameApiServer = 2;
 /**
- * LIMIT: a replica that hangs loses calls from every API server. So a server is blamed only after this many calls in a row have worked
- * elsewhere. By chance, so many calls miss the hanging replica once in 65,000 times with two replicas, and once in 650 with three.
+ * LIMIT: failed webhook calls are blamed on one API server only after this many calls in a row have succeeded through another API server.
+ * That rules out a hanging replica, which fails calls from every API server. By chance, so many calls miss the hanging replica once in
+ * 65,000 times with two replicas, and once in 650 with three.
  */
 export const passedProbesToRuleOutReplica = 16;
 
 /**
- * LIMIT: an API server waits two seconds for the webhook, and since Kubernetes 1.38 a read waits three for its cache. A timeout here would
- * lose both the answer and the connection.
+ * LIMIT: the timeout of a probe exceeds the API server's own waits: two seconds for the webhook and, since Kubernetes 1.38, three seconds
+ * for its watch cache. Timing out first would lose both the response and the connection to that server.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.38.0/pkg/storage/cacher/delegator.go
  */
 const timeoutMs = 5_000;
 /**
- * LIMIT: an API server's name is asked for again after this time, because a proxy can change the server behind a connection that stays
- * open.
+ * LIMIT: an API server is asked for its name again after this time, because a proxy can switch to another server behind a connection that
+ * stays open.
  */
 const nameValidMs = 120_000;
 
-/** One attempt to steal the canary. @throws KubeError */
+/** A function that makes one dry-run attempt to steal the canary Lease, to test that the API server calls the webhook. @throws KubeError */
 export type CanaryLeaseTheftAttempt = (
   lease: CanaryLeaseClient,
   signal: AbortSignal,
 ) => Promise<CanaryTakeoverResult>;
 
 export interface CanaryProbeResult extends Pick<CanaryTakeoverResult, 'isUnsuspended'> {
-  /** The result of the attempt. `met`: the API server was only asked for its name and time. */
+  /**
+   * The result of the dry-run theft that tests the webhook. `met` means that no theft was tried: the API server was only asked for its name
+   * and time.
+   */
   readonly outcome: CanaryTakeoverResult['outcome'] | 'met';
   readonly address: string | null;
   readonly name: string | null;
-  /** The API server's `Date` header, and its clock's offset. Both are null if the server did not answer. */
+  /**
+   * The `Date` header of the probed API server, and the offset of that server's clock from the local monotonic clock. Both are null if the
+   * server did not respond.
+   */
   readonly date: ServerTimeSample | null;
   readonly offsetMs: Interval | null;
-  /** The tasks that fail at the replica that has answered. */
+  /**
+   * The background tasks that are failing on the replica that answered the probe. The replica reports them as warnings in its admission
+   * response.
+   */
   readonly failures?: readonly ReplicaTaskFailure[];
   readonly sentAt: MonotonicMs;
   readonly at: MonotonicMs;
@@ -62,12 +78,12 @@ export interface CanaryProbeResult extends Pick<CanaryTakeoverResult, 'isUnsuspe
 interface Options {
   readonly clock: MonotonicClock;
   readonly namespace: string;
-  /** The API server's own address. Null: the load balancer chooses the server. */
+  /** The address of the particular API server to connect to. Null lets the load balancer choose the server. */
   readonly address: string | null;
   readonly signal: AbortSignal;
 }
 
-/** A connection of its own to one API server, for one request at a time. No method throws a KubeError. */
+/** A dedicated connection to one API server, for probing that server with one request at a time. No method throws a KubeError. */
 export class ApiServerProbeConnection {
   readonly #client: KubeClient;
   readonly #options: Options;
@@ -84,9 +100,10 @@ export class ApiServerProbeConnection {
   }
 
   /**
-   * Makes the attempt, and then asks the API server for its name and time if either is still unknown.
+   * Tests the webhook with a dry-run theft through this connection. Then asks the API server for its name and time, if either is still
+   * unknown.
    *
-   * @param likelyName saves that request on a new connection, if the attempt succeeds
+   * @param likelyName the server name to assume on a new connection if the test succeeds, which saves the second request
    */
   async probe(
     attempt: CanaryLeaseTheftAttempt,
@@ -114,7 +131,10 @@ export class ApiServerProbeConnection {
     };
   }
 
-  /** The stored version of one of lockwarden's Leases; 0 if it does not exist, and null without an answer. */
+  /**
+   * Reads the current resourceVersion of one of lockwarden's own Leases. Resolves to 0 if the Lease does not exist, and to null if the
+   * request fails.
+   */
   versionOf(lease: string): Promise<ResourceVersion | null> {
     const { namespace, signal } = this.#options;
     const place = { ...leases, namespace, name: lease };
@@ -124,7 +144,10 @@ export class ApiServerProbeConnection {
     );
   }
 
-  /** The heartbeat that this API server's admission policies see; undefined without an answer. */
+  /**
+   * Asks this API server which renewTime of lockwarden's heartbeat Lease its admission policies see, which reveals a stale informer cache.
+   * Resolves to undefined if the server does not answer.
+   */
   seenHeartbeat(canary: CanaryLeaseWithServerTime): Promise<CachedHeartbeatRenewTime | undefined> {
     const { namespace, signal } = this.#options;
     return new CanaryLeaseClient(this.#client, namespace, timeoutMs).seenHeartbeat(canary, signal);
@@ -169,7 +192,10 @@ export class ApiServerProbeConnection {
   }
 }
 
-/** Asks which heartbeat the API servers see, on a new connection to each address. Connections without an answer are left out. */
+/**
+ * Asks each API server, on a new connection, which renewTime of lockwarden's heartbeat Lease its admission policies see. An old time
+ * reveals a stale informer cache. Servers that do not answer are left out of the result.
+ */
 export async function fetchHeartbeatsSeenByApiServers(
   client: KubeClient,
   addresses: readonly Options['address'][],
@@ -201,14 +227,20 @@ function failedAttempt(error: unknown): CanaryTakeoverResult {
   return { outcome: { ...failure, ...trouble }, dateMs: null, warnings: [] };
 }
 
-/** Whether the API server did not call the webhook. A wrong verdict came from a replica, so that call has worked. */
+/**
+ * Whether a probe shows that the API server failed to call the webhook. A wrong verdict is not such a failure: it came from a replica, so
+ * the call has worked.
+ */
 export function isFailedWebhookCall(outcome: CanaryProbeResult['outcome']): boolean {
   return (
     typeof outcome === 'object' && provesWebhookIsNotWorking(outcome) && outcome.cause !== 'judgedWrongly'
   );
 }
 
-/** Bounds on the largest difference between clocks with these offsets; null unless it certainly exceeds the default tolerance. */
+/**
+ * Computes a lower and an upper bound on the skew between API servers, from the offsets of their clocks. Returns null unless the skew
+ * certainly exceeds the default tolerance for early takeovers.
+ */
 export function clockSkewOf(offsetsMs: readonly Interval[]): Interval | null {
   const [mins, maxes] = [offsetsMs.map(({ min }) => min), offsetsMs.map(({ max }) => max)];
   const min = Math.floor(Math.max(...mins) - Math.min(...maxes));

@@ -1,7 +1,9 @@
 import type { Clock } from '../../runtime/clock.ts';
 import { setInLruMap } from '../../reports/records/lru.ts';
 
-/** A bounded cache with expiry for answers of the API server. Concurrent lookups of a key share one request. */
+/**
+ * A cache for responses of the API server, with a maximum size and a time to live. Concurrent lookups of the same key share one request.
+ */
 export class ApiServerResponseCache<T> {
   readonly #max: number;
   readonly #clock: Clock;
@@ -13,20 +15,24 @@ export class ApiServerResponseCache<T> {
     this.#clock = clock;
   }
 
-  /** The cached value; undefined if it is missing or expired. */
+  /** Returns the cached value of a key without loading it, or undefined if the value is missing or expired. */
   peek(key: string): T | undefined {
     const entry = this.#cached.get(key);
     return entry !== undefined && this.#clock.monotonicMs() < entry.expiresAt ? entry.value : undefined;
   }
 
-  /** The cached value, or else the result of `load`. An error goes to all waiting callers, and is not cached. */
+  /**
+   * Returns the cached value of a key, or calls `load` and caches the result. An error from `load` goes to all waiting callers, and is not
+   * cached.
+   */
   async get(key: string, load: () => Promise<T>, timeToLiveMs: (value: T) => number): Promise<T> {
     const cached = this.peek(key);
     if (cached !== undefined) return cached;
     const pending = this.#pending.get(key);
     if (pending !== undefined) return pending;
 
-    // INVARIANT: the time to live starts before the request, because the answer may date from any moment after that.
+    // INVARIANT: the time to live of a cached response starts before the request is sent, because the response may reflect any moment after
+    // that.
     const startedAt = this.#clock.monotonicMs();
     const loading = load();
     this.#pending.set(key, loading);

@@ -1,6 +1,6 @@
 /**
- * Authenticates and authorizes callers. INVARIANT: fails closed. A request is served only if the signature check, a TokenReview and a
- * SubjectAccessReview have succeeded, in this order, each within the last minute.
+ * Authenticates and authorizes the callers of the read API. INVARIANT: it fails closed. A request is served only if a local check of the
+ * token's signature, a TokenReview and a SubjectAccessReview have succeeded, in this order, each within the last minute.
  */
 import { createHash } from 'node:crypto';
 import type { KubeObject, TokenReview } from '../../api-server/objects.ts';
@@ -23,25 +23,31 @@ interface User {
   readonly extra: Readonly<Record<string, readonly string[]>>;
 }
 
-/** An authenticated caller. */
+/** A caller of the read API whose bearer token has passed a TokenReview. */
 export interface AuthenticatedCaller {
   readonly user: User;
-  /** A hash of the token, so that the caches do not hold the token itself. */
+  /** The cache key for this caller: a hash of its bearer token, so that the caches do not hold the token itself. */
   readonly key: string;
-  /** When the token expires, by the API server's clock. */
+  /** When the caller's bearer token expires, in Unix milliseconds by the API server's clock. */
   readonly expiresMs: number;
 }
 
 type Access = Pick<ReadQuery, 'resource' | 'verb' | 'namespace'>;
 
-/** `remembered`: accepted from the cache. `rejected`: rejected by the API server. */
+/**
+ * The result of authenticating a bearer token. `remembered`: accepted by a cached TokenReview. `rejected`: rejected by the API server's
+ * TokenReview.
+ */
 type Authentication =
   | { readonly outcome: 'accepted' | 'remembered'; readonly caller: AuthenticatedCaller }
   | { readonly outcome: 'missing' | 'rejected' | TokenRejectionReason };
 
-/** LIMIT: a user with a thousand groups takes some 100 KiB. */
+/** LIMIT: the maximum size of a TokenReview or SubjectAccessReview response. A user with a thousand groups takes some 100 KiB. */
 const answerBytesMax = 1024 * 1024;
-/** LIMIT: other log lines already report an unreachable API server. */
+/**
+ * LIMIT: the warning that callers cannot be authenticated or authorized is logged only once a minute, because other log lines already
+ * report an unreachable API server.
+ */
 const warnEveryMs = 60_000;
 
 type Options = Pick<ReadApiDependencies, 'client' | 'clock' | 'limits' | 'log' | 'metrics' | 'nowMs'>;
@@ -73,7 +79,10 @@ export class Authorizer {
     throw unauthorizedError;
   }
 
-  /** Checks the caller's permission. @throws StatusError if the access is denied or cannot be checked */
+  /**
+   * Checks the caller's permission with a SubjectAccessReview, whose result is cached. @throws StatusError if the access is denied or
+   * cannot be checked
+   */
   async authorize({ user, key }: AuthenticatedCaller, access: Access): Promise<void> {
     const { resource, verb, namespace } = access;
     const { allowedTtlMs, deniedTtlMs } = this.#options.limits;
@@ -83,7 +92,8 @@ export class Authorizer {
       (allowed) => (allowed ? allowedTtlMs : deniedTtlMs),
     );
     if (isAllowed) return;
-    // The message has the API server's wording. INVARIANT: it is the same whether the namespace exists or not, and whatever is in it.
+    // The Forbidden message uses the API server's wording. INVARIANT: the message does not reveal whether the namespace exists, or what it
+    // contains.
     const scope = namespace === null ? 'at the cluster scope' : `in the namespace "${namespace}"`;
     const message = `you cannot ${verb} resource "${resource}" in API group "${readApiRbacGroup}" ${scope}`;
     throw new StatusError(403, 'Forbidden', message);
@@ -91,13 +101,14 @@ export class Authorizer {
 
   async #identify(authorization: string): Promise<Authentication> {
     const { limits, nowMs } = this.#options;
-    // SOURCE: https://www.rfc-editor.org/rfc/rfc6750#section-2.1; the scheme's name is case-insensitive
+    // Extracts the bearer token from the `Authorization` header. The word "Bearer" is case-insensitive.
+    // SOURCE: https://www.rfc-editor.org/rfc/rfc6750#section-2.1
     const token = /^bearer +(\S+)$/i.exec(authorization)?.[1];
     if (token === undefined) return { outcome: 'missing' };
     const expiry = await this.#verify(token);
     if (typeof expiry !== 'number') return { outcome: expiry };
 
-    // INVARIANT: only tokens signed by the cluster get here, so a forged one costs neither a TokenReview nor a cache entry.
+    // INVARIANT: the token's signature has been verified at this point, so a forged token costs neither a TokenReview nor a cache entry.
     const key = createHash('sha256').update(token).digest('base64url');
     const outcome = this.#users.peek(key) === undefined ? 'accepted' : 'remembered';
     const user = await this.#users.get(
@@ -117,11 +128,12 @@ export class Authorizer {
     return newer === null ? result : verifyToken(token, newer, nowMs());
   }
 
-  /** The token's user; null if the token is invalid or not for lockwarden's audience. */
+  /** Sends a TokenReview, and returns the token's user. Null if the token is invalid, or not for lockwarden's audience. */
   async #reviewToken(token: string): Promise<User | null> {
     const spec = { token, audiences: [readApiAudience] };
     const { status } = await this.#review(tokenReviews, { kind: 'TokenReview', spec });
-    // INVARIANT: the audience must be confirmed. An authenticator without audience support omits it, and the token may be for anybody.
+    // INVARIANT: the TokenReview's status must confirm lockwarden's audience. An authenticator without audience support omits the
+    // audiences, and the token may then be meant for any service.
     const isForUs = status?.audiences?.includes(readApiAudience) === true;
     if (status?.authenticated !== true || !isForUs) return null;
     const user = readUser(status.user);
@@ -133,7 +145,8 @@ export class Authorizer {
     const spec = {
       user: username,
       ...details,
-      // SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/authorization-resources/subject-access-review-v1/ (an empty namespace: all)
+      // In a SubjectAccessReview, an empty namespace means all namespaces.
+      // SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/authorization-resources/subject-access-review-v1/
       resourceAttributes: {
         group: readApiRbacGroup,
         version: 'v1',
@@ -170,7 +183,7 @@ export class Authorizer {
 }
 
 function readUser(user: NonNullable<TokenReview['status']>['user']): User {
-  // Drops `__proto__`, as a precaution against prototype pollution.
+  // A key `__proto__` in the user's `extra` map is dropped, as a precaution against prototype pollution.
   const extra = Object.entries(user?.extra ?? {}).filter(([key]) => key !== '__proto__');
   return {
     username: user?.username ?? '',

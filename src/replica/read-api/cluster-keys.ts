@@ -1,16 +1,23 @@
 /**
- * The cluster's public keys for tokens. They are fetched from the API server on demand and cached for minutes. A token with an unknown key,
- * as after a rotation, triggers an early refresh, at most once per cooldown for all callers.
+ * Caches the public keys that verify the cluster's ServiceAccount tokens. The keys are fetched from the API server on demand, and kept for
+ * minutes. A token with an unknown key, as after a key rotation, triggers an early refresh. One cooldown for all callers limits these
+ * refreshes.
  */
 import { createLocalJWKSet, type JSONWebKeySet } from 'jose';
 import { isObject, listAt, textAt } from '../../core/locks/json.ts';
 import type { ReadApiDependencies } from './context.ts';
 import type { IssuerKeys } from './token.ts';
 
-/** LIMIT: an RSA key takes 500 bytes; a cluster has one or two, and a few more while it rotates them. */
+/**
+ * LIMIT: the maximum size of the API server's list of token signing keys. An RSA key takes 500 bytes, and a cluster has one or two keys, or
+ * a few more during a rotation.
+ */
 const answerBytesMax = 64 * 1024;
 const keysMax = 32;
-/** LIMIT: a failed fetch is retried soon, but not for every request. */
+/**
+ * LIMIT: after a failed fetch of the signing keys, requests fail at once for this long. So the fetch is retried soon, but not for every
+ * request.
+ */
 const failedMs = 1_000;
 
 type Options = Pick<ReadApiDependencies, 'client' | 'clock' | 'limits'>;
@@ -27,14 +34,20 @@ export class TokenIssuerKeyCache {
     this.#options = options;
   }
 
-  /** INVARIANT: never returns keys older than `keysTtlMs`. Without keys, nobody is authenticated. @throws if they cannot be fetched */
+  /**
+   * Returns the cluster's token signing keys. INVARIANT: they are never older than `keysTtlMs`.
+   * @throws if the keys cannot be fetched, so that nobody is authenticated
+   */
   async current(): Promise<IssuerKeys> {
     const now = this.#options.clock.monotonicMs();
     if (this.#keys !== null && now - this.#fetchedAt < this.#options.limits.keysTtlMs) return this.#keys;
     return this.#sharedFetch(now);
   }
 
-  /** Newer keys than `known`; null during the cooldown after a refresh. */
+  /**
+   * Returns a newer set of signing keys than `known`, and fetches it if necessary. Null if the last early refresh is too recent to allow
+   * another.
+   */
   async newerThan(known: IssuerKeys): Promise<IssuerKeys | null> {
     if (this.#keys !== known) return this.#keys;
     if (this.#fetching !== null) return this.#fetching;
@@ -53,7 +66,8 @@ export class TokenIssuerKeyCache {
     try {
       const [discovery, keySet] = await Promise.all([
         this.#get('/.well-known/openid-configuration'),
-        // `jwks_uri` is ignored, because it may point anywhere. The API server has the keys too, and its identity is verified.
+        // The `jwks_uri` of the OIDC discovery document is ignored, because it may point anywhere. The keys are fetched from the API
+        // server, whose identity is verified.
         this.#get('/openid/v1/jwks'),
       ]);
       const issuer = textAt(discovery, 'issuer');
@@ -82,7 +96,10 @@ export class TokenIssuerKeyCache {
   }
 }
 
-/** INVARIANT: only public keys of the kinds that API servers sign with; a symmetric one would let its readers sign. */
+/**
+ * Extracts the token signing keys from a JWKS response. INVARIANT: only RSA and EC keys are kept, the kinds that API servers sign with.
+ * Anybody who can read a symmetric key could forge tokens with it.
+ */
 function keySetOf(body: unknown): JSONWebKeySet {
   const keys = listAt(body, 'keys')
     .filter(isObject)

@@ -1,17 +1,23 @@
 /**
- * Encrypts continue tokens, because a position among all records or locks would reveal how many others exist. A token is bound to its
- * query, and is invalid for any other.
+ * Encrypts the continue tokens of paginated lists. A readable position in the list of all rejections or locks would reveal how many exist
+ * in other namespaces. A token is valid only for the query that produced it.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 
 const algorithm = 'aes-256-gcm';
 const ivBytes = 12;
 const tagBytes = 16;
-/** LIMIT: the key of a lock is 63 + 253 + 9 characters; with IV and tag, in base64, it stays below 600. */
+/**
+ * LIMIT: the maximum length of a continue token. It holds a lock's namespace, name and kind (63 + 253 + 9 characters). With the IV and the
+ * authentication tag, in base64, that stays below 600.
+ */
 const tokenLengthMax = 700;
 
 export class ContinueTokenCipher {
-  /** INVARIANT: the key never leaves this process. Tokens from another replica or from before a restart would be stale anyway. */
+  /**
+   * INVARIANT: the encryption key for continue tokens never leaves this process. Tokens from another replica, or from before a restart,
+   * would be stale anyway.
+   */
   readonly #key = randomBytes(32);
 
   encrypt(scope: string, position: string): string {
@@ -21,7 +27,7 @@ export class ContinueTokenCipher {
     return Buffer.concat([iv, cipher.getAuthTag(), text]).toString('base64url');
   }
 
-  /** Decrypts the position; null if the token is from another process or for another query. */
+  /** Decrypts a continue token into a list position. Null if the token is from another process, or for another query. */
   decrypt(scope: string, token: string): string | null {
     if (token.length > tokenLengthMax) return null;
     const bytes = Buffer.from(token, 'base64url');

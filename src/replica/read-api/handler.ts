@@ -13,13 +13,16 @@ import { parseReadQuery, type ReadQuery, type ReadApiResourceName } from './quer
 import { StatusError, tooManyRequestsError, unavailableError } from './status-error.ts';
 import { RejectionStream } from './rejection-stream.ts';
 
-/** The resource that a request asks for. `other`: an unknown path. */
+/** The resource in the path of a request to the read API. `other` stands for an unknown path. */
 type Resource = ReadApiResourceName | 'other';
 
-/** LIMIT: a page of locks scans all known locks. Measured: 20 ms with 100,000 locks, and 1 ms for a page of 500 rejections. */
+/**
+ * LIMIT: the cost of a request against the rate limits, by resource. A page of locks counts ten times, because it scans all known locks.
+ * Measured: 20 ms with 100,000 locks, and 1 ms for a page of 500 rejections.
+ */
 const costs: Readonly<Record<Resource, number>> = { rejections: 1, locks: 10, other: 1 };
 
-/** INVARIANT: responses are never cached, and pages of other origins cannot read them. */
+/** INVARIANT: these response headers forbid caching, and keep web pages of other origins from reading a response. */
 const commonHeaders = { 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' };
 
 export class ReadApiRequestHandler {
@@ -28,7 +31,7 @@ export class ReadApiRequestHandler {
   readonly #tokens = new ContinueTokenCipher();
   readonly #sharedRate: TokenBucket;
   readonly #connectionRates = new WeakMap<Socket, TokenBucket>();
-  /** The open streams, each with the name of its user. */
+  /** The open watch streams of rejections, each with the name of the user who opened it. */
   readonly #streams = new Map<RejectionStream, string>();
   #closed = false;
 
@@ -40,7 +43,7 @@ export class ReadApiRequestHandler {
 
   async serve(response: ServerResponse, resource: Resource): Promise<void> {
     const [, search = ''] = (response.req.url ?? '').split(/\?(.*)/s, 2);
-    // A reset after the answer must not end the process.
+    // Socket errors are ignored: without a listener, a connection reset after the response would crash the process.
     response.req.on('error', () => undefined);
     response.on('error', () => undefined);
     try {
@@ -55,18 +58,18 @@ export class ReadApiRequestHandler {
     }
   }
 
-  /** Ends all streams, and rejects new ones. */
+  /** Ends all open watch streams, and rejects new watch requests. Used at shutdown. */
   closeStreams(): void {
     this.#closed = true;
     for (const stream of this.#streams.keys()) stream.close(unavailableError);
   }
 
-  /** The checks that come before authentication. */
+  /** Runs the cheap checks that come before authentication: request size, the connection's rate limit, HTTP method and path. */
   #checkRequest(response: ServerResponse, resource: Resource): asserts resource is ReadApiResourceName {
     const { limits, clock } = this.#context;
     const { headers, url = '', method, socket } = response.req;
     if (headers['transfer-encoding'] !== undefined || (headers['content-length'] ?? '0') !== '0') {
-      // The body is not read, so the connection is closed after the response.
+      // The unexpected request body is never read, so the connection must be closed after the response.
       response.shouldKeepAlive = false;
       throw new StatusError(413, 'RequestEntityTooLarge', 'no request has a body');
     }
@@ -81,7 +84,7 @@ export class ReadApiRequestHandler {
 
   async #answer(response: ServerResponse, resource: ReadApiResourceName, search: string): Promise<void> {
     const caller = await this.#authenticate(response);
-    // INVARIANT: only authenticated callers count, or anybody could exhaust the shared rate limit.
+    // INVARIANT: only authenticated requests count against the rate limit that all callers share. Otherwise anybody could exhaust it.
     if (!this.#sharedRate.take(this.#context.clock.monotonicMs(), costs[resource]))
       throw tooManyRequestsError;
     const query = parseReadQuery(resource, search);
@@ -90,12 +93,15 @@ export class ReadApiRequestHandler {
     if (query.verb === 'watch') return this.#watch(response, query, caller);
 
     const list = buildListResponsePage(this.#context, query, this.#tokens);
-    // A stalled reader would keep the page in memory.
+    // A client that stops reading is disconnected after a timeout, because it would keep the unsent response in memory.
     response.setTimeout(this.#context.limits.stalledMs, () => response.destroy());
     this.#send(response, resource, 200, list);
   }
 
-  /** Node would silently use the first of several `Authorization` headers. Such a request is suspicious, and is rejected. */
+  /**
+   * Authenticates a request. A request with several `Authorization` headers is suspicious, and is rejected; Node would silently use the
+   * first.
+   */
   #authenticate({ req: request }: ServerResponse): Promise<AuthenticatedCaller> {
     const headers = request.headersDistinct['authorization'] ?? [];
     return this.#authorizer.authenticate(headers.length === 1 ? headers[0] : undefined);

@@ -1,51 +1,60 @@
-/** The limits of the read API, each with its reason. */
+/** The size, rate and time limits of the read API, which serves locks and recent rejections. Each limit states its reason. */
 import type { ConnectionLimits } from '../webhook/limits.ts';
 
 export type ReadLimits = Readonly<typeof readLimits>;
 
 export const readLimits = {
-  // LIMIT: the longest namespace, a continue token and the names of all parameters are below 1 KiB.
+  // LIMIT: the maximum length of a request's path and query. The longest namespace, a continue token and all parameter names together are
+  // below 1 KiB.
   targetLengthMax: 2_048,
-  // LIMIT: a ServiceAccount's token is 1 to 2 KiB; Node takes 16 KiB of headers in all.
+  // LIMIT: the maximum length of a bearer token. A ServiceAccount token is 1 to 2 KiB, and Node accepts 16 KiB of headers in all.
   tokenLengthMax: 8_192,
-  // LIMIT: a client reads a few pages a second. The process must also answer reviews, so all callers together get a tenth of its time:
-  // verifying a token takes 0.15 ms, a page of 500 records 1 ms, and pages of locks count as ten.
+  // LIMIT: the request rates for each connection and for all callers together. A client reads a few pages a second. The process must also
+  // answer admission requests, so the read API gets a tenth of its time. Verifying a token takes 0.15 ms and a page of 500 rejections 1 ms;
+  // a page of locks counts as ten requests.
   perConnection: { perSecond: 10, burst: 20 },
   allCallers: { perSecond: 50, burst: 100 },
-  // LIMIT: a revoked permission takes effect within 60 s, also for streams. A cached answer may be this old when a stream is checked. The
-  // next check comes `reauthorizeMs` plus one second later, and its two requests take at most `reviewTimeoutMs` each.
+  // LIMIT: a successful TokenReview or SubjectAccessReview is cached for this long, so that a revoked permission takes effect within 60 s,
+  // also for open streams. The worst case adds up this cache time, `reauthorizeMs` plus one second until the stream's next check, and
+  // `reviewTimeoutMs` for each of that check's two requests.
   allowedTtlMs: 20_000,
-  // LIMIT: a new permission takes effect soon, and a denied caller causes a request to the API server at most every five seconds.
+  // LIMIT: a denial is cached for this long. A newly granted permission then takes effect soon, and a denied caller causes a request to the
+  // API server at most every five seconds.
   deniedTtlMs: 5_000,
-  // LIMIT: a few hundred bytes each. INVARIANT: only answers of the API server are cached, and only for tokens that it has signed.
+  // LIMIT: the maximum number of entries in each cache of TokenReview or SubjectAccessReview results. An entry takes a few hundred bytes.
+  // INVARIANT: only responses of the API server are cached, and only for tokens that it has signed.
   cacheEntriesMax: 1_000,
-  // LIMIT: a TokenReview takes an API server some milliseconds; API priority and fairness would queue more.
+  // LIMIT: the maximum number of concurrent TokenReviews and SubjectAccessReviews. Each takes the API server some milliseconds, and API
+  // Priority and Fairness would only queue more of them.
   reviewsInFlightMax: 16,
   reviewTimeoutMs: 5_000,
-  // LIMIT: the API server allows caching for an hour, but a removed key should stop working sooner.
+  // LIMIT: how long the cluster's token signing keys are cached. The API server allows an hour, but a removed key should stop working
+  // sooner.
   keysTtlMs: 300_000,
-  // The minimum time between two refreshes for an unknown key.
+  // The minimum time between two early refreshes of the signing keys, which a token with an unknown key triggers.
   keysCooldownMs: 30_000,
-  // LIMIT: one stream for each person who watches. Each stream is checked, and may be written to, every second.
+  // LIMIT: the maximum number of open watch streams, at one stream for each person who watches. Every second, each stream is checked and
+  // may be written to.
   streamsMax: 32,
   streamsPerUserMax: 4,
-  // LIMIT: like the API server's timeout for watches, and below the lifetime of most tokens.
+  // LIMIT: the maximum duration of a watch stream. It is similar to the API server's watch timeout, and shorter than the lifetime of most
+  // tokens.
   streamMs: 1_800_000,
   reauthorizeMs: 25_000,
-  // LIMIT: below the 60 s after which load balancers forget a silent connection.
+  // LIMIT: an idle watch stream gets a bookmark this often, well within the 60 s after which load balancers drop a silent connection.
   heartbeatMs: 15_000,
   stalledMs: 10_000,
-  // LIMIT: the changes queued for a slow reader; as many as `RecentRejections` keeps.
+  // LIMIT: the maximum number of events queued for a slow watch client. It equals the number of recent rejections that a replica keeps.
   queuedMax: 1_000,
 };
 
-/** Bounds on connections to the read port. */
+/** The timeouts and the maximum number of connections for the read API's port. */
 export const readConnectionLimits: ConnectionLimits = {
   keepAliveTimeout: 30_000,
   headersTimeout: 5_000,
   requestTimeout: 10_000,
   handshakeTimeout: 5_000,
   connectionsCheckingInterval: 1_000,
-  // LIMIT: twice as many connections as streams.
+  // LIMIT: the read API accepts twice as many connections as watch streams.
   connectionsMax: 64,
 };

@@ -1,4 +1,4 @@
-/** Paginated lists in the Kubernetes format. */
+/** Builds the read API's paginated lists of rejections and locks, in the format of Kubernetes lists. */
 import type { LockRef } from '../../core/lock.ts';
 import type { ReadApiDependencies } from './context.ts';
 import type { ContinueTokenCipher } from './continue-tokens.ts';
@@ -10,11 +10,11 @@ type Sources = Pick<ReadApiDependencies, 'recent' | 'sources'>;
 interface Page {
   readonly kind: string;
   readonly items: readonly object[];
-  /** The position at which the next page starts, if there is one. */
+  /** The list position at which the next page starts. Undefined on the last page. */
   readonly next: string | undefined;
 }
 
-/** The same status code and reason as the API server uses. */
+/** The error for an unusable continue token. It has the same status code and reason as the API server's: 410 Expired. */
 const expired = new StatusError(
   410,
   'Expired',
@@ -22,15 +22,17 @@ const expired = new StatusError(
 );
 
 /**
- * One page of rejections or locks. INVARIANT: the caller is authorized for `query.namespace`, and no other namespace is returned. @throws
- * StatusError
+ * Builds one page of the list of rejections or locks. INVARIANT: the caller is already authorized for `query.namespace`, and no items of
+ * other namespaces are returned.
+ * @throws StatusError
  */
 export function buildListResponsePage(
   context: Sources,
   query: ReadQuery,
   tokens: ContinueTokenCipher,
 ): object {
-  // A token is not bound to `limit`, because that may change between pages.
+  // A continue token is bound to the query's resource, namespace and start time, but not to `limit`, because the page size may change
+  // between pages.
   const scope = JSON.stringify([query.resource, query.namespace, query.sinceMs]);
   const position = query.continueToken === null ? '' : tokens.decrypt(scope, query.continueToken);
   if (position === null) throw expired;
@@ -45,10 +47,14 @@ function rejectionPage({ recent }: Sources, query: ReadQuery, position: string):
   return { kind: 'RejectionList', items: rejections.map(({ record }) => record), next: next?.toString() };
 }
 
-/** Keeps only the first `limit` locks while it scans, which avoids sorting all locks of a 5,000-node cluster. */
+/**
+ * Builds one page of locks in key order. The scan keeps only the first `limit` locks, which avoids sorting all locks of a 5,000-node
+ * cluster.
+ */
 function lockPage({ sources }: Sources, { namespace, limit }: ReadQuery, position: string): Page {
   const first: { readonly key: string; readonly lock: LockRef }[] = [];
-  // The last key of the page so far, once a lock is known to come after it.
+  // The position for the continue token: the key of the page's last lock so far. Undefined until a lock is found that does not fit on the
+  // page.
   let next: string | undefined;
   const trim = (): void => {
     const rest = first.sort((a, b) => (a.key < b.key ? -1 : 1)).splice(limit);

@@ -1,8 +1,14 @@
-/** Parses the query of a request. Pure. Only errors that reveal nothing may be returned before authentication. */
+/**
+ * Parses the query string of a request to the read API, without side effects. Parsing comes before authorization, so its errors must reveal
+ * nothing about the cluster.
+ */
 import { isValidName } from '../../policy/lint/names.ts';
 import { StatusError } from './status-error.ts';
 
-/** The API group of the virtual resources in RBAC rules. No object of this group exists. */
+/**
+ * The API group that RBAC rules name to grant access to the read API. Its resources are virtual: the API server stores no objects of this
+ * group.
+ */
 export const readApiRbacGroup = 'review.lockwarden.dev';
 export const readApiGroupVersion = `${readApiRbacGroup}/v1`;
 
@@ -13,16 +19,16 @@ export type ReadApiResourceName = (typeof readApiResourceNames)[number];
 export interface ReadQuery {
   readonly resource: ReadApiResourceName;
   readonly verb: 'list' | 'watch';
-  /** The namespace to list. Null: all namespaces. */
+  /** The namespace whose locks or rejections the caller asks for. Null means all namespaces. */
   readonly namespace: string | null;
   readonly limit: number;
   /** The encrypted continue token from the previous page. */
   readonly continueToken: string | null;
-  /** The `since` parameter, in Unix milliseconds. */
+  /** The `since` query parameter, in Unix milliseconds: the earliest time of the rejections to return. Null if the parameter is absent. */
   readonly sinceMs: number | null;
 }
 
-/** LIMIT: a page of 500 usual records is some 350 KiB, of the longest 3 MiB. */
+/** LIMIT: the maximum page size. A page of 500 typical rejections is some 350 KiB, and 3 MiB with the longest possible ones. */
 const limitMax = 500;
 const limitDefault = 100;
 
@@ -53,14 +59,14 @@ export function parseReadQuery(resource: ReadApiResourceName, query: string): Re
   };
 }
 
-/** The parameters of the query, for each resource. */
+/** The query parameters that each resource of the read API accepts. */
 export const queryParametersByResource: Readonly<Record<ReadApiResourceName, readonly string[]>> = {
   rejections: ['namespace', 'limit', 'continue', 'since', 'watch'],
-  // No `watch`: clients can watch the Leases directly.
+  // The resource `locks` has no `watch` parameter, because clients can watch the Leases at the API server.
   locks: ['namespace', 'limit', 'continue'],
 };
 
-/** Parses the page size. client-go sends 0 for no limit, which gets the default. */
+/** Parses the `limit` parameter into a page size. client-go sends 0 for "no limit", which gets the default page size. */
 function limitOf(text: string | null): number {
   if (text === null || text === '' || text === '0') return limitDefault;
   if (/^\d{1,4}$/.test(text) && Number(text) >= 1 && Number(text) <= limitMax) return Number(text);

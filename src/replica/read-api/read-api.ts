@@ -1,4 +1,4 @@
-/** The HTTPS listener of the read API. The API is off unless it is given a port. */
+/** The HTTPS listener of the read API, which serves a replica's locks and recent rejections. The API is off unless `--read-port` is set. */
 import type { RequestListener } from 'node:http';
 import type { Metrics } from '../metrics/metrics.ts';
 import { readApiRoot } from '../../stored/names.ts';
@@ -14,7 +14,10 @@ export interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits' | 'me
   readonly metrics: Pick<Metrics, 'readApi' | 'webhook'>;
 }
 
-/** LIMIT: a request takes milliseconds, unless it is waiting for an unresponsive API server. */
+/**
+ * LIMIT: at shutdown, the read API waits this long for requests in flight. A request takes milliseconds, unless it is waiting for an
+ * unresponsive API server.
+ */
 const graceMs = 2_000;
 
 export class ReadApi extends HttpsListener {
@@ -41,7 +44,9 @@ export class ReadApi extends HttpsListener {
   }
 }
 
-/** Wrong methods and paths go to the handler too, because they count against its rate limits. */
+/**
+ * Routes all requests to the read API's handler, even those with a wrong method or path, because they must count against the rate limits.
+ */
 function routesOf(handler: ReadApiRequestHandler): RequestListener {
   return createRouter(
     (router) => {

@@ -1,6 +1,6 @@
 /**
- * One live stream of rejections: first the existing ones, then each new or updated one. Each line is a JSON object, as in a Kubernetes
- * watch. The stream respects backpressure, and disconnects a slow reader whose queue is full.
+ * Streams rejected writes to one client of the read API: first the existing rejections, then each new or updated one. Each line is a JSON
+ * event, as in a Kubernetes watch. The stream respects backpressure, and disconnects a slow client whose queue is full.
  */
 import type { Writable } from 'node:stream';
 import type { RecentRejection } from '../../reports/records/recent-rejections.ts';
@@ -8,11 +8,11 @@ import type { ReadApiDependencies } from './context.ts';
 import { readApiGroupVersion, type ReadQuery } from './query.ts';
 import { StatusError, unavailableError } from './status-error.ts';
 
-/** INVARIANT: the caller is authorized for `namespace`. */
+/** The parameters of one client's watch on rejections. INVARIANT: the client is already authorized for `namespace`. */
 export interface RejectionSubscription extends Pick<ReadQuery, 'namespace' | 'sinceMs'> {
-  /** When the caller's token expires, by the API server's clock. The stream does not outlive it. */
+  /** When the caller's bearer token expires, by the API server's clock. The watch stream ends at that time at the latest. */
   readonly expiresMs: number;
-  /** Checks the caller's permission again, and throws if it may no longer read. */
+  /** Checks the caller's permission again while the stream is open, and throws if the caller may no longer read rejections. */
   readonly reauthorize: () => Promise<void>;
 }
 
@@ -21,7 +21,7 @@ interface Line {
   readonly object: object;
 }
 
-/** LIMIT: heartbeats and deadlines only need a precision of seconds. */
+/** LIMIT: a stream checks once a second whether a keep-alive bookmark or a deadline is due. Neither needs more precision. */
 const tickMs = 1_000;
 
 type Options = Pick<ReadApiDependencies, 'clock' | 'limits' | 'nowMs' | 'recent' | 'sources'>;
@@ -30,11 +30,14 @@ export class RejectionStream {
   readonly #options: Options;
   readonly #output: Writable;
   readonly #subscription: RejectionSubscription;
-  /** The lines to write, by sequence number, so that a group of rejections takes one slot however often it changes. */
+  /**
+   * The watch events that wait to be written, keyed by the rejection's sequence number. So a record that groups repeated rejections takes
+   * one slot, however often it is updated.
+   */
   readonly #queue = new Map<number, Line>();
   readonly #ended = Promise.withResolvers<undefined>();
   readonly #endsAt: number;
-  /** Whether the bookmark after the initial rejections has been written. */
+  /** Whether the stream has sent the BOOKMARK event that marks the end of the initial list of rejections. */
   #caughtUp = false;
   #state: 'flowing' | 'blocked' | 'ended' = 'flowing';
   #wroteAt: number;
@@ -50,7 +53,7 @@ export class RejectionStream {
     this.#authorizedAt = now;
   }
 
-  /** Resolves when the stream has ended. */
+  /** Sends the existing rejections and then each new one to the client. Resolves when the stream has ended. */
   async run(): Promise<void> {
     const { recent } = this.#options;
     const { namespace, sinceMs } = this.#subscription;
@@ -73,7 +76,10 @@ export class RejectionStream {
     unsubscribe();
   }
 
-  /** Ends the stream with `statusError` as its last line. A blocked reader would never get to the end, so it is disconnected. */
+  /**
+   * Ends the stream, with `statusError` as a final ERROR event. A client that has stopped reading would never get to the end, so it is
+   * disconnected instead.
+   */
   close(statusError?: StatusError): void {
     if (this.#state === 'blocked') this.#output.destroy();
     if (this.#state === 'flowing') {
@@ -84,7 +90,7 @@ export class RejectionStream {
   }
 
   #enqueue({ sequence, record }: RecentRejection, kind: 'added' | 'modified'): void {
-    // Writes are deferred, so that they do not delay admission reviews.
+    // Writing to the stream is deferred to a later turn of the event loop, so that it does not delay the response to an admission request.
     if (this.#queue.size === 0) setImmediate(() => this.#flush());
     const type = this.#queue.get(sequence)?.type ?? (kind === 'added' ? 'ADDED' : 'MODIFIED');
     this.#queue.set(sequence, { type, object: record });
@@ -108,7 +114,7 @@ export class RejectionStream {
     if (now - this.#wroteAt >= limits.heartbeatMs) this.#bookmark();
   }
 
-  /** Writes queued lines until the reader applies backpressure. */
+  /** Writes the queued watch events to the client, until the connection signals backpressure. */
   #flush(): void {
     for (const [sequence, line] of this.#queue) {
       if (this.#state !== 'flowing') return;
@@ -118,7 +124,7 @@ export class RejectionStream {
     if (!this.#caughtUp) this.#bookmark();
   }
 
-  /** Says that the reader has everything up to now. */
+  /** Sends a BOOKMARK event, which tells the client that it has received all rejections so far. */
   #bookmark(): void {
     if (this.#state !== 'flowing') return;
     this.#caughtUp = true;

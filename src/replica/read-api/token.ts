@@ -1,6 +1,6 @@
 /**
- * Checks a token locally before the TokenReview: its format, issuer, audience, validity period and signature. jose does the cryptography. A
- * token that passes may still be revoked. A token that fails costs no TokenReview.
+ * Checks a bearer token locally before the TokenReview: its format, issuer, audience, validity period and signature. The library jose does
+ * the cryptography. A token that fails costs no TokenReview. A token that passes still needs one, because it may have been revoked.
  */
 import { decodeJwt, decodeProtectedHeader, errors, jwtVerify, type JWTVerifyGetKey } from 'jose';
 import { readApiAudience } from '../../stored/names.ts';
@@ -11,21 +11,24 @@ export interface IssuerKeys {
   readonly find: JWTVerifyGetKey;
 }
 
-/** Why a token fails the local check. `unknownKey`: its key may be newer than the cached keys. */
+/** Why a bearer token fails the local JWT check. `unknownKey` means that its signing key is not among the cached keys, and may be newer. */
 export type TokenRejectionReason =
   'malformed' | 'issuer' | 'audience' | 'expired' | 'notYetValid' | 'unknownKey' | 'signature';
 
 /**
- * The algorithms that sign tokens. INVARIANT: asymmetric only; `none`, or an HMAC with a public key for its secret, is no signature.
- * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/serviceaccount/jwt.go (signerFromRSAPrivateKey, signerFromECDSAPrivateKey)
+ * The JWT algorithms with which API servers sign tokens. INVARIANT: only asymmetric algorithms are accepted. Anybody can forge a token with
+ * `none`, or with an HMAC whose secret is the public key.
+ * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/serviceaccount/jwt.go (signerFromRSAPrivateKey,
+ * signerFromECDSAPrivateKey)
  */
 const algorithms: readonly string[] = ['RS256', 'ES256', 'ES384', 'ES512'];
 /**
- * LIMIT: the API server's clock is known to within a second or two, and stamps tokens in whole seconds. The API server has the last word.
+ * LIMIT: the clock tolerance when a token's validity period is checked locally. The API server's time is known only to within a second or
+ * two, and tokens carry whole seconds. The TokenReview makes the final decision.
  */
 const toleranceSeconds = 5;
 
-/** A compact JWS: three non-empty parts in base64url. */
+/** Matches a JWT in compact serialization: three non-empty base64url parts, separated by dots. */
 const compact = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 
 export function isWellFormedJwt(token: string, lengthMax: number): boolean {
@@ -39,15 +42,18 @@ export function isWellFormedJwt(token: string, lengthMax: number): boolean {
   }
 }
 
-/** Verifies a token that passed `hasTokenShape`, at the API server's time `nowMs`. Resolves to its expiry time or its fault. */
+/**
+ * Verifies the claims and signature of a token that passed `isWellFormedJwt`. `nowMs` is the API server's time. Resolves to the token's
+ * expiry time in Unix milliseconds, or to the reason why the token is invalid.
+ */
 export async function verifyToken(
   token: string,
   keys: IssuerKeys,
   nowMs: number,
 ): Promise<number | TokenRejectionReason> {
   const { issuer, find } = keys;
-  // INVARIANT: unverified claims can only reject a token, never accept it. This saves the signature check, and keeps tokens for other
-  // services from triggering a key refresh.
+  // The issuer and audience are checked before the signature. That saves the signature check, and keeps tokens for other services from
+  // triggering a key refresh. INVARIANT: these unverified claims can only reject a token, never accept it.
   const { iss, aud } = decodeJwt(token);
   if (iss !== issuer) return 'issuer';
   if (![aud].flat().includes(readApiAudience)) return 'audience';
@@ -72,6 +78,6 @@ function faultOf(error: unknown): TokenRejectionReason {
   if (error instanceof errors.JWTClaimValidationFailed)
     return error.claim === 'nbf' ? 'notYetValid' : 'malformed';
   if (error instanceof errors.JWTInvalid || error instanceof errors.JWSInvalid) return 'malformed';
-  // INVARIANT: any other error also leaves the token unverified.
+  // INVARIANT: an unexpected error from the JWT library also rejects the token. It is reported as a bad signature.
   return 'signature';
 }

@@ -1,4 +1,7 @@
-/** Builds the options of components from other folders, which do not know a replica's context. */
+/**
+ * Factory functions for the components that live outside src/replica. Those components do not know a replica's shared dependencies, so each
+ * function translates the dependencies into the component's own options.
+ */
 import { EventRecorder } from '../../api-server/event-recorder.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { legacyLockKindAlsoHeld } from '../../enforcement/failover/dual-lock.ts';
@@ -30,7 +33,10 @@ function stopOf({ controls }: ReplicaDependencies): FencesDisabledReason | null 
   return controls.suspension === null ? null : 'Suspended';
 }
 
-/** Creates early release together with the tracker of renewals, because both must agree on which locks may be released early. */
+/**
+ * Creates the failover component, which releases the lock of a dead holder before the lease expires, together with the renewal tracker.
+ * They are created together because they must agree on which locks may be released early.
+ */
 export function createFailoverAndRenewalTracker(
   context: ReplicaDependencies,
   store: PolicyStore,

@@ -1,4 +1,4 @@
-/** Where the API server finds this process, and so which names its certificate needs. */
+/** Computes the address at which API servers call the webhook, and the host names that the serving certificate needs for it. */
 import { admissionReviewUrlPath as path, type ServeConfig } from '../config.ts';
 import type { WebhookAddress } from '../../enforcement/cel/webhook-configuration.ts';
 
@@ -8,23 +8,32 @@ type Config = Pick<ServeConfig, 'namespace' | 'webhookUrl'>;
 const serviceName = 'lockwarden';
 const servicePort = 443;
 
-/** The address to register. `port` is the one that is really listened on. */
+/**
+ * Returns the Service reference or URL for the webhook configuration's `clientConfig`. `port` is the port that the process actually listens
+ * on.
+ */
 export function webhookAddress(config: Config & Pick<ServeConfig, 'port'>, port: number): WebhookAddress {
   if (config.webhookUrl === null) {
     return { kind: 'service', namespace: config.namespace, name: serviceName, port: servicePort, path };
   }
   const url = new URL(config.webhookUrl);
-  // With `--port 0`, the port is known only after listening.
+  // With `--port 0` the operating system picks the port, so the port in the webhook URL is replaced by the actual one.
   if (config.port === 0) url.port = String(port);
   return { kind: 'url', url: url.href };
 }
 
-/** The only name that API servers look for in the certificate. They ask a Service for `<name>.<namespace>.svc`. */
+/**
+ * The one host name that API servers verify in the webhook's certificate: the host of the webhook URL, or `<name>.<namespace>.svc` for a
+ * Service.
+ */
 export function webhookTlsServerName({ webhookUrl, namespace }: Config): string {
   return webhookUrl?.hostname.replace(/^\[(.*)\]$/, '$1') ?? `${serviceName}.${namespace}.svc`;
 }
 
-/** The names in lockwarden's own certificates. Replicas of earlier releases reject one that lacks the Service's full name. */
+/**
+ * The host names for the serving certificates that lockwarden issues. They include the Service's `.cluster.local` name, because replicas of
+ * earlier lockwarden releases reject a certificate without it.
+ */
 export function webhookCertificateHostnames(config: Config): readonly string[] {
   const host = webhookTlsServerName(config);
   return config.webhookUrl === null ? [host, `${host}.cluster.local`] : [host];

@@ -1,27 +1,32 @@
-/** Starts and stops the components of a replica. Each belongs to one group, and the groups give the order. */
+/**
+ * Starts and stops the components of a replica in a fixed order. Each component belongs to one group, and the order of the groups decides.
+ */
 import type { Logger } from '../../runtime/ports.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 
-/** The groups start from top to bottom, and stop from bottom to top. */
+/** The groups of a replica's components. They start in the listed order, and stop in the reverse order. */
 const groups = [
-  // The ports open first, so that /readyz can explain a start that hangs.
+  // The replica's ports open first, so that `/readyz` can explain a startup that hangs.
   'process',
-  // Watches and writers run until the last review is answered, and then store what they still hold.
+  // Watches and background writers keep running until the last admission request is answered. Then they flush what they have not yet
+  // written.
   'background',
-  // Grouped rejections are reported before the writers of Events and of the summary stop.
+  // The reporter of rejections stops before the background writers, so that the rejections that it has batched still reach Events and the
+  // summary ConfigMap.
   'reporting',
-  // The replica leads, renews the heartbeat and answers calls.
+  // The components that put the replica in service: the leader election, the heartbeat Lease that keeps the stand-in inactive, and the
+  // draining of the webhook.
   'service',
-  // Self-checks stop first, because they would take the shutdown for a fault.
+  // The replica's self-checks stop first, because they would mistake the shutdown for a fault.
   'checks',
 ] as const;
 
 type Group = (typeof groups)[number];
 
 export interface ReplicaComponent {
-  /** The next component starts once the result has resolved. */
+  /** Starts the component. If this method returns a promise, the next component starts only after the promise has resolved. */
   start?(stopping: AbortSignal): unknown;
-  /** Stops the component, and is also called if it has not started. `hurry` aborts at a second SIGTERM or SIGINT. */
+  /** Stops the component. This method is called even if the component was never started. `hurry` aborts at a second SIGTERM or SIGINT. */
   stop?(hurry: AbortSignal): unknown;
 }
 
@@ -34,20 +39,21 @@ export class ComponentLifecycleManager {
     return component;
   };
 
-  /** Adds a task that runs while this replica leads. */
+  /** Registers a task that runs only while this replica is lockwarden's elected leader. */
   readonly lead = <T extends LeaderTask>(task: T): T => {
     this.leaderTasks.push(task);
     return task;
   };
 
-  /** The members of a group start in the order in which they were added. */
+  /** Starts all components one after another: group by group, and within a group in the order in which they were added. */
   async start(stopping: AbortSignal): Promise<void> {
     for (const each of [...this.#groups.values()].flat()) if (!stopping.aborted) await each.start?.(stopping);
   }
 
   /**
-   * Stops the groups in turn, and the members of each together. After `deadline`, the remaining groups are stopped without waiting for
-   * them. @throws the first error of a component, after all others have stopped. Each error is logged, and the process exits with 1
+   * Stops the groups of components in reverse order, and the components of each group concurrently. After `deadline`, the remaining groups
+   * are stopped without waiting for them.
+   * @throws the first error of any component, after all others have stopped. Each error is logged, and the process exits with 1
    */
   async stop(hurry: AbortSignal, deadline: Promise<unknown>, logger: Logger): Promise<void> {
     const errors: unknown[] = [];

@@ -1,4 +1,4 @@
-/** The first contact with the API server, before any watch starts. */
+/** A replica's first requests to the API server at startup, before any watch starts. */
 import { isKubeErrorOfKind, isTransientError, KubeError, nullOnErrorKind } from '../../api-server/errors.ts';
 import { heartbeatLeaseName } from '../../enforcement/stand-in/policies.ts';
 import { webhookConfigurationPlace } from '../../enforcement/cel/webhook-configuration.ts';
@@ -17,12 +17,16 @@ type Options = PickDependencies<
   'election' | 'namespace' | 'port' | 'replicaName' | 'webhookUrl'
 >;
 
-/** LIMIT: an operator who has fixed something should not wait longer than this to see it. */
+/**
+ * LIMIT: the longest pause between attempts to reach the API server at startup. An administrator who has fixed the problem should not wait
+ * longer than this.
+ */
 const retryCapMs = 10_000;
 
 /**
- * Checks that no other lockwarden runs, and fills in `identity` and `serverTime`. Failed requests are retried until `signal` aborts.
- * @throws LockwardenError `AlreadyGuarded`
+ * Checks that no other installation of lockwarden runs in the cluster. Then reads the cluster's identity, this process's user name and the
+ * API server's time. Failed requests are retried until `signal` aborts.
+ * @throws LockwardenError `AlreadyGuarded` if another installation runs
  */
 export async function connectToApiServerAtStartup(options: Options, signal: AbortSignal): Promise<void> {
   const { logger, readiness, sleep } = options;
@@ -56,42 +60,54 @@ async function connectOnce(options: Options, signal: AbortSignal): Promise<void>
   await serverTime.sampleOnce(signal);
   identity.username = await readOwnUsername(client, signal).catch((error: unknown) => {
     if (isTransientError(error)) throw error;
-    // An old API server cannot report the user name. The webhook then judges lockwarden's early releases like anybody else's.
+    // An old API server cannot tell lockwarden its own user name. If lockwarden then releases the lock of a dead holder, the webhook checks
+    // that write like a write by any other client.
     return null;
   });
 }
 
-/** A standalone process is not installed from manifests, so it creates its namespace itself. */
+/**
+ * Creates lockwarden's namespace. A process that runs alone, without replicas, is not installed from manifests, so nothing else creates it.
+ */
 async function createNamespace({ config, client, logger }: Options, signal: AbortSignal): Promise<void> {
   try {
     await create(client, namespaces, { metadata: { name: config.namespace } }, { signal });
     logger.info({ namespace: config.namespace }, 'namespace created');
   } catch (error) {
-    // Without the permission to create the namespace, it may still exist. If it does not, the canary says so.
+    // A Forbidden error is ignored, because the namespace may exist anyway. If it does not, the webhook's self-test reports that later.
     if (!isKubeErrorOfKind(error, 'already-exists') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
   }
 }
 
-/** SOURCE: https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables (every pod has it) */
+/**
+ * Whether this process runs in a pod. The kubelet sets `KUBERNETES_SERVICE_HOST` in every container.
+ * SOURCE: https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables
+ */
 const isInPod = (): boolean => process.env['KUBERNETES_SERVICE_HOST'] !== undefined;
 
-/** The address of another installation, or null. Two installations would keep overwriting each other's webhook configuration. */
+/**
+ * Returns the webhook address of another lockwarden installation in this cluster, or null if there is none. Two installations would keep
+ * overwriting each other's webhook configuration.
+ */
 async function otherInstallation({ config, client }: Options, signal: AbortSignal): Promise<string | null> {
   const { webhookUrl, namespace, port, election, replicaName } = config;
-  // A process that may not read the configuration cannot write it either, and logs that later.
+  // A Forbidden error is ignored here. A process that may not read the webhook configuration cannot write it either, and logs that later.
   const configuration = await get(client, webhookConfigurationPlace, { signal }).catch(
     nullOnErrorKind('forbidden'),
   );
   const { service, url = '' } = configuration?.webhooks?.[0]?.clientConfig ?? {};
   if (service?.name) {
-    // Only pods are behind a Service.
+    // The registered Service belongs to this installation only if this process runs in a pod, and the Service is in its namespace. A
+    // process outside the cluster cannot be behind a Service.
     if (isInPod() && service.namespace === namespace) return null;
     return `the Service ${service.name} in namespace ${service.namespace ?? ''}`;
   }
-  // Replicas elect who writes the configuration, so they never fight over it, even while a rolling update changes the URL.
+  // Replicas with a leader election never fight over the webhook configuration, because only the leader writes it. So a different URL, as
+  // during a rolling update, is no conflict.
   if (election !== null || webhookUrl === null || url === '') return null;
   if (port !== 0 && url === webhookUrl.href) return null;
-  // A configuration left by a killed process may be replaced. A live process renews the heartbeat Lease.
+  // A webhook configuration that a killed process has left behind may be replaced. To tell whether the other process is alive, check
+  // whether it still renews lockwarden's heartbeat Lease.
   const heartbeat = { ...leases, namespace, name: heartbeatLeaseName };
   const answer = await sendObjectRequest(client, heartbeat, { method: 'GET', signal })
     .catch(nullOnErrorKind('not-found'))

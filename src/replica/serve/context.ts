@@ -1,4 +1,7 @@
-/** A replica's shared dependencies. Each component names those that it reads, with `ContextParts`. None of them depends on a component. */
+/**
+ * The dependencies that all components of a replica share, such as the API client, clock and logger. Each component declares the ones that
+ * it uses with `PickDependencies`. No shared dependency depends on a component.
+ */
 import { getHeapStatistics } from 'node:v8';
 import type { KubeClient } from '../../api-server/client.ts';
 import type { EventRecorder } from '../../api-server/event-recorder.ts';
@@ -22,18 +25,24 @@ export interface ReplicaDependencies {
   readonly logger: Log;
   readonly metrics: Metrics;
   readonly config: ServeConfig;
-  /** Whether this process runs without an election. It then always leads, and unregisters when it stops. */
+  /**
+   * Whether this process runs alone, without a leader election. It then always acts as the leader, and unregisters the webhook when it
+   * stops.
+   */
   readonly isStandalone: boolean;
-  /** The start fills in the cluster's identity, this process's user name, and the port that the webhook has got. Null: not known. */
+  /**
+   * Values that are filled in during startup: the cluster's identity, this process's user name, and the port that the webhook listens on.
+   * Null means not known.
+   */
   readonly identity: { cluster: string | null; username: string | null; port: number };
   readonly ownNamespace: string;
   /** An estimate of the API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;
-  /** How an administrator has stopped lockwarden, if at all: by a suspension, or by deleting the webhook configuration. */
+  /** Whether an administrator has disabled lockwarden: with `lockwarden suspend`, or by deleting the webhook configuration. */
   readonly controls: {
     suspension: Suspension | null;
     isTurnedOff: boolean;
-    /** When a probe last showed that there is no suspension. */
+    /** When a probe of the webhook last showed that lockwarden is not suspended, on the monotonic clock. */
     unsuspendedAt: number;
   };
   readonly readiness: Readiness;
@@ -45,14 +54,17 @@ export interface ReplicaDependencies {
 }
 
 type Part = Exclude<keyof ReplicaDependencies, 'config'>;
-/** The named parts of the context, and the named settings of its `config`. */
+/**
+ * Picks what a component needs from the replica's shared dependencies: the fields named in `Parts`, and the `config` fields named in
+ * `Settings`.
+ */
 export type PickDependencies<Parts extends Part, Settings extends keyof ServeConfig = never> = Pick<
   ReplicaDependencies,
   Parts
 > &
   ([Settings] extends [never] ? unknown : { readonly config: Pick<ServeConfig, Settings> });
 
-/** The parts that every watch of the API server needs. */
+/** The names of the shared dependencies that every component with a watch on the API server needs. */
 export type CommonDependencyKeys = 'client' | 'clock' | 'logger' | 'sleep';
 export type KubernetesEventSink = Pick<EventRecorder, 'record'>;
 type Environment = PickDependencies<'client' | 'clock' | 'logger' | 'metrics'>;
@@ -63,7 +75,8 @@ export function createReplicaDependencies(
   sleep = timerSleep,
 ): ReplicaDependencies {
   const isStandalone = config.election === null;
-  // With several replicas, readiness does not wait for the registration: a replica must be reachable before API servers call it.
+  // With several replicas, readiness does not wait for the webhook configuration: a replica must be ready behind the Service before API
+  // servers start to call it.
   const readiness = new Readiness(
     isStandalone ? ['certificate', 'caches', 'webhook', 'serving'] : ['certificate', 'caches', 'serving'],
   );
@@ -88,7 +101,10 @@ export function createReplicaDependencies(
   };
 }
 
-/** The heap may take half of a container's memory limit. V8 has that rule too, but allows 280 MiB even if the container has less. */
+/**
+ * Returns the heap size that the process may use: at most half of the container's memory limit. V8 has the same rule, but allows 280 MiB
+ * even if the container has less.
+ */
 export function heapBytesMax(): number {
   const containerBytes = process.constrainedMemory() || Infinity;
   return Math.min(getHeapStatistics().heap_size_limit, containerBytes / 2);

@@ -1,4 +1,7 @@
-/** Keeps the reason for each task that fails at this replica, until it works again. Commands, conditions and metrics repeat it. */
+/**
+ * Tracks which background tasks of this replica are failing, and why, until each works again. CLI commands, status conditions and metrics
+ * show these failures.
+ */
 import type { KubeClient } from '../../api-server/client.ts';
 import { isPermanentRejection } from '../../api-server/errors.ts';
 import { withRequestOutcomeListener } from '../../api-server/observed-client.ts';
@@ -15,13 +18,19 @@ import type { Metrics } from '../metrics/metrics.ts';
 import { printable } from '../../text/print/text.ts';
 import { classifyOwnObjectRequest, requestOutcomeOf } from '../../stored/own-objects.ts';
 
-/** LIMIT: a retry after a lost request or a broken connection succeeds within this time. */
+/**
+ * LIMIT: a transient error is reported as a task failure only if it persists for this long. A retry after a lost request or a broken
+ * connection succeeds sooner.
+ */
 const lastingMs = 4_000;
-/** LIMIT: an API server that cannot serve a watch may accept it, and send its error as the first event. */
+/**
+ * LIMIT: a reopened watch counts as working only after this time without an error. An API server that cannot serve a watch may accept it,
+ * and send the error as the first event.
+ */
 const firstEventMs = 2_000;
 /**
- * LIMIT: how long a failure counts that another replica has reported in an answer to the canary. Ten rounds of probes all miss one of two
- * replicas once in a thousand times.
+ * LIMIT: how long to remember a task failure that another replica has reported in its response to a webhook probe. Probes reach a random
+ * replica, and all ten rounds in this time miss one of two replicas only once in a thousand times.
  */
 const overheardMs = 30_000;
 
@@ -30,7 +39,7 @@ type Config = Pick<ServeConfig, 'namespace' | 'replicaName' | 'standIn'>;
 interface Entry {
   readonly since: number;
   endsAt: number;
-  /** The failure to report. Null while the error may be a passing one. */
+  /** The task failure to report. Null while the error is so recent that it may be transient. */
   readonly failure: ReplicaTaskFailure | null;
 }
 
@@ -48,7 +57,9 @@ export class TaskFailureTracker {
       metrics.failing.follow(() => Number(this.current.some((each) => each.task === task)), { task });
   }
 
-  /** This replica's failures: at most one for each task, in the order of `taskNames`. */
+  /**
+   * The background tasks that are failing on this replica, with their reasons. Each task appears at most once, in the order of `replicaTaskNames`.
+   */
   get current(): readonly ReplicaTaskFailure[] {
     const now = this.#clock.monotonicMs();
     const all = [...this.#entries.values()].map(({ failure, endsAt }) => (now < endsAt ? failure : null));
@@ -56,8 +67,8 @@ export class TaskFailureTracker {
   }
 
   /**
-   * The failures that replicas have reported in recent answers to the canary. Those of `reporting` replicas are dropped, because their own
-   * reports are better.
+   * Returns the task failures that replicas have recently reported in their responses to webhook probes. The replicas named in `reporting`
+   * are left out, because they publish better reports themselves.
    */
   overheardExcept(reporting: readonly string[]): readonly ReplicaTaskFailure[] {
     const now = this.#clock.monotonicMs();
@@ -66,13 +77,19 @@ export class TaskFailureTracker {
     return [...this.#overheard.values()].flatMap(({ failures }) => failures);
   }
 
-  /** Records the failures in one answer to the canary, which are all of the same replica. */
+  /**
+   * Records the task failures that another replica has listed in its response to a webhook probe. All failures in one call belong to the
+   * same replica.
+   */
   overhear(failures: readonly ReplicaTaskFailure[]): void {
     const endsAt = this.#clock.monotonicMs() + overheardMs;
     if (failures[0] !== undefined) this.#overheard.set(failures[0].replica, { endsAt, failures });
   }
 
-  /** Returns a client that records the outcome of each request for one of lockwarden's own objects, whichever component sends it. */
+  /**
+   * Wraps an API client so that each request for one of lockwarden's own objects counts as a success or failure of the task that needs the
+   * object, whichever component sends the request.
+   */
   observe(client: KubeClient): KubeClient {
     return withRequestOutcomeListener(client, (request, error) => {
       const access = classifyOwnObjectRequest(request, this.#config.namespace);
@@ -83,16 +100,16 @@ export class TaskFailureTracker {
     });
   }
 
-  /** `listener` is called when a failure begins, or when `worked` ends it. */
+  /** Registers the listener that is called when a task begins to fail, or is reported to work again. */
   onChange(listener: () => void): void {
     this.#onChange = listener;
   }
 
   /**
-   * Records that a task has failed. A rejection counts at once, and any other error if it is repeated.
+   * Records an error of a background task. A rejection by the API server is reported at once, and any other error only if it persists.
    *
-   * @param part names one of several things that the task needs, so that the success of another does not hide its failure
-   * @param lastsMs the time after which the failure ends by itself, unless it is repeated
+   * @param part names one of several things that the task needs, so that success with another does not hide this failure
+   * @param lastsMs the time after which the failure is forgotten, unless it is repeated
    */
   failed(task: ReplicaTask, error: unknown, part = '', lastsMs = Infinity): void {
     const key = `${task} ${part}`;
@@ -109,7 +126,7 @@ export class TaskFailureTracker {
     if (counts && before === null) this.#onChange();
   }
 
-  /** A watch has opened. Its failure ends unless the watch breaks again at once. */
+  /** Records that a task's watch has opened. The task's failure ends shortly afterwards, unless the watch breaks again at once. */
   connected(task: ReplicaTask, part = ''): void {
     const entry = this.#entries.get(`${task} ${part}`);
     if (entry?.endsAt === Infinity) entry.endsAt = this.#clock.monotonicMs() + firstEventMs;

@@ -1,4 +1,7 @@
-/** Tells the keeper of fences what this replica knows of the Leases of a fence. */
+/**
+ * Supplies the controller of fences with what this replica knows for a fence: who holds the fence's Lease, and which Leases in its
+ * namespace are unexpired.
+ */
 import { KubeError, nullOnErrorKind } from '../../api-server/errors.ts';
 import { readPodByName } from '../../api-server/pod-reports.ts';
 import type { LockRef } from '../../core/lock.ts';
@@ -19,7 +22,7 @@ type Sources = PickDependencies<'client' | 'clock' | 'memories'>;
 export class FenceLeaseStateReader {
   readonly #sources: Sources;
   readonly #locksIn: (namespace: string) => readonly LockRef[];
-  /** The ServiceAccount of each holder, cached by its term, so that its pod is read once. */
+  /** The ServiceAccount of each holder's pod, cached for the holder's leadership term, so that the pod is read only once. */
   readonly #accounts = new WeakMap<object, PodServiceAccountInfo>();
 
   constructor(sources: Sources, locksIn: (namespace: string) => readonly LockRef[]) {
@@ -38,7 +41,8 @@ export class FenceLeaseStateReader {
         const shown = each.kind === 'Lease' ? memories.shown(each, at) : null;
         return shown === null ? [] : leaseIfLive(each.name, shown.state, { ...shown, now });
       });
-    // The state and its age are taken together, before the request for the pod.
+    // The Lease's state and the time of its last renewal are read together, before the request for the pod, so that they describe the same
+    // moment.
     const [memory, observation] = [memories.memoryOf(lock), memories.shown(lock, at)?.observation ?? null];
     const account = await this.#accountOf(lock, signal);
     return { holder: fenceLockHolderOf(memory, account, { observation, now }), liveLeases };
@@ -56,8 +60,8 @@ export class FenceLeaseStateReader {
       this.#accounts.set(term, account);
       return account;
     } catch (error) {
-      // A pod that cannot be read must not keep the fence from being written, or from opening after its lock has expired. The next pass
-      // asks again.
+      // If the holder's pod cannot be read, its ServiceAccount counts as unknown, and the next reconciliation tries again. The error must
+      // not keep the fence's admission policy from being written, or from allowing writes again after the lock has expired.
       if (error instanceof KubeError && !signal.aborted) return podServiceAccountInfoOf(null);
       throw error;
     }

@@ -1,4 +1,7 @@
-/** Records an Event on each lock whose holders keep losing it. Mutexes and rollouts release a lock, so those changes do not count. */
+/**
+ * Records a Kubernetes Event on each lock whose holders keep losing it. A voluntary release does not count as a loss, because it is normal
+ * for rollouts and for locks that are used as mutexes.
+ */
 import { createHash } from 'node:crypto';
 import { flappingHolderChangesMin, flappingWindowMs, isFlapping } from '../../core/flapping.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
@@ -14,11 +17,17 @@ import type { KubernetesEventSink, PickDependencies } from './context.ts';
 import type { LockChange } from './tracked-lock.ts';
 
 const losing: readonly LeadershipTermEndKind[] = ['expired', 'taken', 'freed', 'replaced'];
-/** LIMIT: an entry takes about 300 bytes. */
+/** LIMIT: the recent holder changes of at most this many locks are kept. Each lock takes about 300 bytes. */
 const locksMax = 10_000;
-/** LIMIT: the commands show an Event for one window, so a lock that goes on flapping gets two in that time. */
+/**
+ * LIMIT: a lock that keeps flapping gets a new Event twice in each flapping window (ten minutes), because CLI commands show an Event for
+ * only one window.
+ */
 const periodMs = flappingWindowMs / 2;
-/** LIMIT: a sick control plane makes every lock flap. Twenty names show that. */
+/**
+ * LIMIT: the rate limit for Events about flapping locks. An unhealthy control plane makes every lock flap, and Events on twenty locks are
+ * enough to show that.
+ */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 15 };
 
 interface Options extends PickDependencies<'clock'> {
@@ -27,7 +36,10 @@ interface Options extends PickDependencies<'clock'> {
 
 export class FlappingLockReporter {
   readonly #options: Options;
-  /** The recent changes of holder, by lock. `reported` is the period of the lock's last Event. */
+  /**
+   * The times of recent holder changes, by lock. `reported` is the number of the five-minute period in which the lock last got an Event
+   * about flapping.
+   */
   readonly #recent = new Map<
     string,
     { readonly changedAt: readonly MonotonicMs[]; reported: number | null }
@@ -54,7 +66,10 @@ export class FlappingLockReporter {
     this.#report(lock, after.state.uid, period);
   }
 
-  /** Records the Event about a flapping lock. All replicas give the Event of one period the same name. */
+  /**
+   * Records the Event about a flapping lock. The Event's name derives from the lock's UID and the time period, so all replicas write the
+   * same Event instead of duplicates.
+   */
   #report(lock: LockRef, uid: string, period: number): void {
     this.#options.events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },

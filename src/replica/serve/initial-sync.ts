@@ -1,14 +1,17 @@
 /**
  * Keeps a replica unready until its watches have delivered their first lists.
  *
- * Policies are required, or an exempt lock would be checked. Locks are optional after ten seconds: without their history, reviews are
- * decided by the stamps alone, as in a process that has just started.
+ * The lists of policies are required, or the webhook would check locks that a policy exempts. The lists of locks are awaited for only ten
+ * seconds. Without them, the webhook dates a lock's last renewal by the managedFields timestamps in the admission request alone.
  */
 import type { Sleep } from '../../runtime/ports.ts';
 import { lockKinds } from '../../core/lock.ts';
 import type { Readiness } from '../webhook/readiness.ts';
 
-/** LIMIT: lists take a second or two. A kind that lockwarden may not list must not leave the others unprotected. */
+/**
+ * LIMIT: readiness waits at most this long for the first lists of locks, which usually take a second or two. If lockwarden may not list one
+ * kind of lock, the other kinds must still be protected.
+ */
 const optionalTimeoutMs = 10_000;
 
 export class InitialSync {
@@ -25,7 +28,7 @@ export class InitialSync {
     this.#sleep = sleep;
   }
 
-  /** Whether the first lists have arrived. INVARIANT: once true, it stays true. */
+  /** Whether the watches have delivered all the first lists that readiness waits for. INVARIANT: once true, it stays true. */
   get isDone(): boolean {
     return this.#required.size === 0 && (this.#optional.size === 0 || !this.#waitsForOptional);
   }
@@ -37,7 +40,7 @@ export class InitialSync {
     });
   }
 
-  /** Makes readiness wait for another list. Call this before `start`. */
+  /** Makes readiness also wait for the first list of the named resource, without a timeout. Call this before `start`. */
   addRequired(name: string): void {
     this.#required.add(name);
   }
@@ -48,7 +51,7 @@ export class InitialSync {
     this.#report();
   }
 
-  /** Marks a resource as listed, or as known not to exist. */
+  /** Records that a resource's first list has arrived, or that the resource does not exist, so that readiness stops waiting for it. */
   listed(name: string): void {
     this.#required.delete(name);
     this.#optional.delete(name);

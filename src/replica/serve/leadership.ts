@@ -1,4 +1,7 @@
-/** Runs for election as long as the replica lives. Losing the Lease only stops the leader's tasks: followers answer reviews too. */
+/**
+ * Takes part in the leader election among lockwarden's replicas for as long as the replica runs. Losing the election's Lease only stops the
+ * leader's background tasks: followers answer admission requests too.
+ */
 import { randomUUID } from 'node:crypto';
 import { Backoff } from '../../runtime/backoff.ts';
 import type { KubeClient } from '../../api-server/client.ts';
@@ -12,14 +15,20 @@ import { lockWithWatchCachedReads } from '../../election/watched-lock.ts';
 import { ownElectionLeaseName } from '../../stored/names.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 
-/** LIMIT: the usual retry period, so a replica that lost the Lease rejoins the election without extra delay. */
+/**
+ * LIMIT: a replica that has lost the leadership rejoins the election after this pause. It equals client-go's default retry period, so it
+ * adds no extra delay.
+ */
 const rejoinMs = 2_000;
 
 interface Options extends PickDependencies<
   CommonDependencyKeys | 'isStandalone' | 'metrics' | 'readiness',
   'election' | 'namespace' | 'replicaName'
 > {
-  /** The election has a client of its own, so that no other traffic can starve renewals. It is closed at the end. */
+  /**
+   * A separate API client for lockwarden's own leader election, so that other traffic cannot starve the renewals. The client is closed when
+   * the replica leaves the election.
+   */
   readonly electionClient: KubeClient;
   readonly events: KubernetesEventSink;
 }
@@ -39,7 +48,9 @@ export class Leadership {
     return this.#elector?.isLeader ?? this.#options.isStandalone;
   }
 
-  /** Runs `tasks` in each term. A standalone process has one term, which begins at once. */
+  /**
+   * Joins the leader election, and runs `tasks` whenever this replica leads. A process that runs without an election leads from the start.
+   */
   start(tasks: readonly LeaderTask[]): void {
     const { election } = this.#options.config;
     const { signal } = this.#resigning;
@@ -47,12 +58,12 @@ export class Leadership {
     this.#running = election === null ? this.#lead(standaloneTerm(signal)) : this.#campaign(election, signal);
   }
 
-  /** Makes the leader's tasks check their desired state now. */
+  /** Makes each background task of the leading replica reconcile at once. */
   wakeTasks(): void {
     for (const task of this.#tasks) task.wake();
   }
 
-  /** Ends the tasks and releases the Lease, so that another replica can take over at once. */
+  /** Stops the leader's background tasks and releases the election's Lease, so that another replica can take over at once. */
   resign(): Promise<void> {
     this.#resigning.abort();
     return this.#running;
@@ -76,7 +87,8 @@ export class Leadership {
     while (!signal.aborted) {
       try {
         this.#elector = this.#createElector(election, identity, observed);
-        // A replica whose tasks keep failing waits longer each time, so that another one gets the Lease.
+        // The pause before rejoining the election is reset only after an ordinary loss of the Lease. A replica whose leader tasks keep
+        // failing waits longer each time, so that another replica gets the Lease.
         if ((await this.#elector.run(signal)) === 'lost') backoff.reset();
       } catch (error) {
         logger.error({ err: error }, 'election failed');
@@ -95,14 +107,15 @@ export class Leadership {
       ...election,
       lock: lockWithWatchCachedReads(leaseLock({ ...lease, api, identity }), () => observed.object),
       onStartedLeading: (term) => {
-        // `onStoppedLeading` waits for the tasks, whose requests may hang for longer than the lease.
+        // `/readyz` stops naming this replica as the leader as soon as the leadership term ends. `onStoppedLeading` would be too late: it
+        // waits for the leader's tasks, whose requests may hang for longer than the lease.
         term.signal.addEventListener('abort', forgetLeader);
         readiness.setDetail('election', true, 'this replica leads');
         return this.#lead(term);
       },
       onStoppedLeading: forgetLeader,
       onNewLeader: (leader) => {
-        // After a lost term, the Lease may still name this replica.
+        // This replica's own identity is ignored here, because the election's Lease may still name it after it has lost the leadership.
         if (leader !== identity)
           readiness.setDetail('election', leader !== null, `${leader ?? 'nobody'} leads`);
       },

@@ -1,27 +1,33 @@
-/** The metrics about held locks, holders, flapping and watch lag. They are updated on each watch event, so a scrape scans no locks. */
+/**
+ * The metrics about held locks, distinct holders, flapping locks and watch lag. They are updated on each watch event, so that a scrape need
+ * not scan all locks.
+ */
 import { flappingWindowMs, withObservedHolder, isFlapping, type HolderChanges } from '../../core/flapping.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
 import type { PickDependencies } from './context.ts';
 
-/** LIMIT: about 300 bytes for each lock whose holder changed within the window. Beyond this number, flapping is undercounted. */
+/**
+ * LIMIT: recent holder changes are kept for at most this many locks, at about 300 bytes each. Beyond this number, the metric of flapping
+ * locks undercounts.
+ */
 const recentMax = 10_000;
 
 interface Options extends PickDependencies<'clock' | 'metrics' | 'serverTime'> {
-  /** The lock of a policy test changes hands on purpose, so it does not flap. */
+  /** Whether a policy test is running on a lock. Such a lock changes hands on purpose, so it is not counted as flapping. */
   readonly isTested?: (lock: LockRef) => boolean;
 }
 
 export class LockStatistics {
   readonly #options: Options;
-  /** How many locks each identity holds. */
+  /** The number of locks that each holder identity holds, for each kind of lock. */
   readonly #holders: Readonly<Record<LockKind, Map<string, number>>> = {
     Lease: new Map(),
     ConfigMap: new Map(),
     Endpoints: new Map(),
   };
-  /** Recent changes of holder, by lock. The least recently changed lock comes first. */
+  /** The recent holder changes of each lock, for the metric of flapping locks. The least recently changed lock comes first. */
   readonly #recent = new Map<string, { kind: LockKind; changes: HolderChanges; at: number }>();
 
   constructor(options: Options) {
@@ -34,7 +40,10 @@ export class LockStatistics {
     }
   }
 
-  /** Records a change of a lock. Null: the lock is absent or unknown. */
+  /**
+   * Updates the counts of holders and holder changes after a change of a lock. `before` or `after` is null if the lock is absent or
+   * unknown.
+   */
   record(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const previous = before?.holder ?? null;
     const holder = after?.holder ?? null;
@@ -44,7 +53,10 @@ export class LockStatistics {
     if (this.#options.isTested?.(lock) !== true) this.#recordChange(lock, previous, holder);
   }
 
-  /** Measures how late the watch shows a write. Stamps have whole seconds, so one second is subtracted to get a lower bound on the lag. */
+  /**
+   * Records the watch lag: the time from a write's managedFields timestamp to its watch event. The timestamp has whole seconds, so one
+   * second is subtracted to get a lower bound.
+   */
   measureLag({ kind }: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     if (after?.stampedAt == null || (before !== null && isSameRenewal(before, after))) return;
     const { stampedAt } = after;
@@ -67,7 +79,7 @@ export class LockStatistics {
     const key = describeLock(lock);
     const known = this.#recent.get(key)?.changes;
     const last = previous ?? known?.last;
-    // The first holder that is seen does not count as a change.
+    // The first holder that this replica sees on a lock does not count as a change of holder.
     if (last === undefined) return;
     const at = this.#options.clock.monotonicMs();
     const changes = withObservedHolder(known ?? { last, changedAt: [] }, holder ?? last, at);

@@ -1,8 +1,9 @@
 /**
- * Feeds stored locks into `LockMemories`: one watch for each kind of lock, and one for the Leases of nodes if a policy names them.
+ * Watches all locks in the cluster, and feeds them into the replica's in-memory lock state (`LockMemories`). There is one watch for each
+ * kind of lock, and one for node Leases if a policy names them.
  *
- * ConfigMaps and Endpoints are watched as metadata only, and dropped as they are parsed unless they carry the lock annotation: their data
- * never reaches this process.
+ * ConfigMaps and Endpoints are watched as metadata only, so their data never reaches this process. Those without the leader annotation are
+ * dropped while they are parsed.
  */
 import { lockResources, type LockObject } from '../../api-server/lock-resources.ts';
 import type { Logger } from '../../runtime/ports.ts';
@@ -18,7 +19,7 @@ import { readLock } from '../../core/locks/registry.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import type { CommonDependencyKeys, PickDependencies } from './context.ts';
 
-/** The name of a watch in logs and metrics. */
+/** The name of a lock watch in logs and metrics: the kind of lock, or `NodeLease` for the separate watch on node Leases. */
 type WatchName = LockKind | 'NodeLease';
 
 const resources: Readonly<Record<WatchName, WatchedResource<LockObject>>> = {
@@ -27,13 +28,16 @@ const resources: Readonly<Record<WatchName, WatchedResource<LockObject>>> = {
   NodeLease: { ...lockResources.Lease, namespace: nodeLeaseNamespace },
 };
 
-/** LIMIT: the log names ten locks in lockwarden's own namespace. `lockwarden locks` shows all of them. */
+/**
+ * LIMIT: the log warns about at most ten locks of other programs in lockwarden's own namespace, where locks are not protected. `lockwarden
+ * locks` shows all of them.
+ */
 const neighboursMax = 10;
 
 const limitAdvice =
   'the quietest locks are forgotten, and checked only with the times in their managedFields: a higher memory limit makes room for more (docs/performance.md)';
 
-/** Gets a watch event about a lock. `state` is the object's last one if it `isDeleted`. */
+/** A callback that receives each watch event about a lock. If `isDeleted` is true, `state` is the lock's last state before the deletion. */
 export type LockEventListener = (
   lock: LockRef,
   before: ObservedStoredLock | null,
@@ -49,9 +53,9 @@ type Options = PickDependencies<
 export class LockWatches {
   readonly #options: Options;
   readonly #watches = new Map<WatchName, Watch<LockObject>>();
-  /** Why watches have lost their connection. */
+  /** The error message of each lock watch that is disconnected, for `/readyz`. */
   readonly #problems = new Map<WatchName, string>();
-  /** The locks of other programs in lockwarden's namespace that were logged. */
+  /** The locks of other programs in lockwarden's own namespace that the log has already warned about. */
   readonly #neighbours = new Set<string>();
   #onEvent: LockEventListener = () => undefined;
   #hasWarnedOfLimit = false;
@@ -61,7 +65,10 @@ export class LockWatches {
     this.#options = options;
   }
 
-  /** `listener` gets each watch event before the memory does. It does not get the items of a list. */
+  /**
+   * Registers a listener that receives each watch event before the replica's in-memory lock state is updated. The listener does not receive
+   * the items of a list or relist.
+   */
   onEvent(listener: LockEventListener): void {
     this.#onEvent = listener;
   }
@@ -73,7 +80,10 @@ export class LockWatches {
     }
   }
 
-  /** Starts watching the Leases of nodes, permanently, because a policy that names them may come and go. */
+  /**
+   * Starts watching node Leases, because a policy names them. The watch then runs until shutdown, since such a policy may be deleted and
+   * created again.
+   */
   includeNodes(): void {
     if (this.#watches.has('NodeLease') || this.#isStopped) return;
     this.#options.sync.addOptional('NodeLease');
@@ -138,7 +148,8 @@ export class LockWatches {
         if (this.#problems.delete(watchName)) this.#reportProblems();
       },
       disconnected: (error, retryInMs) => {
-        // Only a timeout means stale data. A watch whose connection was closed was up to date until a moment ago.
+        // The watched lock state is marked as stale only if the watch has timed out. A watch whose connection was merely closed was current
+        // until a moment ago.
         if (error.kind === 'timeout') memories.watched(watchName, false);
         metrics.watch.connected.set({ kind: watchName }, 0);
         failures.failed(`${kind}Watch`, error, watchName);

@@ -1,6 +1,6 @@
 /**
- * Tracks the locks that have no leader because this replica rejects their candidates, and logs and publishes them for the commands. Only the
- * rejecting replica knows, so each has a key of its own in one ConfigMap.
+ * Tracks lockouts: locks that have no leader because this replica rejects their candidates. Lockouts are logged, and published in a
+ * ConfigMap for the CLI. Only the rejecting replica knows of a lockout, so each replica writes its own key in that ConfigMap.
  */
 import type { Decision } from '../../core/decision.ts';
 import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
@@ -22,30 +22,38 @@ import { setInLruMap } from '../../reports/records/lru.ts';
 import type { PickDependencies } from './context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from './publisher.ts';
 
-/** LIMIT: about 1 KiB each. One policy can lock out more, but the first few show the cause, and the metric is still an alarm. */
+/**
+ * LIMIT: the maximum numbers of locked-out locks that a replica tracks and publishes, at about 1 KiB each. One bad policy can lock out the
+ * candidates of more locks, but the first few show the cause, and the metric still fires the alert.
+ */
 const trackedMax = 1_000;
 const publishedMax = 20;
-/** LIMIT: a flood of rejections causes one write in this time. */
+/**
+ * LIMIT: the list of locks whose candidates are rejected is written to its ConfigMap at most this often, even during a flood of rejections.
+ */
 const intervalMs = 1_000;
 /**
- * LIMIT: a lockout with a single rejection ends after this time, because a writer that does not try again is no candidate. That is sooner
- * than the alert fires, even with a scrape in between.
+ * LIMIT: if a lock's candidate was rejected only once, the lock counts in the lockout metric for only this long. A client that does not
+ * retry is no real candidate. The time is shorter than the alert's delay, even with a scrape interval added.
  */
 const singleRejectionMs = 20_000;
 /**
- * LIMIT: a lockout is logged and published only once it is this old. A replica that was paused answers old reviews before its watch has
- * caught up, and would take a healthy holder for silent.
+ * LIMIT: a lock whose candidates are rejected is reported as leaderless only after this time. A replica that was paused answers old
+ * admission requests before its watch has caught up, and would think that a healthy holder has stopped renewing.
  */
 const confirmMs = 2_000;
 
 type Options = ConfigMapPublisherOptions & PickDependencies<'controls' | 'memories' | 'metrics' | 'nowMs'>;
 
 export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
-  /** The lockouts by lock. The one with the oldest last rejection comes first. */
+  /** The leaderless locks whose candidates this replica rejects, ordered by their last rejection, oldest first. */
   readonly #lockouts = new Map<string, Lockout>();
-  /** By lock: the version that a candidate has failed to replace, and since when. Some records do not show their age. */
+  /**
+   * For each lock, the resourceVersion that a rejected candidate tried to replace, and the time of the first such attempt. This shows how
+   * long the lock has gone unrenewed if the lock itself does not reveal that.
+   */
   readonly #contested = new Map<string, { version: ResourceVersion; sinceMs: number }>();
-  /** By lock: the last report in the log. */
+  /** For each lock whose candidates are being rejected, the report that was logged last. */
   readonly #logged = new Map<string, Lockout>();
   #published = { locks: '', atMs: -Infinity };
 
@@ -65,7 +73,8 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
     if (!rejectsCandidate(write, decision)) return;
     const atMs = this.options.nowMs();
     const { renewTimes, stored } = this.options.memories.memoryOf(write.lock);
-    // A late review shows a state that has been replaced, and says nothing about the present holder.
+    // An admission request is ignored if the watch has already shown a newer version of the lock than the request's old object. It says
+    // nothing about the present holder.
     if (stored !== null && stored.version > (write.before?.version ?? stored.version)) return;
     const lockout = lockoutShownByRejection(write, decision, atMs, {
       renewTimes,
@@ -86,7 +95,10 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
     return atMs - sinceMs;
   }
 
-  /** A lockout ends when somebody takes or renews the lock, or frees it as advised. If that has not helped, the next rejection shows it. */
+  /**
+   * Stops reporting that a lock's candidates are locked out once somebody takes or renews the lock, or releases it as lockwarden has
+   * advised. If the release has not helped, the next rejection starts a new report.
+   */
   #shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     if (this.#lockouts.size === 0 || after === null) return;
     const key = describeLock(lock);
@@ -112,7 +124,10 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
     );
   }
 
-  /** Writes when the set of locks has changed, and before readers would take the last report for out of date. */
+  /**
+   * Writes this replica's list of locked-out locks to the ConfigMap when the list has changed. An unchanged list is also rewritten before
+   * readers would consider it outdated.
+   */
   async #publish(signal: AbortSignal): Promise<number> {
     const atMs = this.options.nowMs();
     const all = this.#current().filter(({ sinceMs = 0 }) => atMs - sinceMs >= confirmMs);
@@ -126,11 +141,15 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
       await this.write(all.length === 0 ? null : all.slice(-publishedMax), signal);
       this.#published = { locks, atMs };
     }
-    // A lockout may have begun or ended during the write.
+    // The loop goes idle only if no locked-out lock is left. That is checked again here, because the list may have changed during the
+    // ConfigMap write.
     return all.length === 0 && this.#lockouts.size === 0 ? Infinity : intervalMs;
   }
 
-  /** Logs the start, course and end of lockouts. The log outlives a lockout, so `diagnose` can tell of it later. */
+  /**
+   * Logs when the rejection of a lock's candidates begins, continues and ends. The log outlives the ConfigMap's record, so `lockwarden
+   * diagnose` can report the lockout later.
+   */
   #log(latest: readonly Lockout[]): void {
     const { logger } = this.options;
     for (const [lock, last] of this.#logged) {

@@ -1,4 +1,7 @@
-/** Counts near misses, in which a renewal came only after most of the lease, and names their locks in the log and in Events. */
+/**
+ * Reports near misses: a holder renewed its lock only after most of the lease had passed, and so nearly lost it. Near misses are counted in
+ * a metric, and reported in the log and in Events.
+ */
 import { createHash } from 'node:crypto';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { isSameRenewal } from '../../core/stored.ts';
@@ -16,7 +19,10 @@ import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from './context.ts';
 import type { LockChange, LongRenewalGap } from './tracked-lock.ts';
 
-/** LIMIT: one pause of etcd hits every lock. Twenty names show that, and leave room for the Events of rejections. */
+/**
+ * LIMIT: the rate limit for reports of nearly lost locks. One pause of etcd delays the renewals of every lock. Twenty reports show that,
+ * and leave room in the Event queue for rejections.
+ */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 30 };
 
 interface Options extends PickDependencies<'clock' | 'logger' | 'metrics', 'namespace'> {
@@ -33,7 +39,8 @@ export class NearlyExpiredLeaseReporter {
 
   changed({ lock, before, after, tracked }: LockChange): void {
     if (before !== null && after !== null && isSameRenewal(before, after)) return;
-    // Only a state from a watch event has `stampedAt`. Before a listed one, renewals may have been missed.
+    // The interval between two renewals is measured only for a state from a watch event, which has `stampedAt`. Before a state from a
+    // relist, renewals may have been missed.
     const gap =
       before !== null && after?.stampedAt != null
         ? measureIntervalBetweenRenewals(before.state, after.state)

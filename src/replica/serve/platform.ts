@@ -1,4 +1,7 @@
-/** The facilities that a replica needs from the machine, besides its clock and its log. The simulation passes in its own. */
+/**
+ * What a replica needs from the machine besides a clock and a log: API clients, listeners, timers and certificate issuing. The simulation
+ * in the tests supplies its own implementations.
+ */
 import type { Registry } from 'prom-client';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
 import { loadKubeconfig } from '../../api-server/login/kubeconfig.ts';
@@ -15,7 +18,7 @@ import type { Readiness } from '../webhook/readiness.ts';
 export type WebhookListener = Pick<HttpsListener, 'listen' | 'reload' | 'withhold' | 'drain'>;
 
 export interface Platform {
-  /** Creates a client for the API server. Each has connections of its own. */
+  /** Creates a client for the API server. Clients do not share connections. */
   readonly createClient: () => KubeClient;
   readonly createWebhookListener: (app: AdmissionAppOptions, readiness: Readiness) => WebhookListener;
   readonly createHealthServer: (readiness: Readiness, registry: Registry) => HealthServer;
@@ -23,7 +26,10 @@ export interface Platform {
   readonly issuer: CertificateIssuer;
 }
 
-/** Sockets, timers and WebCrypto. @throws LockwardenError when the kubeconfig or the client CA cannot be used */
+/**
+ * Creates the production implementation of the platform interface, with real sockets, timers and WebCrypto.
+ * @throws LockwardenError when the kubeconfig or the client CA file cannot be used
+ */
 export function createNodeJsPlatform(
   config: Pick<ServeConfig, 'kubeconfig' | 'context' | 'clientCaFile'>,
 ): Platform {

@@ -1,4 +1,7 @@
-/** The state of protection as this replica sees it. The leader also counts the locks in each state, for the metrics. */
+/**
+ * Computes how well each lock is protected against theft, from this replica's knowledge. The leading replica also counts the locks at each
+ * level of protection, for the metrics.
+ */
 import { Loop } from '../../runtime/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { Settings } from '../../core/settings.ts';
@@ -43,24 +46,33 @@ interface Options extends PickDependencies<
   readonly canary: Pick<ApiServerProber, 'isProven' | 'servers'>;
 }
 
-/** LIMIT: gauges are scraped every fifteen seconds or so. */
+/**
+ * LIMIT: the leader checks this often whether the locks need to be counted again. That is enough, because Prometheus scrapes the gauges
+ * only every fifteen seconds or so.
+ */
 const intervalMs = 5_000;
 /**
- * LIMIT: some changes trigger no new count: a lease expires, a holder's pod is found, or the configuration is edited. They show within
- * this time.
+ * LIMIT: the locks are counted again at least this often, because some changes of protection trigger no count: a lease expires, a holder's
+ * pod is found, or the webhook configuration is edited.
  */
 const recountMs = 60_000;
 /**
- * LIMIT: changes of policies trigger a count up to ten times a second. Counting a lock takes about 20 us, so with this pause the counts
- * take a twentieth of the leader's time.
+ * LIMIT: the pause after counting the protected locks, for each lock counted. Policy changes can trigger a count ten times a second, and a
+ * lock takes about 20 us. With this pause, counting uses at most a twentieth of the leader's time.
  */
 const restMsPerLock = 0.4;
 
 export class LockProtectionReporter implements LeaderTask {
   readonly #options: Options;
-  /** The number of locks in each state of protection. Null unless this replica leads, and the states are known. */
+  /**
+   * The number of locks at each level of protection against theft, for the metrics. Null on a follower, and while the protection cannot be
+   * determined.
+   */
   #counts: ProtectionCounts | null = null;
-  /** The inputs of the last count. Null if a lock has changed since. */
+  /**
+   * A fingerprint of the inputs to the last count of protected locks, to skip a count if nothing has changed. Null if a lock has changed
+   * since.
+   */
   #counted: string | null = null;
   #loop: Loop | null = null;
 
@@ -71,11 +83,11 @@ export class LockProtectionReporter implements LeaderTask {
   }
 
   get installation(): InstallationState {
-    // The failures of all replicas count, because a thief can try again until its write reaches the replica that fails.
+    // The failing tasks of all replicas are included, because a thief can retry until its write reaches the replica that is impaired.
     return { ...installationStateOf(this.#facts()), failures: this.#options.roster.failures() };
   }
 
-  /** The protection of a lock now, and while lockwarden is down. */
+  /** Returns how well a lock is protected against theft: at present, and if lockwarden were down. */
   of(
     lock: LockRef,
     installation = this.installation,
@@ -106,7 +118,10 @@ export class LockProtectionReporter implements LeaderTask {
     return [{ lock, memory: memories.memoryOf(lock), now, holder }, settings];
   }
 
-  /** Notes that the locks must be counted again, unless the change is a renewal, which changes no state of protection. */
+  /**
+   * Marks the counts of protected locks as outdated after a change of a lock. A plain renewal is ignored, because it does not change the
+   * lock's protection.
+   */
   shown(before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const [was, is] = [lockRecordOf(before?.state ?? null), lockRecordOf(after?.state ?? null)];
     const isSame =
@@ -152,7 +167,8 @@ export class LockProtectionReporter implements LeaderTask {
   async #count(signal: AbortSignal): Promise<number> {
     const { memories, clock, sleep } = this.#options;
     const { installation } = this;
-    // While the webhook is not called, the stand-in may wake at any time. So the locks are then counted in every check.
+    // While API servers are not calling the webhook, the stand-in may become active at any time. So the locks are then counted again on
+    // every pass, even if no input has changed.
     const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
     const failing = [installation.isViewStale, installation.failures?.map(({ task }) => task)].join();
     const inputs =

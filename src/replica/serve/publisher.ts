@@ -1,4 +1,7 @@
-/** A loop that keeps this replica's key in a shared ConfigMap. Each replica patches only its own key, so no two writes compete. */
+/**
+ * The base class for loops that publish one replica's state in a ConfigMap that all replicas share. Each replica patches only the key with
+ * its own name, so the writes never conflict.
+ */
 import { Loop, type LoopOptions } from '../../runtime/loop.ts';
 import type { ConfigMap } from '../../api-server/objects.ts';
 import { patchConfigMap, type ConfigMapRef } from '../../api-server/patch-config-map.ts';
@@ -6,7 +9,9 @@ import { messageOf } from '../../runtime/errors.ts';
 import type { PickDependencies } from './context.ts';
 
 interface Topic extends Omit<ConfigMapRef, 'namespace'>, Omit<LoopOptions, 'sleep'> {
-  /** Finds the keys that nobody needs any more. A replica that is killed cannot remove its own. */
+  /**
+   * Returns the ConfigMap's keys that are outdated, so that this replica deletes them. A replica that was killed cannot remove its own key.
+   */
   readonly outdatedIn: (configMap: ConfigMap) => readonly string[];
 }
 
@@ -25,7 +30,11 @@ export class ConfigMapPublisher<Options extends ConfigMapPublisherOptions> exten
     this.#topic = topic;
   }
 
-  /** Stores `value` as JSON, or removes the key if it is null. Resolves to the ConfigMap right after that write. @throws KubeError */
+  /**
+   * Stores `value` as JSON under this replica's key, or removes the key if `value` is null. Resolves to the ConfigMap as it was right after
+   * that write.
+   * @throws KubeError
+   */
   protected async write(value: object | null, signal: AbortSignal): Promise<ConfigMap> {
     const { client, config, logger } = this.options;
     const patch = (data: Record<string, string | null>) =>

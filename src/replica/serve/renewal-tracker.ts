@@ -1,8 +1,8 @@
 /**
- * Follows the renewals of all locks, so that no other component has to. Other components ask the tracker which locks are late.
+ * Tracks the renewals of all locks in one place, so that other components can ask which locks are overdue.
  *
- * Its listeners hear of every write except a plain renewal that is on time. They hear of such a renewal too while failover, an incident or
- * a near miss keeps state for the lock, because the renewal may settle that case.
+ * Listeners are notified of every write except an ordinary renewal that is on time. Even such a renewal is passed on while a component is
+ * following up on the lock (a possibly dead holder, a lost leader or a nearly expired lease), because the renewal may settle the matter.
  */
 import { isIdentityOfOnePod } from '../../core/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
@@ -28,16 +28,19 @@ import { TrackedLock, type NonHolderReleaseOrDeletion, type LockChange } from '.
 export interface RenewalTrackerOptions {
   readonly memories: Pick<LockMemories<TrackedLock>, 'entries' | 'entryOf' | 'holderPod'>;
   readonly ownNamespace: string;
-  /** The API server's time, in Unix milliseconds. */
+  /** Returns an estimate of the API server's current time, in Unix milliseconds. */
   readonly nowMs: () => number;
-  /** Whether a policy wants the lock to be released early if its holder dies. */
+  /** Whether a policy asks lockwarden to release this lock before its lease expires, if the holder's pod dies. */
   readonly isCovered: (lock: LockRef) => boolean;
-  /** The lock of a policy test elects nobody, so it has neither incidents nor a shared identity. */
+  /**
+   * Whether a policy test is running on a lock. Such a lock is not a real election, so no lost leaders or shared holder identities are
+   * reported for it.
+   */
   readonly isTested?: (lock: LockRef) => boolean;
 }
 
 export class RenewalTracker implements LocksTrackedForEarlyRelease {
-  /** Each stored write shows that the API server works. */
+  /** Tracks when the API server was available. Each lock write that the watch delivers proves that it was working at that time. */
   readonly contact = new ApiServerAvailability({ isAudited: false, periodsMax: 256 });
   readonly covered = new Set<TrackedLock>();
   lastLeaseWriteAt = -Infinity;
@@ -45,7 +48,10 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
   readonly #listeners: ((change: LockChange) => void)[] = [];
   #onWrite: (tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock) => void = () =>
     undefined;
-  /** The silent locks that the last scan has found. No other lock can fall silent before `#scanAtMs`. */
+  /**
+   * The locks whose renewals had paused for a third of the lease at the last scan. No other lock can reach that point before `#scanAtMs`,
+   * so no scan is needed until then.
+   */
   #silent: TrackedLock[] = [];
   #scanAtMs = Infinity;
 
@@ -57,7 +63,7 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
     this.#listeners.push(listener);
   }
 
-  /** `listener` gets every update of a lock, also a plain renewal that is on time. So it must be fast. */
+  /** Registers a listener for every update of any lock, including each ordinary renewal. The listener must therefore be fast. */
   onWrite(
     listener: (tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock) => void,
   ): void {
@@ -73,8 +79,8 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
   }
 
   /**
-   * Returns the elections that were not renewed for a third of their lease. No renewal counts as late before that. It also ends the term
-   * of each deleted lock whose lease is over.
+   * Returns the leader-election locks that have not been renewed for a third of their lease, the earliest point at which a renewal counts
+   * as late. As a side effect, it forgets the last leadership term of each deleted lock whose lease has expired.
    */
   silent(nowMs: number): readonly TrackedLock[] {
     if (nowMs >= this.#scanAtMs) this.#scan(nowMs);
@@ -96,7 +102,10 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
     }
   }
 
-  /** Takes each change of a lock from `memories`. Null: the lock is absent or unknown. */
+  /**
+   * Processes a change of a lock that the watch has delivered, and notifies the listeners. `before` or `after` is null if the lock is
+   * absent or unknown.
+   */
   shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const entry = this.#options.memories.entryOf(lock);
     const tracked = entry && (entry.notes ??= after && new TrackedLock(entry));
@@ -144,25 +153,30 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
       withTrouble(this.#withPod(event, tracked), tracked, before),
     );
     const { term, changes } = tracked.history;
-    // A release or an edit leaves the record of the last renewal in the term.
+    // If the write is a release or a mere edit, the leadership term keeps the record of its last renewal. Such a write does not show that
+    // anybody leads.
     if (term?.record !== event.record) return null;
     if (term.writes === 1) tracked.reviewed = emptyLeadershipHistory;
     const renewed = tracked.renewed ?? after;
     tracked.renewed = null;
-    // A watch names no clients, so one write reveals at most one change.
+    // Only the first change of leadership is used. A watch event does not name the writing client, so it can reveal at most one change.
     return {
       loss: changes[0] === undefined ? null : lockLossFromTermChange(describeLock(lock), changes[0]),
       renewed,
     };
   }
 
-  /** Adds the holder's pod to the first renewals of a term, because the lock's memory forgets it once another pod takes the lock. */
+  /**
+   * Attaches the holder's pod to the first renewals of a leadership term, so that the lock's history keeps it. The replica's other state
+   * forgets the pod as soon as another pod takes the lock.
+   */
   #withPod(event: LockWriteEvent, { lock, term }: TrackedLock): LockWriteEvent {
     const holder = event.record?.holder ?? null;
     const goesOn = term?.release === null && term.record?.holder === holder;
     if (holder === null || (goesOn && (term.pod !== null || term.renewals >= 3))) return event;
     const pod = this.#options.memories.holderPod(lock);
-    // The writing pod counts only if the identity is its own, because a pod may also write a lock for somebody else.
+    // The pod that wrote the lock counts as the holder's pod only if the holder identity belongs to that pod. A pod may also write a lock
+    // on behalf of somebody else.
     return pod !== null && isIdentityOfOnePod(holder, pod)
       ? { ...event, pod: `${pod.namespace}/${pod.name}` }
       : event;
@@ -170,8 +184,9 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
 }
 
 /**
- * A lock's history after its deletion, which may be a release, a theft or a cleanup. Only its review can tell, and only the next holder
- * makes it an incident.
+ * Returns a lock's leadership history after the lock was deleted. A deletion may be a release, a theft or a cleanup, and only its admission
+ * request tells which. The history is kept only if a non-holder deleted the lock, and a lost leader is reported only once a new holder
+ * appears.
  */
 function afterDeletion(tracked: TrackedLock, before: ObservedStoredLock | null): LockLeadershipHistory {
   const { by, atMs = 0 } = foreignEndAfter(before, tracked) ?? {};
@@ -188,7 +203,10 @@ function afterDeletion(tracked: TrackedLock, before: ObservedStoredLock | null):
   });
 }
 
-/** When a holder counts as silent. A lock that was never renewed elects nobody, so it counts only if it was deleted. */
+/**
+ * Returns the time at which the holder will have gone a third of its lease without a renewal. Infinity for a lock that was never renewed,
+ * because that is not a leader election, unless the lock was deleted.
+ */
 function silentAtMs(term: LeadershipTerm | null): number {
   if (term === null || (term.renewals === 0 && term.release?.by !== 'deleter')) return Infinity;
   return term.renewedMs + term.leaseMs / 3;
@@ -198,7 +216,10 @@ function hasNotes({ holding, declaration, trouble, suspect }: TrackedLock): bool
   return (holding ?? declaration ?? trouble ?? suspect) !== null;
 }
 
-/** Whether the stamps prove a plain renewal in the first half of the lease. A list proves nothing, because it may skip writes. */
+/**
+ * Whether the managedFields timestamps prove that a write is an ordinary renewal within the first half of the lease. A state from a relist
+ * proves nothing, because a relist may skip writes.
+ */
 function isOnTime(before: ObservedStoredLock, after: ObservedStoredLock): boolean {
   const gapMs =
     (after.stampedAt ?? Infinity) -
@@ -216,7 +237,10 @@ function foreignEndAfter(
   return foreignEnd?.version === before?.state.version ? foreignEnd : null;
 }
 
-/** Adds to a write what this replica knows from reviews and direct reads, and the watch does not show. */
+/**
+ * Enriches a write from the watch with what this replica has learned from admission requests and direct reads: that a non-holder released
+ * the lock, or that the lock had really expired.
+ */
 function withTrouble(
   event: LockWriteEvent,
   tracked: TrackedLock,
@@ -224,7 +248,8 @@ function withTrouble(
 ): LockWriteEvent {
   const { watched, isNext } = event;
   if (tracked.trouble === null || watched === undefined) return event;
-  // The watch cannot tell the pods of one program apart.
+  // The watch cannot tell the pods of one program apart, so a release that looks like the holder's own may come from another pod. The
+  // admission request decides.
   const isForeign = watched.by === 'holder' && foreignEndAfter(before, tracked)?.by === 'stranger';
   return {
     ...event,

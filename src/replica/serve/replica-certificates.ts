@@ -1,4 +1,7 @@
-/** Serves a certificate, and reports its state to readiness, metrics and the other replicas. As a leader's task, it rotates the CA. */
+/**
+ * Manages the webhook's serving certificate, and reports its state to readiness, the metrics and the other replicas. On the leading
+ * replica, it also rotates the CA.
+ */
 import { nullOnErrorKind } from '../../api-server/errors.ts';
 import type { WebhookConfiguration } from '../../api-server/objects.ts';
 import { CaBundleRepair } from '../../certificates/ca-bundle-repair.ts';
@@ -37,7 +40,7 @@ interface Options extends PickDependencies<
   CommonDependencyKeys | 'failures' | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'serverTime',
   'certificates' | 'namespace' | 'webhookUrl'
 > {
-  /** The listeners that serve the certificate. */
+  /** The HTTPS listeners that present the serving certificate: the webhook and, if enabled, the read API. */
   readonly servers: readonly CertificateServer[];
   readonly leadership: Pick<Leadership, 'leads' | 'wakeTasks'>;
   readonly roster: Pick<ReplicaRoster, 'living' | 'unheard' | 'report'>;
@@ -50,14 +53,14 @@ export class ReplicaCertificates implements LeaderTask {
   readonly #options: Options;
   readonly #version = ownVersion();
   readonly #view: TrustStateObserver;
-  /** Rotates lockwarden's own CA. Null if the certificate is external. */
+  /** Rotates the CA that lockwarden manages itself. Null if the user supplies the serving certificate. */
   readonly #rotator: CertificateRotator | null;
   readonly #source: ServingCertificateSource;
   readonly #repair: CaBundleRepair;
   readonly #firstTrust: StartupCaPropagationWait;
-  /** The result of the last check of the serving certificate. */
+  /** The state of this replica's serving certificate at the last check, as reported to the other replicas. Null before the first check. */
   #state: ReplicaState | null = null;
-  /** The rotation plan that this replica reports while it leads. */
+  /** The next step of the certificate rotation, which this replica publishes while it leads. Null on a follower. */
   #plan: ReportedCertRotationPlan | null = null;
 
   constructor(options: Options) {
@@ -114,7 +117,8 @@ export class ReplicaCertificates implements LeaderTask {
   }
 
   /**
-   * Reads lockwarden's own Secret directly, because its watch may be behind. Without the permission to read it, the published CAs stay anyway.
+   * Reads the Secret with lockwarden's CA directly, because the watch on it may be behind. A Forbidden error is ignored: the CAs that are
+   * already in the `caBundle` then stay there anyway.
    * @throws KubeError
    */
   async refresh(): Promise<void> {
@@ -122,10 +126,11 @@ export class ReplicaCertificates implements LeaderTask {
       await this.#source.refresh().catch(nullOnErrorKind('forbidden'));
   }
 
-  /** Reads from the stored webhook configuration which CAs the API servers trust. */
+  /** Learns which CAs the API servers trust, from the `caBundle` fields of the stored webhook configuration. */
   observe(configuration: WebhookConfiguration | null): void {
     this.#view.observe(configuration);
-    // A standalone process is called at its own address, whether it is ready or not.
+    // Only replicas behind a Service delay their readiness until API servers have loaded the CA. A process that runs alone is called at its
+    // own URL, whether it is ready or not.
     if (!this.#options.isStandalone) this.#firstTrust.observe(configuration);
     this.#changed();
   }
@@ -166,9 +171,11 @@ export class ReplicaCertificates implements LeaderTask {
     const { expiry } = metrics.certificates;
     const isEarly = this.#firstTrust.isAwaited(served !== null, facts.nowMs);
     const why = problem ?? (isEarly ? 'API servers are given time to load its CA' : 'ok');
-    // The replica is ready if any webhook entry trusts it. One entry with a wrong CA must not stop the calls of the others.
+    // The replica is ready if the `caBundle` of at least one webhook in the configuration trusts its certificate. One webhook with a wrong
+    // CA must not stop the calls to the other webhooks.
     readiness.set('certificate', served !== null && works && !isEarly, why);
-    // The leader repairs lockwarden's own Secret, but only a person can repair an external source.
+    // A problem with the certificate's source is reported as a failing task only if the user supplies the certificate, because a person
+    // must fix it. The leader repairs lockwarden's own Secret.
     if (this.#rotator !== null || offer.problem === undefined) failures.worked('CertificateSource');
     else failures.failed('CertificateSource', offer.problem);
     const last = served && firstToExpireInChain(served, [...new Set(facts.bundles)].join('\n'), facts.nowMs);
@@ -186,14 +193,14 @@ export class ReplicaCertificates implements LeaderTask {
       version: this.#version,
     };
     this.#report();
-    // The leader writes the whole configuration.
+    // The leader does not patch the `caBundle` separately, because it writes the whole webhook configuration anyway.
     if (leadership.leads) this.#repair.check(null);
     else this.#follow(served, problem, offer, facts);
   }
 
   /**
-   * Lets a follower publish its own CA, or issue its own certificate, if no leader does so. In a rollout, the leader may have another
-   * source of certificates.
+   * Lets a follower add the CA that it needs to the `caBundle`, or issue its own certificate, if no leader does so. During a rollout, the
+   * leader may use a different source of certificates than this replica.
    */
   #follow(
     served: LeafCertificate | null,
@@ -206,7 +213,8 @@ export class ReplicaCertificates implements LeaderTask {
     this.#repair.check(isWaiting && !isCaInEveryBundle(facts.bundles, required) ? required : null);
     if (served !== null) return;
     const replicas = this.#options.roster.living();
-    // Only a leader that uses lockwarden's own CA reports a plan.
+    // If some replica uses a user-supplied certificate and no replica reports a rotation plan, the leader does not manage lockwarden's own
+    // CA. This follower then issues its certificate itself.
     if (replicas.some(({ brought }) => brought) && !replicas.some(({ plan }) => plan))
       this.#rotator?.stepAsFollower();
   }
@@ -214,7 +222,8 @@ export class ReplicaCertificates implements LeaderTask {
   #planned(plan: RotationPlan | null): void {
     const { isStandalone, metrics, serverTime } = this.#options;
     metrics.certificates.nextStep.set((plan?.next.atMs ?? 0) / 1000);
-    // A standalone process has nobody to report to, and would only wake itself.
+    // A process that runs alone does not publish its rotation plan. It has no other replicas to tell, and the report would only trigger its
+    // own reconciliation again.
     if (isStandalone) return;
     this.#plan = plan && certRotationPlanToReport(this.#plan, plan, serverTime.atLeastMs ?? 0);
     this.#report();

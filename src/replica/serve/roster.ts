@@ -1,4 +1,6 @@
-/** Reports this replica's state to the others, and watches theirs. */
+/**
+ * Publishes this replica's state in a ConfigMap that lists all replicas (the roster), and watches the states of the other replicas there.
+ */
 import type { ConfigMap } from '../../api-server/objects.ts';
 import { SingleObjectWatch } from '../../api-server/observed-object.ts';
 import { configMaps } from '../../api-server/resources.ts';
@@ -21,11 +23,14 @@ import {
   type ReplicaState,
 } from '../../stored/presence.ts';
 
-/** LIMIT: five replicas that report every five seconds make one small write a second. */
+/** LIMIT: each replica rewrites its key in the ConfigMap of replicas this often. With five replicas, that is one small write a second. */
 const intervalMs = 5_000;
-/** LIMIT: an operator can see a dead replica's line until Kubernetes evicts the pods of a node that is cut off. */
+/**
+ * LIMIT: a replica that has stopped reporting stays listed for this long. So an administrator can see it until Kubernetes evicts the pods
+ * of an unreachable node.
+ */
 const forgottenMs = 5 * 60_000;
-/** LIMIT: the whole shutdown has only a few seconds. */
+/** LIMIT: the timeout for removing a stopping replica from the ConfigMap of replicas. The whole shutdown has only a few seconds. */
 const removeTimeoutMs = 1_000;
 
 type Options = ConfigMapPublisherOptions &
@@ -33,16 +38,21 @@ type Options = ConfigMapPublisherOptions &
     readonly leadership: Pick<Leadership, 'wakeTasks' | 'leads'>;
   };
 
-/** The list of replicas. A standalone process lists only itself, in memory. */
+/**
+ * The list of lockwarden's replicas and their states, shared through a ConfigMap. A process that runs alone lists only itself, in memory.
+ */
 export class ReplicaRoster extends ConfigMapPublisher<Options> {
   readonly #name: string;
   readonly #observed: SingleObjectWatch<ConfigMap>;
   #state: ReplicaState | null = null;
   #parsed: { readonly object: ConfigMap | null; readonly replicas: readonly ReplicaReport[] } | null = null;
-  /** The replicas that the ConfigMap listed when it was deleted. A replica that is cut off cannot list itself again, but still counts. */
+  /**
+   * The replicas that the ConfigMap listed before somebody deleted it, and that have not reappeared. A replica that is cut off from the API
+   * server cannot list itself again, but may still be running.
+   */
   #lost: readonly ReplicaReport[] = [];
   #reports: OwnReportTimes | null = null;
-  /** The last regular write of this replica's line. */
+  /** The latest periodic write of this replica's key in the ConfigMap of replicas. A shutdown waits for that write. */
   #reporting: Promise<unknown> = Promise.resolve();
   #isLeaving = false;
 
@@ -75,14 +85,14 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     this.#observed.start();
   }
 
-  /** Removes this replica's line, so that nobody waits for it. */
+  /** Stops reporting, and removes this replica's key from the ConfigMap, so that the leader does not wait for this replica. */
   override async stop(): Promise<void> {
     if (this.options.isStandalone) return;
     await Promise.all([super.stop(), this.#observed.stop()]);
     await this.write(null, abortAfter(removeTimeoutMs, this.options.sleep)).catch(() => undefined);
   }
 
-  /** Sets this replica's state. A change is written at once. */
+  /** Sets the state that this replica publishes to the other replicas. A changed state is written to the ConfigMap at once. */
   report(state: ReplicaState): void {
     if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
     this.#state = state;
@@ -90,7 +100,10 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     else this.wake();
   }
 
-  /** All replicas in the ConfigMap. The result is cached, because it is read several times a second, and changes less often. */
+  /**
+   * The reports of all replicas in the ConfigMap. The parsed result is cached, because it is read several times a second, and changes less
+   * often.
+   */
   get #replicas(): readonly ReplicaReport[] {
     const { object } = this.#observed;
     if (this.#parsed?.object !== object) {
@@ -102,7 +115,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     return this.#parsed.replicas;
   }
 
-  /** The live replicas, including this one. */
+  /** Returns the replicas that have reported their state recently, including this replica. */
   living(): readonly ReplicaReport[] {
     if (!this.options.isStandalone)
       return recentlyReportingReplicas(
@@ -112,15 +125,15 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
-  /** The tasks that fail at any replica. */
+  /** Returns the background tasks that are failing on any live replica, including this one. */
   failures(): readonly ReplicaTaskFailure[] {
     const others = this.living().filter(({ name }) => name !== this.#name);
     return [...this.#failuresToReport(), ...others.flatMap(({ failures }) => failures ?? [])];
   }
 
   /**
-   * The failures for this replica's line: its own, and those that replicas which cannot write their lines have reported in answers to the
-   * canary.
+   * Returns the task failures that this replica publishes in the ConfigMap of replicas. Besides its own, these are the failures of replicas
+   * that cannot write that ConfigMap, and have reported them in responses to webhook probes instead.
    */
   #failuresToReport(): readonly ReplicaTaskFailure[] {
     const punctual = this.living().filter(({ saidAtMs }) => this.#nowMs - saidAtMs < 1.5 * intervalMs);
@@ -128,7 +141,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     return [...this.options.failures.current, ...this.options.failures.overheardExcept(reporting)];
   }
 
-  /** The replicas that have stopped reporting without announcing a shutdown, until they are forgotten. */
+  /** Returns the replicas that have stopped reporting without announcing a shutdown. They are dropped from the list after five minutes. */
   unheard(): readonly ReplicaReport[] {
     const names = new Set(this.living().map(({ name }) => name));
     return [...this.#replicas, ...this.#lost].filter(
@@ -137,17 +150,18 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * Announces the shutdown. Resolves to whether this is the last replica that serves a certificate. Another one counts even if it is
-   * unready for a different reason. Never throws.
+   * Announces this replica's shutdown to the other replicas. Resolves to true if no remaining replica serves a TLS certificate, so that
+   * this is the last one. A replica that has a certificate counts even if it is unready for another reason. Never throws.
    */
   async leave(signal: AbortSignal): Promise<boolean> {
     if (this.options.isStandalone) return true;
     this.#isLeaving = true;
-    // A write that is under way would overtake this one, and take the announcement back.
+    // Wait for the periodic ConfigMap write in flight. If it arrived later, it would overwrite the announcement of the shutdown.
     await Promise.race([this.#reporting.catch(() => undefined), untilAborted(signal)]);
     let list = this.#observed.object;
     try {
-      // The response has the list right after this write. If several replicas leave at once, the last writer sees all others leaving.
+      // The response to the patch has the list of replicas right after this write. So if several replicas shut down at once, the last
+      // writer sees that all the others are leaving.
       list = await this.write(this.#line(), signal);
     } catch (error) {
       this.options.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
@@ -170,22 +184,30 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     return this.#nowMs - saidAtMs > forgottenMs;
   }
 
-  /** The API server's time. If that is unknown it is 0, so that all listed replicas count as live. */
+  /**
+   * A lower bound on the API server's time, in Unix milliseconds. While that time is unknown the value is 0, so that all listed replicas
+   * count as live.
+   */
   get #nowMs(): number {
     return this.options.serverTime.atLeastMs ?? 0;
   }
 
   #changed(): void {
-    // Somebody has deleted the list, or this line of it. Until it is back, a leader would not wait for this replica.
+    // If somebody has deleted the ConfigMap or this replica's key in it, the key is written again at once. Until then, the leader would not
+    // wait for this replica.
     if (!Object.hasOwn(this.#observed.object?.data ?? {}, this.#name)) this.wake();
     this.options.leadership.wakeTasks();
   }
 
-  /** This replica's line in the ConfigMap. Null if there is nothing to report yet, or the time is not known. */
+  /**
+   * Builds the value for this replica's key in the ConfigMap of replicas. Null if there is nothing to report yet, or the API server's time
+   * is not known.
+   */
   #line(): object | null {
     const saidAtMs = this.options.serverTime.atLeastMs;
     const failures = this.#failuresToReport();
-    // A replica that cannot read its certificate has no state, and must still say why.
+    // Task failures are published even without a certificate state. A replica that cannot read its certificate has no such state, and must
+    // still report why.
     const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
     if (state === null || saidAtMs === null) return null;
     const brought = describeExternal(this.options.config.certificates);

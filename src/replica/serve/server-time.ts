@@ -1,20 +1,29 @@
-/** The replica's estimate of the API server's time. */
+/** Keeps a replica's estimate of the API server's time, so that lease expiry does not depend on the local wall clock. */
 import type { LockMemories } from '../../enforcement/judge/lock-memories.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ApiServerTimeBounds } from '../../core/server-clock.ts';
 import type { KubeClient } from '../../api-server/client.ts';
 import { sampleServerTime, type ServerTimeSample } from '../../api-server/server-time.ts';
 
-/** LIMIT: only the latest samples are kept, and several from the same moment are no more precise than one. */
+/**
+ * LIMIT: the minimum time between two samples of the API server's clock. Only the latest samples are kept, and several from the same moment
+ * are no more precise than one.
+ */
 const sampleGapMs = 500;
 
-/** Passes samples of the API server's clock to `LockMemories`, which computes the error bounds. */
+/**
+ * Estimates the API server's time from the `Date` headers of its responses. The samples are passed to `LockMemories`, which computes the
+ * error bounds.
+ */
 export class ApiServerTimeEstimator {
   readonly #client: KubeClient;
   readonly #memories: LockMemories;
   readonly #clock: Clock;
   #sampledAt = -Infinity;
-  /** The API server sends no `Date` header. The local clock is then used for certificates, but never to judge a write. */
+  /**
+   * Whether the API server's responses lack a `Date` header. The local clock is then used for certificates, but never to decide whether a
+   * lease has expired.
+   */
   #isUndated = false;
 
   constructor(client: KubeClient, memories: LockMemories, clock: Clock) {
@@ -23,7 +32,7 @@ export class ApiServerTimeEstimator {
     this.#clock = clock;
   }
 
-  /** Takes the first sample, at startup. @throws KubeError */
+  /** Takes the first sample of the API server's clock, at startup. @throws KubeError */
   async sampleOnce(signal: AbortSignal): Promise<void> {
     const sample = await sampleServerTime(this.#client, this.#clock, { signal });
     if (sample === null) this.#isUndated = true;
@@ -36,17 +45,20 @@ export class ApiServerTimeEstimator {
     this.#memories.addClockSample(sample);
   }
 
-  /** Bounds on the API server's time, in Unix milliseconds; null: not known. */
+  /** The earliest and the latest time that the API server's clock can show now, in Unix milliseconds. Null if that is not known. */
   get bounds(): ApiServerTimeBounds | null {
     return this.#memories.serverTimeAt(this.#clock.monotonicMs());
   }
 
-  /** A lower bound on the API server's time; null: not known. */
+  /** A lower bound on the API server's current time, in Unix milliseconds. Null if the time is not known. */
   get atLeastMs(): number | null {
     return this.bounds?.min ?? (this.#isUndated ? this.#clock.wallMs() : null);
   }
 
-  /** `atLeastMs`, or the local time if that is unknown. For uses that need no guarantee, such as timestamps in reports. */
+  /**
+   * The API server's estimated time, or the local time if there is no estimate. Use this only where no guarantee is needed, such as for
+   * timestamps in reports.
+   */
   get estimateMs(): number {
     return this.atLeastMs ?? this.#clock.wallMs();
   }

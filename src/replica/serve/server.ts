@@ -1,4 +1,7 @@
-/** The components of `lockwarden serve`. Each is added once, to a group of `components.ts`, and is given the earlier ones that it uses. */
+/**
+ * Wires together the components of `lockwarden serve`. Each component is created once, receives the earlier components that it needs, and
+ * joins one of the start-order groups in `components.ts`.
+ */
 import { periodicTask, untilAborted } from '../../runtime/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ServeConfig } from '../config.ts';
@@ -55,14 +58,17 @@ export interface ServerOptions {
   readonly log: Log;
   readonly clock: Clock;
   readonly metrics?: Metrics;
-  /** Default: this machine, and the cluster of the kubeconfig. */
+  /** The source of API clients, listeners and timers. The default uses this machine, and the cluster in the kubeconfig. */
   readonly platform?: Platform;
 }
 
-/** LIMIT: gauges are scraped every fifteen seconds or so. */
+/**
+ * LIMIT: the interval of periodic housekeeping, which also refreshes gauges and policy statuses. Prometheus scrapes the gauges only every
+ * fifteen seconds or so.
+ */
 const tickMs = 5_000;
 
-/** The replica's knowledge of locks and policies. */
+/** Adds the components that maintain the replica's knowledge of locks and policies, mostly watches and caches. */
 function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManager) {
   const { memories, serverTime, metrics, clock, sleep } = context;
   const sweep = periodicTask(tickMs, sleep, () => {
@@ -72,7 +78,8 @@ function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManag
   });
   const pulse = periodicTask(pauseCheckEveryMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
   for (const each of [context.sync, sweep, pulse]) add('background', each);
-  // Two recorders, so that a flood of rejections cannot displace lockwarden's own Events, such as elections.
+  // There are two Event recorders with separate queues, so that a flood of rejections cannot displace the Events about lockwarden itself,
+  // such as its leader election.
   const events = add('background', adapters.createEventRecorder(context));
   const lockEvents = add('background', adapters.createEventRecorder(context));
   const locks = add('background', new LockWatches(context));
@@ -100,7 +107,7 @@ function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManag
   };
 }
 
-/** The three ports, and the first contact with the API server. */
+/** Adds the listeners for the health port, the webhook and the read API, and the first requests to the API server. */
 function addPorts(
   context: ReplicaDependencies,
   { add }: ComponentLifecycleManager,
@@ -139,7 +146,7 @@ function addPorts(
   return { webhook, servers: readApi === null ? [webhook] : [webhook, readApi] };
 }
 
-/** The election, the leader's tasks, and the proof that API servers call lockwarden. */
+/** Adds lockwarden's own leader election, the leader's background tasks, and the probes that test whether API servers call the webhook. */
 function addTasks(
   context: ReplicaDependencies,
   components: ComponentLifecycleManager,
@@ -193,7 +200,8 @@ function addTasks(
   add('background', periodicTask(tickMs, context.sleep, refreshStatuses));
   policies.on('update', refreshStatuses);
 
-  // An administrator has two ways to stop lockwarden.
+  // An administrator can disable lockwarden in two ways: by suspending it, or by deleting its webhook configuration. Either makes the
+  // leader's tasks reconcile, and refreshes the policy statuses.
   const onChange = (): void => {
     leadership.wakeTasks();
     refreshStatuses();
@@ -207,7 +215,7 @@ function addTasks(
   return { roster, webhookWriter, renewals, canary, protection };
 }
 
-/** The reports about locks. None of them can change a verdict. */
+/** Adds the components that report on locks in logs, Events, metrics and ConfigMaps. None of them can change an admission decision. */
 function addReports(
   context: ReplicaDependencies,
   { add }: ComponentLifecycleManager,
@@ -221,7 +229,7 @@ function addReports(
     'reporting',
     adapters.createDecisionReporter(context, { policies, recent, events, summary }),
   );
-  // A policy test stages its thefts, so its writes are not reported.
+  // A policy test stages thefts on purpose, so decisions about a lock under test are not reported.
   const onRealDecision = (report: DecisionListener): void => {
     onDecision.push({
       decided: (write, decision, reviewUid) => {
@@ -235,7 +243,8 @@ function addReports(
   context.memories.onShown((lock, before, after) => statistics.measureLag(lock, before, after));
   renewals.onChange(({ lock, before, after }) => statistics.record(lock, before, after));
   const nearMisses = new NearlyExpiredLeaseReporter({ ...context, events });
-  // Findings get an Event recorder of their own: the commands rely on these Events, so a flood of rejections must not displace them.
+  // Events about flapping locks, competing workloads and shared identities get a recorder of their own. The CLI relies on these Events, so
+  // a flood of rejections must not displace them.
   const findingEvents = add('background', adapters.createEventRecorder(context));
   const flapping = new FlappingLockReporter({ ...context, events: findingEvents });
   const moves = add('background', new RivalWorkloadReporter({ ...context, renewals, events: findingEvents }));
@@ -252,8 +261,8 @@ function addReports(
   locks.onEvent((lock, before, stored, isDeleted) => {
     if (!tested.has(lock)) bypasses.event(lock, before, stored, isDeleted);
   });
-  // The bypass check also gets the writes of policy tests. Another replica may not have seen a test's mark yet, and would take an allowed
-  // write for a bypass.
+  // The detection of writes that bypassed the webhook also receives the decisions about locks under a policy test. Another replica may not
+  // know of the test yet, and would otherwise report an allowed write as a bypass.
   onDecision.push(bypasses);
 
   const reporter = new LockLossReporter({ ...context, events, summary });
@@ -269,7 +278,7 @@ type State = ReturnType<typeof addState>;
 type Ports = ReturnType<typeof addPorts>;
 type Tasks = ReturnType<typeof addTasks>;
 
-/** One replica of lockwarden. `start` and `stop` may be called in any order, `stop` more than once. */
+/** One replica of lockwarden, with all its components. `start` and `stop` may be called in any order, and `stop` more than once. */
 export class Server {
   readonly readiness: Readiness;
   readonly #context: ReplicaDependencies;
@@ -279,7 +288,7 @@ export class Server {
   readonly #hurrying = new AbortController();
   #stopped: Promise<void> | null = null;
 
-  /** @throws LockwardenError when the kubeconfig cannot be used */
+  /** Creates all components of the replica without starting them. @throws LockwardenError when the kubeconfig cannot be used */
   constructor(config: ServeConfig, options: ServerOptions) {
     const {
       log: logger,
@@ -298,26 +307,30 @@ export class Server {
   }
 
   /**
-   * Resolves once the webhook is registered, or the server is stopped. Failed requests to the API server are retried without limit.
+   * Starts the replica, and resolves once the webhook is registered or the replica is stopped. Failed requests to the API server are
+   * retried without limit.
    *
-   * @throws LockwardenError when a port cannot be listened on, or another lockwarden guards the cluster
+   * @throws LockwardenError when a port cannot be listened on, or another lockwarden installation already runs in the cluster
    */
   start(): Promise<void> {
     return this.#components.start(this.#stopping.signal);
   }
 
-  /** The present protection of a lock, as this replica sees it. */
+  /** Returns how well a lock is protected against theft at present, according to this replica's knowledge. */
   protectionOf(lock: LockRef): Protection {
     return this.#protection.of(lock).now;
   }
 
-  /** The state of a lock that this replica's watch has shown last; null if it knows no such lock. */
+  /** Returns the latest state of a lock that this replica's watch has delivered, or null if the replica knows no such lock. */
   shown(lock: LockRef): ObservedLock | null {
     const { memories, clock } = this.#context;
     return memories.shown(lock, clock.monotonicMs());
   }
 
-  /** Resigns, unregisters a standalone process, and drains the connections. A second call cuts the shutdown short. */
+  /**
+   * Shuts the replica down: gives up the leadership, unregisters the webhook if the process runs alone, and drains the connections. A
+   * second call cuts the shutdown short.
+   */
   stop(): Promise<void> {
     if (this.#stopped !== null) this.#hurrying.abort();
     this.#stopping.abort();

@@ -1,6 +1,7 @@
 /**
- * Reports the locks that several processes renew under one identity. Each gets a log line, and an Event that is updated for as long as the
- * signs go on. The commands read that Event, so a user needs no permission outside the lock's namespace to see the problem.
+ * Reports locks that several processes renew under the same holder identity, so that each believes that it leads. Such a lock gets a log
+ * line, and an Event that is updated for as long as the evidence continues. The CLI reads that Event, so a user needs no permission outside
+ * the lock's namespace to see the problem.
  */
 import { createHash } from 'node:crypto';
 import type { EventContent } from '../../api-server/event.ts';
@@ -26,7 +27,10 @@ import {
 import type { KubernetesEventSink, PickDependencies } from './context.ts';
 import type { TrackedLock } from './tracked-lock.ts';
 
-/** LIMIT: each reported lock takes two requests a minute. Further locks are reported when these have been corrected. */
+/**
+ * LIMIT: at most this many locks are reported for a shared holder identity at a time, because each costs two requests a minute for its
+ * Event. Further locks are reported once these have been fixed.
+ */
 const reportedMax = 100;
 
 interface Report {
@@ -49,7 +53,8 @@ export class SharedHolderIdentityReporter {
   }
 
   /**
-   * Looks for a shared identity in each write that the watch shows. A lock that elects nobody, such as the Lease of a node, has no term.
+   * Checks a write from the watch for signs that several processes use the same holder identity. Locks that are not used for leader
+   * election, such as node Leases, are skipped.
    */
   stored(tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock): void {
     if (tracked.term === null) return;
@@ -58,7 +63,10 @@ export class SharedHolderIdentityReporter {
     if (sign !== null) this.#report(tracked.lock, after.state, sign);
   }
 
-  /** Looks for a shared identity in each reviewed write. A pod that is rejected does not lead, so its renewals do not count. */
+  /**
+   * Checks an admission request for signs that several pods use the same holder identity. Rejected renewals do not count, because a pod
+   * that is rejected does not lead.
+   */
   decided(write: LockWrite, { outcome }: Decision): void {
     const { lock, after, dryRun } = write;
     const event = outcome === 'Deny' || dryRun ? null : renewalIn(write, this.#options.clock.monotonicMs());
@@ -98,8 +106,8 @@ export class SharedHolderIdentityReporter {
 }
 
 /**
- * A reviewed write as an event for the lock's history. Null unless a pod renews an election. Other replicas review renewals too, so some
- * may have been missed.
+ * Converts an admission request into an event for the lock's leadership history. Null unless the request is a renewal by a pod. The event
+ * is not marked as directly following the previous one, because other replicas may have admitted renewals in between.
  */
 function renewalIn({ before, after, requester }: LockWrite, atMs: number): LockWriteEvent | null {
   const record = before && after && lockRecordIfRenewal(before, after);
@@ -115,8 +123,8 @@ function podNameOf({ client }: LeadershipTerm): string {
 }
 
 /**
- * The Event about a shared identity. All replicas give it the same name in one term, so they update one object. Its text cannot change, so
- * a proof gets a new Event.
+ * Builds the Kubernetes Event about a holder identity that several processes share. Within one leadership term all replicas derive the same
+ * Event name, so they update one object. An Event's text cannot change, so a new Event is created when a suspicion becomes proof.
  */
 function eventAbout(
   lock: LockRef,

@@ -1,4 +1,7 @@
-/** Takes a replica out of service: it answers the remaining calls, resigns, and wakes the stand-in if it is the last one. */
+/**
+ * Takes a replica out of service at shutdown. The replica answers the remaining webhook calls and gives up the leadership. If it is the
+ * last replica, it also activates the stand-in.
+ */
 import { abortAfter, untilAborted } from '../../runtime/ports.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { HttpsListener } from '../webhook/https.ts';
@@ -7,7 +10,10 @@ import type { PickDependencies } from './context.ts';
 type Shared = PickDependencies<'isStandalone' | 'logger' | 'sleep', 'shutdownGraceMs' | 'webhookUrl'>;
 
 export interface ShutdownOptions extends Shared {
-  /** Null if the stand-in is off, or the start did not get far enough to announce this replica. */
+  /**
+   * The renewer of lockwarden's heartbeat Lease, whose release activates the stand-in. Null if the stand-in is disabled, or if startup did
+   * not get far enough to begin the renewals.
+   */
   readonly heartbeat: { stop(): Promise<void>; release(signal: AbortSignal): Promise<void> } | null;
   readonly roster: { leave(signal: AbortSignal): Promise<boolean> };
   readonly leadership: { resign(): Promise<void> };
@@ -16,23 +22,41 @@ export interface ShutdownOptions extends Shared {
   readonly webhook: Pick<HttpsListener, 'drain'>;
 }
 
-/** LIMIT: on a busy node, kube-proxy may send new connections to a pod for more than five seconds after it has become unready. */
+/**
+ * LIMIT: a stopping replica behind a Service keeps accepting connections for this long. On a busy node, kube-proxy may send new connections
+ * to a pod for more than five seconds after it has become unready.
+ */
 const serviceSettleMs = 15_000;
-/** LIMIT: a load balancer behind `--webhook-url` asks the replica itself whether it is ready. */
+/**
+ * LIMIT: with `--webhook-url`, a stopping replica keeps accepting connections for only this long. A load balancer at that URL checks the
+ * replica's readiness directly, so it reacts sooner than kube-proxy.
+ */
 const urlSettleMs = 5_000;
-/** LIMIT: no new calls arrive once the registration is removed. */
+/**
+ * LIMIT: a stopping process that runs alone keeps accepting connections only briefly, because no new calls arrive once it has removed the
+ * webhook configuration.
+ */
 const standaloneSettleMs = 200;
-/** LIMIT: a normal stop takes a tenth of this. Anything slower is waiting for an unresponsive API server. */
+/**
+ * LIMIT: after a second SIGTERM or the end of the grace period, components get this much more time to stop. A normal stop takes a tenth of
+ * this, and anything slower is waiting for an unresponsive API server.
+ */
 const hurryMs = 1_000;
 /**
- * LIMIT: the share of the grace period that is added for the last writes. By default that is five of the ten seconds that the pod has left.
- * The summary and the facts need at most three.
+ * LIMIT: the fraction of the shutdown grace period that is added after the drain, for the replica's last ConfigMap writes. By default that
+ * is five of the ten seconds that the pod has left. Those writes need at most three.
  */
 const lastWritesShare = 0.05;
-/** LIMIT: a call takes at most two seconds, and a replica keeps answering for longer than this after SIGTERM. */
+/**
+ * LIMIT: the timeout for announcing the shutdown and activating the stand-in. A webhook call takes at most two seconds, and a replica keeps
+ * answering calls for longer than this timeout after SIGTERM.
+ */
 const wakeStandInTimeoutMs = 1_000;
 
-/** Resolves `hurryMs` after `hurry` aborts, or after a replica has had the time for its drain and its last writes. */
+/**
+ * Resolves when the shutdown must stop waiting for components: one second after a second termination signal (`hurry`), or after the replica
+ * has had its time for the drain and its last writes.
+ */
 export async function shutdownDeadline(options: Shared, hurry: AbortSignal): Promise<void> {
   const { config, isStandalone, sleep } = options;
   const limitMs = config.shutdownGraceMs * (1 + lastWritesShare);
@@ -41,19 +65,20 @@ export async function shutdownDeadline(options: Shared, hurry: AbortSignal): Pro
 }
 
 /**
- * Takes the replica out of service, which may take long if the API server hangs. @throws the first error of a step, after all others have
- * ended
+ * Announces the shutdown, gives up the leadership and drains the webhook's connections. This may take long if the API server hangs.
+ * @throws the first error of any step, after all other steps have ended
  */
 export async function takeOutOfService(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
   const { isStandalone, leadership } = options;
-  // A second drain closes all connections.
+  // On a second termination signal, the drain is called again, which closes all remaining connections at once.
   void untilAborted(hurry).then(() => drain(options));
-  // The stand-in must be active before the webhook stops answering: before a standalone process unregisters, and long before a replica has
-  // drained.
+  // The shutdown is announced first, because the stand-in must be active before the webhook stops answering. A process that runs alone
+  // waits for the announcement before it unregisters the webhook. For a replica, the drain takes long enough anyway.
   const steps: Promise<unknown>[] = [announce(options, hurry)];
   if (isStandalone) {
     await Promise.allSettled(steps);
-    // Each removal waits only for its own task, so a hanging write of another task cannot keep the webhook registered.
+    // Unregistering the webhook does not wait for all of the leader's tasks to stop, only for the task that writes each removed object. So
+    // a hanging write of another task cannot keep the webhook registered.
     steps.push(Promise.race([leadership.resign(), untilAborted(hurry)]));
     steps.push(unregister(options, hurry).then(() => drain(options)));
   } else steps.push(drain(options), leadership.resign());
@@ -68,7 +93,10 @@ function drain({ config, isStandalone, webhook }: ShutdownOptions): Promise<void
   return webhook.drain({ settleMs: Math.min(graceMs, settleMaxMs), graceMs });
 }
 
-/** Tells the others that this replica leaves, and wakes the stand-in if it is the last one. */
+/**
+ * Tells the other replicas that this replica is shutting down. If it is the last replica, it releases lockwarden's heartbeat Lease, which
+ * activates the stand-in.
+ */
 async function announce(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
   const { heartbeat, isStandalone, roster, sleep } = options;
   if (heartbeat === null && isStandalone) return;

@@ -1,4 +1,7 @@
-/** Follows the RoleBinding that suspends lockwarden, reports its changes, and deletes it when its time is over. Every replica does this. */
+/**
+ * Watches the RoleBinding whose existence suspends lockwarden's enforcement. Every replica reports when the suspension begins or ends, and
+ * deletes the RoleBinding when the suspension's end time has passed.
+ */
 import { isKubeErrorOfKind, nullOnErrorKind } from '../../api-server/errors.ts';
 import type { RoleBinding } from '../../api-server/objects.ts';
 import { Loop, retryAfterOf } from '../../runtime/loop.ts';
@@ -16,15 +19,21 @@ import { probeRoundIntervalMs } from './canary/view.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 
 /**
- * LIMIT: `suspend` and `resume` take effect within three seconds, but a watch that hangs is noticed only after minutes. So the RoleBinding
- * is also read this often, unless a probe has just shown that there is none. Readiness does not depend on that: an outage of the API
- * server would take all replicas out.
+ * LIMIT: the RoleBinding that suspends lockwarden is also polled this often, unless a webhook probe has just shown that there is no
+ * suspension. `suspend` and `resume` must take effect within three seconds, but a hanging watch is noticed only after minutes. Readiness
+ * does not depend on the poll, or an API server outage would make all replicas unready.
  */
 const pollMs = 2_000;
 const probeValidMs = probeRoundIntervalMs + 120;
-/** LIMIT: a probe asks the cluster's authorizer, which may ignore the RoleBinding. So the binding is read once a minute in any case. */
+/**
+ * LIMIT: the RoleBinding that suspends lockwarden is read at least once a minute, even if webhook probes show no suspension. A probe sees a
+ * suspension only through the cluster's authorizer, which may ignore RoleBindings.
+ */
 const readGapMaxMs = 60_000;
-/** LIMIT: a replica with the permissions of an earlier release should not fill the audit log with rejections. */
+/**
+ * LIMIT: after a Forbidden response, the RoleBinding that suspends lockwarden is polled only once a minute. A replica that has the RBAC
+ * rules of an earlier release should not fill the audit log with denials.
+ */
 const forbiddenMs = 60_000;
 
 interface Options extends PickDependencies<
@@ -48,7 +57,8 @@ export class SuspensionWatch {
       ...options,
       what: `rolebinding/${suspensionRoleBindingName}`,
       onChange: () => this.#changed(),
-      // A replica that runs with the permissions of an earlier release cannot be suspended, but must go on protecting.
+      // Readiness does not wait for a RoleBinding that cannot be watched. A replica that has the RBAC rules of an earlier release cannot be
+      // suspended, but must go on protecting locks.
       onLost: (_reason, _retryInMs, kind) => {
         if (kind === 'forbidden' || kind === 'not-found') sync.listed('Suspension');
       },
@@ -87,7 +97,8 @@ export class SuspensionWatch {
 
   #report(suspension: Suspension | null): void {
     const { config, metrics, logger, readiness } = this.#options;
-    // A replica that cannot reach the API server learns late of the end, so /readyz shows what this replica believes.
+    // `/readyz` shows whether this particular replica believes that lockwarden is suspended. A replica that cannot reach the API server
+    // learns late that a suspension has ended.
     const isOver = suspension === null;
     readiness.setDetail('suspension', isOver, isOver ? 'ended' : 'nothing is rejected');
     this.#options.events.record(suspensionEvent(config.namespace, suspension));
@@ -110,7 +121,8 @@ export class SuspensionWatch {
     try {
       await this.#observed.poll({ timeoutMs: pollMs, signal });
     } catch (error) {
-      // The watch and the canary log why the API server does not answer.
+      // A failed poll of the RoleBinding is not logged here, because the watch and the webhook probes already log why the API server does
+      // not respond.
       return isKubeErrorOfKind(error, 'forbidden') ? forbiddenMs : Math.max(pollMs, retryAfterOf(error));
     }
     return this.#endIfDue(signal);
@@ -121,7 +133,8 @@ export class SuspensionWatch {
     const until = controls.suspension?.until ?? null;
     const leftMs = until === null ? Infinity : Date.parse(until) - nowMs();
     if (leftMs > 0) return Math.min(leftMs, pollMs);
-    // The preconditions spare a suspension that somebody has just prolonged.
+    // The RoleBinding is deleted with preconditions on its UID and resourceVersion, so that a suspension that somebody has just extended
+    // survives.
     const { uid = '', resourceVersion = '' } = this.#observed.object?.metadata ?? {};
     const body = { preconditions: { uid, resourceVersion } };
     await remove(client, suspensionRoleBindingPlace(config.namespace), { body, signal })

@@ -1,6 +1,7 @@
 /**
- * The part of a lock's entry in `LockMemories` that is about its renewals. Failover keeps its state in `holding` and `declaration`,
- * incidents in `trouble`, and near misses in `suspect`. These four are usually null while the lock is renewed on time.
+ * The state that a replica keeps about one lock's renewals and leadership terms. Three components add their own: the early release of dead
+ * holders' locks (`holding`, `declaration`), the search for why a leader was lost (`trouble`), and the report of nearly expired leases
+ * (`suspect`). These four fields are usually null while the lock is renewed on time.
  */
 import type { LockRef } from '../../core/lock.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
@@ -19,20 +20,29 @@ import type { IntervalBetweenRenewals } from '../../reports/records/near-miss.ts
 import type { SharedIdentityDetector } from '../../reports/records/shared-identity.ts';
 
 export class TrackedLock implements LockTrackedForEarlyRelease {
-  /** The lock's terms as the watch shows them. The history stays empty if the lock elects nobody. */
+  /** The lock's leadership terms, as derived from watch events. The history stays empty if the lock is not used for leader election. */
   history: LockLeadershipHistory = emptyLeadershipHistory;
-  /** The renewals of the present term that this replica has allowed. Only their reviews name the pods. */
+  /**
+   * The renewals in the current leadership term that this replica's webhook has allowed. They are kept apart from the watch's history,
+   * because only admission requests name the writing pod.
+   */
   reviewed: LockLeadershipHistory = emptyLeadershipHistory;
-  /** The state of the term's last renewal, if it is not the latest, as after a release. */
+  /**
+   * The lock's state at the holder's last renewal, if a later write such as a release has replaced it. Null if the renewal is the latest
+   * write.
+   */
   renewed: ObservedStoredLock | null = null;
   pace: HolderRenewalTiming | null = null;
   holding: LateHolderInvestigation | null = null;
   declaration: HolderDeclaredDead | null = null;
   trouble: LockLossEvidence | null = null;
   suspect: LongRenewalGap | null = null;
-  /** Looks for several processes behind one identity. Null until an election is seen to be written. */
+  /**
+   * The detector for several processes that renew this lock under one holder identity. Null until the watch shows an update of the lock
+   * during a leadership term.
+   */
   sharing: SharedIdentityDetector | null = null;
-  /** Whether a free Lease belongs to a program that writes no lease duration. */
+  /** Whether this Lease, which has no holder, seems to belong to a program that never writes a lease duration. */
   isLeaseless = false;
   readonly #entry: LockEntry;
 
@@ -44,7 +54,9 @@ export class TrackedLock implements LockTrackedForEarlyRelease {
     return this.#entry.lock;
   }
 
-  /** The term of the last holder. Null if there was none, or its record has no lease duration. */
+  /**
+   * The leadership term of the lock's most recent holder. Null if the lock never had a holder, or if that holder wrote no lease duration.
+   */
   get term(): LeadershipTerm | null {
     const { term } = this.history;
     return term?.leaseMs === Infinity ? null : term;
@@ -55,23 +67,29 @@ export class TrackedLock implements LockTrackedForEarlyRelease {
   }
 }
 
-/** A write that the tracker passes to its listeners. `before` and `after` are null if the lock is absent or unknown. */
+/**
+ * A change of a lock that the renewal tracker passes to its listeners. `before` or `after` is null if the lock is absent or unknown at that
+ * point.
+ */
 export interface LockChange {
   readonly lock: LockRef;
   readonly before: ObservedStoredLock | null;
   readonly after: ObservedStoredLock | null;
   readonly tracked: TrackedLock;
-  /** Set if the write shows that somebody leads. `loss` says how the previous term ended or paused, and `renewed` is its last renewal. */
+  /**
+   * Non-null if the write shows that somebody leads, as an acquisition or a renewal does. `loss` says how the previous leadership term
+   * ended or was interrupted, if it was, and `renewed` is the lock's state at the previous renewal.
+   */
   readonly leads: { readonly loss: LockLoss | null; readonly renewed: ObservedStoredLock } | null;
 }
 
-/** The evidence about a lock that may lose its leader. */
+/** The evidence that a replica collects about a lock, to explain the cause if the lock loses its leader. */
 export interface LockLossEvidence {
-  /** The writes that this replica has rejected since the last one that was stored. */
+  /** The writes to this lock that this replica has rejected since the lock was last renewed or acquired. */
   rejections: readonly DiagnosisFact[];
-  /** The last release or deletion that this replica has allowed to somebody other than the holder. */
+  /** The last release or deletion of this lock by somebody other than the holder that this replica's webhook has allowed. */
   foreignEnd: NonHolderReleaseOrDeletion | null;
-  /** The search for the cause, while nobody leads. */
+  /** The investigation of why the lock has lost its leader. Null while the lock has a leader. */
   vacancy: LockLossInvestigation | null;
 }
 
@@ -79,33 +97,42 @@ export interface NonHolderReleaseOrDeletion {
   readonly by: 'stranger' | 'deleter';
   readonly atMs: number;
   /**
-   * The resource version that the write replaces. Its time would not identify it, because such a write may have no stamp, and the watch may
-   * lag.
+   * The lock's resourceVersion before the release or deletion, which matches the admission request to its watch event. A time could not do
+   * that, because such a write may have no managedFields timestamp, and the watch may lag.
    */
   readonly version: ResourceVersion | null;
 }
 
-/** A lost lock whose cause is being looked for. */
+/** The state of an investigation into why a lock has lost its leader. */
 export interface LockLossInvestigation {
   readonly tracked: TrackedLock;
   readonly renewed: ObservedStoredLock;
   loss: LockLoss;
   facts: readonly DiagnosisFact[];
-  /** The time of the next lookup, and the number of lookups since the lock was taken or should have been. */
+  /**
+   * `dueMs` is when the lost lock and its holder's pod are examined next. `looks` counts the examinations since a successor took the lock,
+   * or should have taken it.
+   */
   dueMs: number;
   looks: number;
-  /** How many reads have failed to confirm the loss. An unconfirmed loss is never reported. */
+  /** How many direct reads have failed to confirm that the lock has no leader. A loss that only the watch shows is never reported. */
   doubts: number;
-  /** A direct read from the API server has shown that the lock expired. */
+  /** Whether a direct read from the API server has confirmed that the lock has no leader. */
   isConfirmed: boolean;
-  /** Until this time, the lock counts as leaderless if nobody takes it. Null until the loss is reported. */
+  /**
+   * Until this time, the lock counts in the metric of leaderless locks, unless somebody takes it. Null until the loss of its leader has
+   * been reported.
+   */
   countsUntilMs: number | null;
 }
 
-/** A long gap between renewals. It is a near miss once the holder has gone on with much shorter ones. */
+/**
+ * An interval between two renewals that used up most of the lease. It is reported as a nearly lost lock once later renewals show that the
+ * holder's usual interval is much shorter.
+ */
 export interface LongRenewalGap {
   readonly gap: IntervalBetweenRenewals;
-  /** The version of the renewal that ended the gap. All replicas agree on it. */
+  /** The resourceVersion of the late renewal. It is the same on all replicas, so they derive the same Event name from it. */
   readonly version: ResourceVersion;
   readonly laterGapsMs: readonly number[];
 }

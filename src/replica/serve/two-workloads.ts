@@ -1,6 +1,6 @@
 /**
- * Records an Event if a lock moves to another workload, and the former one still runs afterwards. Only one of the two can work. A release
- * that was installed under a new name moves its lock too, so the pods are read only once the old ones have had time to end.
+ * Records an Event if a lock moves to a different workload while the former workload keeps running, because only one of the two can lead.
+ * Reinstalling a Helm release under a new name moves its lock too, so the pods are read only after the old ones have had time to terminate.
  */
 import { createHash } from 'node:crypto';
 import { KubeError } from '../../api-server/errors.ts';
@@ -35,21 +35,32 @@ import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from
 import type { RenewalTracker } from './renewal-tracker.ts';
 import type { LockChange, TrackedLock } from './tracked-lock.ts';
 
-/** LIMIT: a pod that has released its lock in order to end has ended by then. One that goes on has used a mutex. */
+/**
+ * LIMIT: the pods are checked this long after a lock has moved to another workload. A pod that released the lock in order to terminate is
+ * gone by then. A pod that released it and keeps running has used the lock as a mutex.
+ */
 const settleMs = defaultTerminationGracePeriodMs + 1_000;
-/** LIMIT: remembering that a lock has moved takes about 1 KiB. */
+/** LIMIT: at most this many locks that have moved to another workload wait to be checked. Each takes about 1 KiB. */
 const movesMax = 1_000;
-/** LIMIT: checking a moved lock costs two requests, and a short watch of its namespace's pods. Further moves are not checked. */
+/**
+ * LIMIT: the rate limit for checking locks that have moved to another workload. A check costs two requests and a short watch on the
+ * namespace's pods. Moves beyond the limit are not checked.
+ */
 const checks: RateLimit = { burst: 20, perSecond: 1 / 15 };
-/** LIMIT: a watch begins with all present pods at once, but does not say when they are complete. */
+/**
+ * LIMIT: the watch that searches for a running pod of the former workload is closed after this time. A watch sends all existing pods at
+ * once, but does not signal when it has sent the last.
+ */
 const searchMs = 2_000;
 
 interface Move {
   readonly tracked: TrackedLock;
-  /** The end of the former holder's term, and its pod as `NAMESPACE/NAME`. */
+  /** `loss` says how the former holder's leadership term ended, and `formerPod` is that holder's pod as `NAMESPACE/NAME`. */
   readonly loss: LockLoss;
   readonly formerPod: string;
-  /** The version of that holder's last renewal. All replicas agree on it. */
+  /**
+   * The resourceVersion of the former holder's last renewal. It is the same on all replicas, so they derive the same Event name from it.
+   */
   readonly version: string;
   readonly dueAt: number;
 }
@@ -61,14 +72,15 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs'> {
 
 export class RivalWorkloadReporter extends Loop {
   readonly #options: Options;
-  /** The last move of each lock, the earliest first. */
+  /** For each lock, its latest move to another workload that still has to be checked. The oldest move comes first. */
   readonly #moves = new Map<string, Move>();
   readonly #checks = new TokenBucket(checks);
 
   constructor(options: Options) {
     super({
       check: (signal) => this.#checkNext(signal),
-      // Other components report an outage, and a missing permission to read pods.
+      // Errors are logged only at debug level, because other components already report an unreachable API server, and a missing permission
+      // to read pods.
       onError: (error) => options.logger.debug({ reason: messageOf(error) }, 'workloads not looked up'),
       sleep: options.sleep,
     });
@@ -78,7 +90,8 @@ export class RivalWorkloadReporter extends Loop {
   changed({ tracked, leads }: LockChange): void {
     const { loss = null, renewed } = leads ?? {};
     if (loss?.holder == null || renewed === undefined || loss.holder === loss.next?.holder) return;
-    // An excluded lock has no reviews that name its pods. A wrong guess finds no pod, and so gives no Event.
+    // If no admission request has named the former holder's pod, as for a lock that the webhook does not cover, the pod name is guessed
+    // from the holder identity. A wrong guess finds no pod, and so causes no Event.
     const pod = loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder);
     if (pod === null || !loss.isElection || isLockSharedByDesign(loss.lock)) return;
     if (!mayBeRivals(pod, holderPodOf(tracked))) return;
@@ -101,7 +114,7 @@ export class RivalWorkloadReporter extends Loop {
     return 0;
   }
 
-  /** The lock's present term. Null unless a holder renews it. */
+  /** Returns the lock's current leadership term, or null if no holder is renewing the lock. */
   #liveTermOf(tracked: TrackedLock): LockAcquisition | null {
     const { lock, term } = tracked;
     if (term?.release !== null || term.renewals === 0 || hasLeaseOfTermExpiredAt(term, this.#options.nowMs()))
@@ -111,7 +124,11 @@ export class RivalWorkloadReporter extends Loop {
     return { lock: describeLock(lock), ...held, ...times, isElection: true, isLogged: false };
   }
 
-  /** Reads the holder's pod, and a running pod of the former workload. @throws KubeError */
+  /**
+   * Reads the pod of the lock's new holder, and a running pod of the workload that held the lock before. The result is empty unless both
+   * exist.
+   * @throws KubeError
+   */
   async #readPods(formerPod: string, holderPod: string, signal: AbortSignal): Promise<readonly Pod[]> {
     const read = (pod: string) => readPodByName(this.#options.client, placeOf(pod), signal);
     const holder = await read(holderPod);
@@ -121,7 +138,11 @@ export class RivalWorkloadReporter extends Loop {
     return other === null ? [] : [holder, other];
   }
 
-  /** Finds a running pod of the same workload. It uses a watch, because lockwarden may watch pods, but not list them. @throws KubeError */
+  /**
+   * Finds a running pod of the same workload as `pod`. It uses a watch, because lockwarden has the permission to watch pods, but not to
+   * list them.
+   * @throws KubeError
+   */
   async #findReplica(pod: string, signal: AbortSignal): Promise<Pod | null> {
     const { client, sleep } = this.#options;
     const watch = await watchRunningPods(client, placeOf(pod).namespace, { timeoutMs: searchMs, signal });
@@ -145,8 +166,8 @@ export class RivalWorkloadReporter extends Loop {
   }
 
   /**
-   * Describes two workloads that compete for a lock, by the same rules as the commands. Null for mutexes, the locks of nodes, and a
-   * workload that has got another lock.
+   * Returns a message that describes two workloads competing for a lock, by the same rules as the CLI. Null if they do not compete: the
+   * lock is a mutex or belongs to a node, or the former workload has moved on to another lock.
    */
   #describe({ loss, formerPod }: Move, term: LockAcquisition, pods: readonly Pod[]): string | null {
     if (pods.length === 0) return null;
@@ -159,7 +180,7 @@ export class RivalWorkloadReporter extends Loop {
     return describeCompetingWorkloads(loss.lock, candidates.get(loss.lock) ?? []);
   }
 
-  /** The locks that the pod's workload holds now in its namespace. */
+  /** Yields the locks in the pod's namespace that any pod of the same workload currently holds. */
   *#holdingsBeside(pod: string): Iterable<DiagnosisFact> {
     const [{ namespace }, workload] = [placeOf(pod), workloadKeyFromPodName(pod)];
     for (const tracked of this.#options.renewals.all()) {
@@ -186,8 +207,8 @@ export class RivalWorkloadReporter extends Loop {
 }
 
 /**
- * Whether two pods may belong to different workloads. It compares only names, so that an ordinary change of leader costs no request. A new
- * holder's pod may not be known yet.
+ * Whether a lock's former and new holder pods may belong to different workloads. Only the pod names are compared, so that an ordinary
+ * change of leader costs no request. `holderPod` is null if the new holder's pod is not known yet.
  */
 function mayBeRivals(formerPod: string, holderPod: string | null): boolean {
   const former = workloadKeyFromPodName(formerPod);

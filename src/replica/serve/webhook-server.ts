@@ -1,4 +1,4 @@
-/** Creates the webhook's HTTPS listener, and connects it to the judge. */
+/** Creates the webhook's HTTPS listener, and connects it to the logic that decides whether to allow a write to a lock. */
 import { lockExists } from '../../api-server/lock-exists.ts';
 import { LockUpdateWaiter } from '../../enforcement/judge/fact-waits.ts';
 import { createAdmissionRequestHandler, type DecisionListener } from '../../enforcement/judge/handler.ts';
@@ -22,7 +22,10 @@ type Options = PickDependencies<
   'namespace'
 >;
 
-/** Creates the webhook's listener, which has no certificate until the first `reload`. */
+/**
+ * Creates the webhook's HTTPS listener with its admission handler. The listener has no serving certificate until its `reload` method is
+ * first called.
+ */
 export function createWebhookServer(
   options: Options,
   store: PolicyStore,
@@ -33,7 +36,8 @@ export function createWebhookServer(
 ): WebhookListener {
   const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = options;
   const settingsFor = (lock: LockRef) => {
-    // A test shows what its policies will do, also while the cluster is audit-only.
+    // A lock under a policy test gets its policies fully enforced, even while the cluster is in audit-only mode, so that the test shows
+    // what the policies will do.
     const effective = tested?.has(lock) === true ? store.resolveEnforcing(lock) : store.effectiveFor(lock);
     const settings = effective?.settings ?? null;
     return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;
@@ -52,8 +56,8 @@ export function createWebhookServer(
     }),
     ownNamespace: config.namespace,
     testedUntilMs: (lock) => tested?.untilMs(lock) ?? null,
-    // lockwarden's user name permits a release only for locks with early release, because a person who runs lockwarden outside the cluster
-    // may share that name.
+    // lockwarden's own user may release another holder's lock only if the lock's policy asks for the early release of dead holders. The
+    // user name alone is not enough: a person who runs lockwarden outside the cluster may share it.
     isReleaser: ({ lock, requester }) =>
       requester.username === identity.username &&
       store.effectiveFor(lock)?.deadHolder.action.startsWith('Release') === true,
@@ -76,8 +80,8 @@ export function createWebhookServer(
 }
 
 /**
- * Reports on the next tick, when the answer has been written. It must not be later: the callback holds on to the review, and under load many
- * reviews would survive the garbage collector's young generation.
+ * Defers the report of an admission decision until the next tick, when the response has been written. A longer delay would keep the request
+ * in memory, and under load many requests would survive the garbage collector's young generation.
  */
 function reportAfterAnswer(reporter: Pick<DecisionReporter, 'report'>, log: Log): DecisionListener {
   return (write, decision, reviewUid) =>

@@ -1,4 +1,7 @@
-/** Watches the ValidatingWebhookConfiguration on every replica. The leader writes it from the policies and the CA bundle. */
+/**
+ * Watches lockwarden's ValidatingWebhookConfiguration on every replica. The leading replica also writes the configuration, which it builds
+ * from the policies and the CA bundle.
+ */
 import { get } from '../../api-server/requests.ts';
 import type { WebhookConfiguration } from '../../api-server/objects.ts';
 import { splitBundle } from '../../certificates/bundle.ts';
@@ -37,14 +40,23 @@ interface Options extends PickDependencies<
   };
 }
 
-/** LIMIT: policies and certificates wake the writer; changes that depend only on time are noticed within a second. */
+/**
+ * LIMIT: the webhook configuration is reconciled at least once a second, to catch changes that depend only on time. Changes of policies and
+ * certificates trigger a reconciliation at once.
+ */
 const tickMs = 1_000;
-/** LIMIT: a failing write succeeds within three seconds after its cause is fixed. */
+/**
+ * LIMIT: the longest back-off after a failed write of the webhook configuration. So the write succeeds within three seconds after the cause
+ * is fixed.
+ */
 const retryCapMs = 3_000;
 
 const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: repeat the command that installed lockwarden to have locks protected, or let it create one`;
 
-/** The part of the configuration that depends on policies. */
+/**
+ * Computes the part of the webhook configuration that depends on policies: for which locks and writes API servers call the webhook, and
+ * with which failure policy.
+ */
 function callsOf({ store, config: { namespace, inspectRenewals } }: Options) {
   const renewals = inspectRenewals ? 'inspect' : 'skip';
   return {
@@ -61,10 +73,10 @@ export class WebhookConfigurationWriter implements LeaderTask {
   readonly #calls: RateLimitedPolicyComputation<Calls>;
   readonly #observed: SingleObjectWatch<WebhookConfiguration>;
   readonly #registered = Promise.withResolvers<undefined>();
-  /** Resolves when the API server first has the configuration. */
+  /** Resolves when lockwarden's webhook configuration is first known to be stored in the cluster. */
   readonly registered = this.#registered.promise;
   #kept: ObjectReconciler<WebhookConfiguration>;
-  /** The loop that writes the configuration. Null unless this replica leads. */
+  /** The loop that reconciles the webhook configuration. Null unless this replica leads. */
   #loop: Loop | null = null;
   #running = Promise.resolve();
   #built: {
@@ -72,11 +84,13 @@ export class WebhookConfigurationWriter implements LeaderTask {
     readonly calls: Calls;
     readonly configuration: WebhookConfiguration;
   } | null = null;
-  /** The bundle that was written last in this term; null: none yet. */
+  /** The `caBundle` that this replica has written last in its current leadership term. Null if it has written none yet. */
   #published: string | null = null;
-  /** Whether the Secret and the configuration were read in this term. */
+  /**
+   * Whether this replica has read the CA's Secret and the webhook configuration directly from the API server since it became the leader.
+   */
   #isFresh = false;
-  /** Whether the missing configuration was already logged. */
+  /** Whether the error about a missing webhook configuration has been logged already, so that it is not repeated. */
   #isMissing = false;
 
   constructor(options: Options) {
@@ -110,21 +124,24 @@ export class WebhookConfigurationWriter implements LeaderTask {
     this.#loop?.wake();
   }
 
-  /** The stored configuration, as last seen. */
+  /** The ValidatingWebhookConfiguration as the watch last delivered it. Null if it does not exist, or has not been read yet. */
   get configuration(): WebhookConfiguration | null {
     return this.#observed.object;
   }
 
   /**
-   * Whether the webhook configuration is deleted. The API server must confirm that, because the watch may have missed a new one. @throws
-   * KubeError
+   * Whether the webhook configuration has been deleted. A direct read confirms that, because the watch may have missed its recreation.
+   * @throws KubeError
    */
   async isDeleted(signal: AbortSignal): Promise<boolean> {
     if (!this.#observed.known || this.configuration !== null) return false;
     return (await get(this.#options.client, webhookConfigurationPlace, { signal })) === null;
   }
 
-  /** Rereads the configuration, and restores it if it differs. Call this when it may have changed or may not be in effect. */
+  /**
+   * Makes the leader read the webhook configuration again, and restore it if it has drifted. Call this when the configuration may have been
+   * edited, or does not seem to be in effect.
+   */
   recheck(): void {
     this.#kept.invalidate();
     this.wake();
@@ -147,24 +164,26 @@ export class WebhookConfigurationWriter implements LeaderTask {
     this.#running = this.#loop.run(term.signal);
     await this.#running;
     this.#loop = null;
-    // A follower reports what is stored, not the last error of its time as the leader.
+    // After losing the leadership, the replica's `/readyz` reports whether the stored webhook configuration has webhooks, and not the last
+    // write error from its time as the leader.
     if (!this.#options.isStandalone && this.#observed.known) this.#setRegistered(this.#hasEntries);
   }
 
   /**
-   * Unregisters the webhook, after the term has ended. Deletes the configuration if this process created it, and otherwise removes its
-   * entries. Leaves another lockwarden's configuration unchanged.
+   * Unregisters the webhook, after this process has stopped leading. It deletes the webhook configuration if this process created it, and
+   * otherwise empties its list of webhooks. A configuration that another lockwarden has written is left unchanged.
    *
    * @throws KubeError; `aborted` if `signal` aborts
    */
   async remove(signal: AbortSignal): Promise<void> {
-    // A write that is under way may still be stored.
+    // Wait for the reconciliation loop to end first. A write in flight could otherwise restore the webhook configuration after its removal.
     await Promise.race([this.#running, untilAborted(signal)]);
     const ours = [this.#desired, this.#kept.applied].filter((each) => each !== null);
     if (ours.length === 0) return;
     const found = { isOurs: false };
     const isCreatedHere = (stored: WebhookConfiguration): boolean => {
-      // Compares address and CA bundle with both versions, because a write without a response may or may not have been stored.
+      // The stored configuration belongs to this process if its address and CA bundle match either the desired or the last applied version.
+      // Both are compared, because a write without a response may or may not have been stored.
       found.isOurs = ours.some((each) =>
         webhookDrift(stored, each).every((path) => !path.includes('.clientConfig')),
       );
@@ -183,7 +202,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
     return this.#built?.configuration ?? null;
   }
 
-  /** Whether the stored configuration has entries, so that calls may arrive. */
+  /** Whether the stored ValidatingWebhookConfiguration lists any webhooks, so that API servers may be calling lockwarden. */
   get #hasEntries(): boolean {
     return (this.#observed.object?.webhooks ?? []).length > 0;
   }
@@ -191,19 +210,22 @@ export class WebhookConfigurationWriter implements LeaderTask {
   #changed(): void {
     if (!this.#observed.known) return;
     this.#options.certificates.observe(this.#observed.object);
-    // The stored configuration may be left over from a dead process, so a standalone process relies only on its own writes.
+    // A process that runs alone counts the webhook as registered only after its own write, because the stored configuration may be left
+    // over from a dead process.
     if (!this.#options.isStandalone) this.#setRegistered(this.#hasEntries);
     this.recheck();
   }
 
   async #check(term: Term): Promise<number> {
     const { sync, certificates } = this.#options;
-    // A replica that was cut off may lead before its watches have caught up. It would drop the CAs that it has not heard of.
+    // A new leader first reads the CA's Secret and the webhook configuration directly. If it was cut off from the API server, its watches
+    // may be behind, and it would drop newer CAs from the `caBundle`.
     if (!this.#isFresh) await Promise.all([certificates.refresh(), this.#observed.refresh()]);
     this.#isFresh = true;
     const caBundle = certificates.serving.caBundle();
     if (caBundle === null || !sync.isDone) return tickMs;
-    // The first registration waits for a certificate. An existing one is updated without waiting, because calls already arrive.
+    // The webhook is first registered only once this replica serves a certificate. An existing registration is updated without waiting for
+    // that, because API servers are already calling the webhook.
     if (!certificates.isServing && !this.#hasEntries) return tickMs;
     const desired = this.#configurationFor(caBundle, this.#calls.read().value);
     const result = await this.#kept.keep(desired, { ...leaderOnlyWriteOptions(term), mayCreate: true });
@@ -212,8 +234,8 @@ export class WebhookConfigurationWriter implements LeaderTask {
   }
 
   /**
-   * Builds the webhook configuration, and caches it: the writer checks every second, and that of a large cluster takes milliseconds to
-   * build and to compare.
+   * Builds the desired webhook configuration, and caches it. The leader reconciles every second, and in a large cluster the configuration
+   * takes milliseconds to build and to compare.
    */
   #configurationFor(caBundle: string, calls: Calls): WebhookConfiguration {
     if (this.#built?.caBundle === caBundle && this.#built.calls === calls) return this.#built.configuration;
@@ -255,7 +277,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
   #failed(error: unknown, retryInMs: number): void {
     const { logger, metrics } = this.#options;
     const reason = messageOf(error);
-    // Unexpected errors are logged with their stack.
+    // An error that is neither an API error nor a loss of leadership indicates a bug, so it is logged with its stack trace.
     const defect = error instanceof KubeError || error instanceof NotLeading ? {} : { err: error };
     const fields = { reason, ...defect, retryInMs };
     const isRepair = JSON.stringify(this.#desired) === JSON.stringify(this.#kept.applied);

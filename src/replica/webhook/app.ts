@@ -28,7 +28,7 @@ import { responseForUncheckedWrite } from './unjudged.ts';
 
 export interface AdmissionAppOptions {
   readonly judge: AdmissionRequestHandler;
-  /** A lock's settings, which say how to answer if the check of a write fails. */
+  /** Returns a lock's effective policy settings. They say whether to allow or reject a write if checking it fails or times out. */
   readonly settingsFor: JudgeDependencies['settingsFor'];
   readonly ownNamespace: string;
   readonly limits: RequestLimits;
@@ -37,7 +37,10 @@ export interface AdmissionAppOptions {
   readonly metrics: WebhookMetrics;
 }
 
-/** Why a request is not judged. `uid` is empty if it is unknown. */
+/**
+ * Why a request was rejected as malformed before any write was checked. `uid` is the AdmissionReview's uid, or empty if it could not be
+ * read.
+ */
 interface Malformed {
   readonly uid: string;
   readonly status: number;
@@ -50,7 +53,9 @@ const bodyFailures = {
   overload: { status: 503, message: 'too many reviews at once' },
 };
 
-/** `POST /validate` takes admission.k8s.io/v1 reviews; anything else is answered 404 or 405. */
+/**
+ * Creates the webhook's HTTP handler. `POST /validate` accepts admission.k8s.io/v1 AdmissionReviews, and any other request gets 404 or 405.
+ */
 export function createAdmissionApp(options: AdmissionAppOptions): RequestListener {
   const bodies = new BodyReader(options.limits);
   const app = express().disable('x-powered-by').disable('etag').set('query parser', false);
@@ -92,7 +97,7 @@ async function serve(
   }
 }
 
-/** Returns the review in `body`. If there is none, rejects the request and returns null. */
+/** Parses the AdmissionReview in a request body. If the body is incomplete or invalid, it sends an error response and returns null. */
 function readReview(
   options: AdmissionAppOptions,
   body: BufferedRequestBody,
@@ -115,19 +120,26 @@ function readReview(
   return null;
 }
 
-/** The API server sends `application/json`; parameters (a charset) are ignored, since UTF-8 is checked anyway. */
+/**
+ * Whether the request's Content-Type is `application/json`, as API servers send it. Parameters such as a charset are ignored, because the
+ * body is validated as UTF-8 anyway.
+ */
 function isJson({ headers }: IncomingMessage): boolean {
   return /^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '');
 }
 
-/** Answers before the API server times out, even if the judge fails or hangs. Null if the caller has disconnected. */
+/**
+ * Decides on an admission request, and produces a response before the API server times out, even if the decision logic throws or hangs.
+ * Null if the caller has disconnected.
+ */
 function judgeInTime(
   options: AdmissionAppOptions,
   review: AdmissionRequest,
   bytes: number,
   response: ServerResponse,
 ): AdmissionReviewResponse | Promise<AdmissionReviewResponse | null> {
-  // Each canary attempt needs a new connection, because a reused one tests neither the Service nor the certificate.
+  // The connection is closed after each self-test request (a dry run on lockwarden's canary Lease). The next self-test must use a new
+  // connection, because a reused one tests neither the Service nor the certificate.
   if (review.dryRun && review.name === canaryLeaseName && review.namespace === options.ownNamespace)
     response.shouldKeepAlive = false;
   try {
@@ -180,8 +192,8 @@ function answerFailed(
 }
 
 /**
- * How long a judgement may take: `maxMs`, or less when the caller waits for less. The API server sends its timeout in the query
- * (`?timeout=2s`), rounded up to a second; a fifth of it is left for the response.
+ * Returns how long an admission decision may take: `maxMs`, or less if the API server's timeout is shorter. The API server sends its
+ * timeout in the query (`?timeout=2s`), rounded up to a second. A fifth of that time is reserved for sending the response.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/webhook/validating/dispatcher.go (callHook)
  */
 export function admissionDecisionTimeoutMs(url: string, maxMs: number): number {
@@ -206,7 +218,10 @@ function reject(
   else response.end();
 }
 
-/** Discards input for up to `lingerMs` first: closing a socket with unread bytes resets it, and the reset can overtake the answer. */
+/**
+ * Ends the response after reading and discarding the rest of the request body, for up to `lingerMs`. Closing a socket with unread bytes
+ * resets the connection, and the client may then never see the response.
+ */
 function endAfterBody(response: ServerResponse, lingerMs: number): void {
   const end = (): void => {
     clearTimeout(timer);
@@ -216,7 +231,7 @@ function endAfterBody(response: ServerResponse, lingerMs: number): void {
   response.req.on('end', end).on('close', end).resume();
 }
 
-/** Writes the headers for `answer`, and returns the body to send. */
+/** Writes the HTTP status and headers for an AdmissionReview response, and returns the JSON body to send. */
 function writeHead(response: ServerResponse, status: number, answer: AdmissionReviewResponse): string {
   const body = JSON.stringify(answer);
   const length = Buffer.byteLength(body);

@@ -1,16 +1,25 @@
-/** Buffers a request body within limits on size, time and memory. A streaming parser would only spread out the same work. */
+/**
+ * Buffers the body of a webhook request, within limits on size, time and total memory. A streaming JSON parser would not save any work,
+ * only spread it out.
+ */
 import type { IncomingMessage } from 'node:http';
 import type { RequestLimits } from './limits.ts';
 
 export interface BufferedRequestBody {
-  /** `overload`: the memory for all bodies is used up. `gone`: the sender disconnected. */
+  /**
+   * Why the request body could not be read, or null on success. `overload`: the memory budget for all bodies is used up. `gone`: the sender
+   * disconnected.
+   */
   readonly failure: 'size' | 'slow' | 'overload' | 'gone' | null;
-  /** After a failure, the bytes that had arrived. */
+  /** The bytes of the request body. If reading failed, only the part that had arrived. */
   readonly bytes: Buffer;
   readonly reservedBytes: number;
 }
 
-/** LIMIT: the minimum charge per request, for its socket, parser and objects; a usual lock's review is 2 to 10 KiB. */
+/**
+ * LIMIT: each request reserves at least this much of the memory budget, for its socket, parser and objects. The AdmissionReview for a
+ * typical lock is 2 to 10 KiB.
+ */
 const requestBytesMin = 16 * 1024;
 
 const ignore = (): void => undefined;
@@ -23,7 +32,10 @@ export class BodyReader {
     this.#limits = limits;
   }
 
-  /** Reads a request's body, and never throws. The caller must `release` the body, also after a failure. */
+  /**
+   * Reads a request's body, and never throws. The caller must pass the result to `release`, even after a failure, to free its share of the
+   * memory budget.
+   */
   read(request: IncomingMessage): Promise<BufferedRequestBody> {
     const { bodyBytesMax, bodyTimeoutMs, bytesInFlightMax } = this.#limits;
     const declared = Number(request.headers['content-length'] ?? 0);
@@ -48,7 +60,8 @@ export class BodyReader {
       reservedBytes += more;
       return true;
     };
-    // An oversized body is not rejected before its first bytes are in, since they hold the uid to answer with.
+    // A body that declares too large a Content-Length is rejected only after its first bytes have arrived. They contain the
+    // AdmissionReview's uid, which the error response needs.
     const onData = (chunk: Buffer): void => {
       chunks.push(chunk);
       length += chunk.length;
@@ -57,11 +70,12 @@ export class BodyReader {
     };
     const onClose = (): void => settle('gone');
 
-    // The timer is unreferenced, because the socket keeps the process alive. Otherwise Node would build and discard its list of such timers
-    // for each request.
+    // The timer for a slow body is unreferenced (`unref`), since the socket keeps the process alive anyway. With a referenced timer, Node
+    // would build and discard its internal timer list for each request.
     const timer = setTimeout(settle, bodyTimeoutMs, 'slow').unref();
-    // `error` needs a listener as long as the socket lives, or a reset after the answer would crash the process. The listener is not a
-    // closure, which would keep the body in memory. `close` follows every error.
+    // The request needs an `error` listener for as long as the socket lives, or a connection reset after the response would crash the
+    // process. The listener is a shared no-op, because a closure would keep the body in memory. The `close` event, which follows every
+    // error, does the cleanup.
     request.on('error', ignore);
     if (!reserve(Math.max(requestBytesMin, Math.min(declared, bodyBytesMax)))) settle('overload');
     else request.on('data', onData).on('end', settle).on('close', onClose);

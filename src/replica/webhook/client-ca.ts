@@ -1,4 +1,7 @@
-/** Reads and follows the file of `--client-ca-file`, which holds the CAs of the webhook's callers. */
+/**
+ * Reads the file given by `--client-ca-file`, and reloads it when it changes. The file holds the CAs that verify the client certificates of
+ * the webhook's callers.
+ */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -6,14 +9,21 @@ import { Loop } from '../../runtime/loop.ts';
 import type { Logger, MonotonicClock, Sleep } from '../../runtime/ports.ts';
 import { messageOf, usageError } from '../../runtime/errors.ts';
 
-/** LIMIT: a kubelet takes about a minute to update a mounted file. It swaps a symlink, which a watch of the file would miss. */
+/**
+ * LIMIT: the client CA file is polled this often. A kubelet takes about a minute to update a mounted file anyway, and does so by swapping a
+ * symlink, which a file watch would miss.
+ */
 const pollMs = 2_000;
 
 export class ClientCaFile {
   readonly #file: string;
   #pem: string;
 
-  /** @throws LockwardenError `UsageInvalid`, so that a replica with a wrong file never replaces one that works */
+  /**
+   * Reads and validates the client CA file.
+   * @throws LockwardenError `UsageInvalid`, so that a replica with a wrong file fails at startup, and never replaces a working replica in a
+   * rollout
+   */
   constructor(file: string) {
     this.#file = file;
     try {
@@ -23,12 +33,15 @@ export class ClientCaFile {
     }
   }
 
-  /** The last valid content. INVARIANT: it is never empty, because Node would then trust all public CAs. */
+  /** The last valid content of the client CA file, as PEM. INVARIANT: it is never empty, because Node would then trust all public CAs. */
   get pem(): string {
     return this.#pem;
   }
 
-  /** Returns a loop that reports each new valid content. The caller starts and stops it. */
+  /**
+   * Returns a loop that polls the client CA file, and calls `onChange` whenever the file has new, valid content. The caller starts and
+   * stops the loop.
+   */
   follow(onChange: (pem: string) => void, logger: Logger, sleep: Sleep): Loop {
     const file = this.#file;
     let lastFailure = '';
@@ -53,10 +66,16 @@ export class ClientCaFile {
   }
 }
 
-/** LIMIT: anybody who reaches the port can cause a warning, so each reason is logged once a minute. OpenSSL has some dozens of them. */
+/**
+ * LIMIT: each reason for rejecting a client certificate is logged at most once a minute, because anybody who reaches the port can cause
+ * that warning. OpenSSL has only some dozens of reasons.
+ */
 const repeatMs = 60_000;
 
-/** Makes a function that logs why a caller was not authenticated. A rejected API server may see only a closed connection. */
+/**
+ * Creates a rate-limited function that logs why a caller's client certificate was not accepted. The log is needed because a rejected API
+ * server may see only a closed connection.
+ */
 export function createClientAuthFailureLogger(
   logger: Logger,
   clock: MonotonicClock,
@@ -86,7 +105,7 @@ function certificatesIn(text: string): string {
         throw new Error(`its certificate number ${index + 1} is damaged`, { cause });
       }
     });
-  // OpenSSL accepts only chains that end at a root.
+  // The client CA file must contain a self-signed root CA, because OpenSSL accepts only certificate chains that end at a root.
   if (!certificates.some(({ subject, issuer }) => subject === issuer))
     throw new Error('it must contain the certificate of a root CA, in PEM');
   return certificates.map((each) => each.toString()).join('');

@@ -4,14 +4,17 @@ import type { Socket } from 'node:net';
 interface Connection {
   readonly socket: Socket;
   answering: number;
-  /** The sequence number of the connection's latest response, counted across all connections; 0: none yet. */
+  /**
+   * The sequence number of the latest response on this connection, counted across all connections, to find the one that has been idle
+   * longest. 0 if it has had no response yet.
+   */
   latestAnswer: number;
 }
 
 /**
- * Limits a server to `max` connections. A new one evicts an idle one, so nobody can block others by holding connections. Those that never
- * got a response go first, then the longest idle. `onClosed` is called for each. Below the limit no idle connection is closed, because an
- * API server may be sending a review on it, and would not retry.
+ * Limits a server to `max` connections. At the limit, a new connection evicts an idle one, so that nobody can block other callers by
+ * holding connections open. Connections that never got a response are evicted first, then the longest idle, and `onClosed` is called for
+ * each. Below the limit no idle connection is closed, because an API server may be sending a request on it, and would not retry.
  */
 export function limitConnections(server: Pick<Server, 'on'>, max: number, onClosed?: () => void): void {
   const open = new Map<string, Connection>();
@@ -45,7 +48,10 @@ export function limitConnections(server: Pick<Server, 'on'>, max: number, onClos
   });
 }
 
-/** Connections are keyed by peer, because with TLS the `request` and `connection` events have different socket objects. */
+/**
+ * Returns a socket's remote address and port, as the key of a connection. The socket itself cannot be the key, because with TLS the
+ * `request` and `connection` events have different socket objects.
+ */
 export function remoteAddressAndPortOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress ?? ''} ${String(remotePort)}`;
 }

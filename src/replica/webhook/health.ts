@@ -1,4 +1,7 @@
-/** The health port: plain HTTP, for the kubelet and Prometheus, which hold no certificate. Nothing here names a workload's lock. */
+/**
+ * The server for health probes and metrics. It uses plain HTTP, because the kubelet and Prometheus have no certificate for it. So no
+ * response may reveal the name of a workload's lock.
+ */
 import { createServer, type RequestListener, type ServerResponse } from 'node:http';
 import type { Registry } from 'prom-client';
 import { limitConnections } from './connection-limit.ts';
@@ -7,16 +10,22 @@ import type { Readiness } from './readiness.ts';
 import { createRouter } from './router.ts';
 
 export interface HealthServer {
-  /** @throws LockwardenError `ListenFailed` */
+  /** Starts listening, and resolves to the actual port. @throws LockwardenError `ListenFailed` */
   listen(port: number, host: string): Promise<number>;
-  /** Stops at once; may be called more than once. */
+  /** Closes the health server and all its connections at once. May be called more than once. */
   close(): Promise<void>;
 }
 
-/** LIMIT: a probe and a scrape come every few seconds from a handful of callers, and send their requests at once. */
+/**
+ * LIMIT: the health port needs few connections and only short timeouts. Kubelet probes and Prometheus scrapes come every few seconds from a
+ * handful of callers, which send their requests at once.
+ */
 const connectionsMax = 64;
 const timeouts = { headersTimeout: 5_000, requestTimeout: 5_000, connectionsCheckingInterval: 1_000 };
-/** LIMIT: a few Prometheus servers. INVARIANT: fewer than `connectionsMax`, so that slow readers of metrics leave room for probes. */
+/**
+ * LIMIT: the maximum number of concurrent metric scrapes, enough for a few Prometheus servers. INVARIANT: it is below `connectionsMax`, so
+ * that slow scrapers leave connections free for the kubelet's probes.
+ */
 const scrapesMax = 8;
 const scrapeTimeoutMs = 10_000;
 
@@ -64,7 +73,10 @@ function route(readiness: Readiness, registry: Registry): RequestListener {
   );
 }
 
-/** The form of kube-apiserver's own `/readyz?verbose`; `~` marks a problem that does not affect readiness. */
+/**
+ * Formats the body of `/readyz` like kube-apiserver's `/readyz?verbose`. The extra marker `~` means a problem that does not affect
+ * readiness.
+ */
 function describe(readiness: Readiness): string {
   const lines = readiness.states().map(({ name, ready, why }) => `[${ready ? '+' : '-'}]${name} ${why}\n`);
   const details = readiness.details().map(({ name, fine, why }) => `[${fine ? '+' : '~'}]${name} ${why}\n`);

@@ -1,11 +1,11 @@
 /**
- * The HTTPS listener: TLS, connections, and how to shut down without failing a caller.
+ * The HTTPS listener: TLS, connection handling, and a shutdown that fails no webhook call.
  *
- * Most failed calls to a webhook come from connections, not certificates. An API server sends its next review on an idle connection at any
- * moment, and does not repeat it when the connection turns out to be closed. So a connection is only ever closed by an answer that says so
- * (`Connection: close`): at the end of the process, and after a new certificate, because a busy connection would otherwise keep the old
- * certificate for ever. `server.close()` closes idle connections that callers may be about to use, and `closeIdleConnections()` on a live
- * server failed 18 % of all calls.
+ * Most failed calls to a webhook come from closed connections, not from certificates. An API server may send its next request on an idle
+ * connection at any moment, and does not retry if the connection turns out to be closed. So the listener closes a connection only with a
+ * response that says `Connection: close`. It does so at shutdown, and after a certificate change, because a busy connection would otherwise
+ * keep the old certificate for ever. Node's own methods are unsafe: `server.close()` closes idle connections that callers may be about to
+ * use, and `closeIdleConnections()` on a live server failed 18 % of all calls.
  */
 import { X509Certificate } from 'node:crypto';
 import { STATUS_CODES, type RequestListener, type ServerResponse } from 'node:http';
@@ -31,44 +31,63 @@ export interface HttpsOptions {
   readonly handler: RequestListener;
   readonly limits: ConnectionLimits;
   readonly metrics: WebhookMetrics;
-  /** Receives the `serving` condition. Omit it if readiness does not depend on this listener. */
+  /**
+   * The readiness state on which the listener sets the condition `serving`. Omit it if the replica's readiness does not depend on this
+   * listener.
+   */
   readonly readiness?: Pick<Readiness, 'set'>;
-  /** Builds the response body if no HTTP request could be parsed. Default: an AdmissionReview. */
+  /** Builds the body of the error response to input that is not a valid HTTP request. By default the body is an AdmissionReview. */
   readonly errorBody?: (httpStatus: number, message: string) => object;
-  /** The flag that sets the port, for error messages. Default: `--port`. */
+  /** The command-line flag that sets this listener's port, to be named in error messages. Default: `--port`. */
   readonly flag?: '--port' | '--read-port';
-  /** The CAs, as PEM, of which callers must show a certificate. Default: callers need none. */
+  /** The CAs, as PEM, that must have signed a caller's client certificate. If omitted, callers need no certificate. */
   readonly clientCaPem?: string;
-  /** Called with OpenSSL's code if a caller's certificate is missing or not accepted. */
+  /** Called with OpenSSL's error code if a caller's client certificate is missing or not accepted. */
   readonly onUnauthenticated?: (code: string) => void;
 }
 
 export interface DrainTimes {
-  /** The minimum time to keep accepting. Callers open new connections until this replica is removed from the Endpoints. */
+  /**
+   * The minimum time for which a stopping listener keeps accepting connections. Callers go on opening new connections until this replica is
+   * removed from the Service's Endpoints.
+   */
   readonly settleMs: number;
-  /** How long to wait for the last caller; remaining connections are then closed. API servers keep idle connections for 90 s. */
+  /**
+   * How long a stopping listener waits for its callers to disconnect, before it closes the remaining connections. API servers keep idle
+   * connections for 90 s.
+   */
   readonly graceMs: number;
 }
 
-/** An HTTPS server whose certificate can be replaced. It rejects all connections until the first `reload`. */
+/**
+ * An HTTPS server whose certificate can be replaced while it runs. It closes all new connections until `reload` has given it a first
+ * certificate.
+ */
 export class HttpsListener {
   readonly #options: HttpsOptions;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   /**
-   * The connections that use the current certificate, each with its pending response (the latest, if requests are pipelined). Do not use a
-   * Set of responses. A small Set that changes on each request is often reallocated, and the old copies keep responses alive into the old
-   * generation. That was a sixth of all allocated memory, and caused most major collections.
+   * The connections that use the current serving certificate, each with its pending response (the latest, if requests are pipelined). Do
+   * not replace this Map with a Set of responses. A small Set that changes on each request is often reallocated, and the old copies keep
+   * responses alive into V8's old generation. In measurements, that made up a sixth of all allocated memory, and caused most major garbage
+   * collections.
    */
   readonly #current = new Map<Socket, ServerResponse | null>();
-  /** SHA-256 of the leaf that is served now; null: there is none, and new connections are turned away. */
+  /** The SHA-256 fingerprint of the current serving certificate. Null if there is none; new connections are then closed at once. */
   #served: string | null = null;
   #tls: SecureContextOptions = {};
   #clientCaPem: string | undefined;
-  /** The connections that were open when the client CAs last changed. Some may not have finished their handshake. */
+  /**
+   * The connections that were open when the client CAs last changed. Those that were still in their handshake are verified against the old
+   * CAs, so they must not be kept alive.
+   */
   #peersOfOldCas = new Set<string>();
   readonly #closed = Promise.withResolvers<unknown>();
-  /** `settling` and `emptying` are the two phases of a drain: before and after `settleMs`. */
+  /**
+   * The listener's shutdown phase. While `settling`, it stays open even without connections. After `settleMs` it is `emptying`, and closes
+   * as soon as the last connection has ended.
+   */
   #phase: 'serving' | 'settling' | 'emptying' = 'serving';
 
   constructor(options: HttpsOptions) {
@@ -87,7 +106,7 @@ export class HttpsListener {
     handleProtocolErrors(server, options);
   }
 
-  /** @throws LockwardenError `ListenFailed` */
+  /** Starts listening, marks the replica as serving, and resolves to the actual port. @throws LockwardenError `ListenFailed` */
   async listen(port: number, host: string): Promise<number> {
     const actual = await listenOn(this.#server, port, host, this.#options.flag ?? '--port');
     this.#options.readiness?.set('serving', true);
@@ -95,7 +114,7 @@ export class HttpsListener {
   }
 
   /**
-   * Serves another certificate from the next handshake on; connections made before are closed with their next answer.
+   * Replaces the serving certificate for all new TLS handshakes. Each existing connection is closed after its next response.
    * @throws LockwardenError `CertificateInvalid`; the previous certificate stays in use
    */
   reload(certificate: ServedCertificate): void {
@@ -105,7 +124,10 @@ export class HttpsListener {
     this.#retireConnections();
   }
 
-  /** Replaces `clientCaPem` from the next handshake on. Connections made before are closed with their next answer. */
+  /**
+   * Replaces the CAs that verify client certificates, for all new TLS handshakes. Each existing connection is closed after its next
+   * response.
+   */
   trustClients(caPem: string): void {
     this.#server.setSecureContext({ ...this.#tls, ca: caPem });
     this.#clientCaPem = caPem;
@@ -114,8 +136,8 @@ export class HttpsListener {
   }
 
   /**
-   * Closes every new connection before its handshake, until the next `reload`. Used when no certificate may be served. For an API server,
-   * this fails the call just as an expired certificate would, and without delay.
+   * Stops serving the certificate: until the next `reload`, every new connection is closed before its handshake. Used when the replica has
+   * no certificate that it may serve. For an API server, the call then fails at once, just as with an expired certificate.
    */
   withhold(): void {
     this.#served = null;
@@ -123,8 +145,9 @@ export class HttpsListener {
   }
 
   /**
-   * Becomes unready, goes on accepting and answering, closes each connection with its next answer, and resolves when
-   * none is left or the grace period is over. A second call ends at once.
+   * Drains the listener at shutdown. The replica becomes unready but keeps accepting and answering requests, and each connection is closed
+   * after its next response. Resolves when no connection is left, or the grace period is over. A second call closes all connections at
+   * once.
    */
   async drain({ settleMs, graceMs }: DrainTimes): Promise<void> {
     this.#options.readiness?.set('serving', false, 'draining');
@@ -148,7 +171,8 @@ export class HttpsListener {
       });
     });
     this.#server.on('secureConnection', (socket) => {
-      // A connection gets its certificate when it is accepted, and a reload may happen during the handshake.
+      // A connection is kept alive only if it uses the current serving certificate. It got its certificate when it was accepted, and a
+      // reload may have happened during the handshake.
       if (this.#phase !== 'serving' || socket.getX509Certificate()?.fingerprint256 !== this.#served) return;
       if (this.#peersOfOldCas.delete(remoteAddressAndPortOf(socket))) return;
       this.#current.set(socket, null);
@@ -163,7 +187,7 @@ export class HttpsListener {
     });
   }
 
-  /** Closes each existing connection with its next answer, or after its pending answers if requests are pipelined. */
+  /** Marks all existing connections to be closed after their next response, or after their pending responses if requests are pipelined. */
   #retireConnections(): void {
     for (const response of this.#current.values()) if (response !== null) response.shouldKeepAlive = false;
     this.#current.clear();
@@ -204,7 +228,10 @@ function tlsOptions(certificate: ServedCertificate): SecureContextOptions {
   return options;
 }
 
-/** Answers input for which node:http emits no `request`, and counts failed handshakes. */
+/**
+ * Handles the input that never reaches the request handler of node:http, such as malformed HTTP or a CONNECT request. Also counts failed
+ * TLS handshakes.
+ */
 function handleProtocolErrors(server: Server, { metrics, errorBody, onUnauthenticated }: HttpsOptions): void {
   const reject = (socket: Duplex, status: number, message: string): void => {
     const body = JSON.stringify(errorBody?.(status, message) ?? errorResponse('', status, message));
@@ -219,7 +246,8 @@ function handleProtocolErrors(server: Server, { metrics, errorBody, onUnauthenti
   const established = new WeakSet<Duplex>();
   server.on('secureConnection', (socket) => established.add(socket));
   server.on('clientError', (error, socket: Duplex) => {
-    // Failed handshakes also emit this event, and no response can be written to them.
+    // Node emits `clientError` for failed TLS handshakes too. Those do not count as malformed requests, and no HTTP response can be written
+    // to them.
     if (established.has(socket)) metrics.malformed.inc({ cause: 'http' });
     if (!established.has(socket) || systemErrorCodeOf(error) === 'ECONNRESET' || !socket.writable)
       socket.destroy();
@@ -233,7 +261,7 @@ function handleProtocolErrors(server: Server, { metrics, errorBody, onUnauthenti
   server.on('checkExpectation', (request, response) => server.emit('request', request, response));
   server.on('tlsClientError', (error, socket) => {
     metrics.handshakeFailures.inc();
-    // Node sets `authorizationError` to a code, although its type says Error.
+    // Node sets the socket's `authorizationError` to an OpenSSL error code, which is a string, although its declared type is Error.
     const rejection: unknown = socket.authorizationError;
     const code = systemErrorCodeOf(error);
     if (typeof rejection === 'string') onUnauthenticated?.(rejection);

@@ -6,41 +6,45 @@ export type RequestLimits = Readonly<typeof requestLimits>;
 
 export const requestLimits = {
   bodyBytesMax: reviewBytesMax,
-  // LIMIT: an API server sends a review in one go and waits `timeoutSeconds` in all: 1 or 2 as lockwarden registers
-  // itself, 30 at the very most. Half a review after 5 s is a fault or an attack.
+  // LIMIT: the timeout for receiving a request body. An API server sends an AdmissionReview in one go, and waits `timeoutSeconds` for the
+  // whole call: 1 or 2 in lockwarden's configuration, and 30 at most. A body that is incomplete after 5 s is a fault or an attack.
   bodyTimeoutMs: 5_000,
-  // LIMIT: a judgement waits for facts and for a pod lookup, for up to 800 ms in all.
+  // LIMIT: the timeout of an admission decision. A decision may wait up to 800 ms in all for information from other replicas and for a pod
+  // lookup.
   judgeTimeoutMs: 1_000,
-  // LIMIT: all bodies being read or judged: three of the largest reviews, or four thousand usual ones. Further requests get 503 at once.
+  // LIMIT: the memory budget for all request bodies that are being read or checked. It fits three of the largest AdmissionReviews, or four
+  // thousand typical ones. Further requests get 503 at once.
   bytesInFlightMax: 64 * 1024 * 1024,
-  // How long the rest of a rejected body is read and discarded, so that the caller receives the answer.
+  // How long the rest of a rejected request body is read and discarded, so that the caller receives the error response instead of a
+  // connection reset.
   lingerMs: 1_000,
 };
 
-/** The timeouts of node:https, in milliseconds, and the number of connections. */
+/** The connection settings of an HTTPS listener: the timeouts of node:https, in milliseconds, and the maximum number of connections. */
 export type ConnectionLimits = ServerOptions & { readonly connectionsMax: number };
 
 /**
- * LIMIT: API servers keep idle connections for 90 s. Closing one while the API server sends fails a POST, which Go does not retry. So
- * lockwarden waits longer, and never closes first.
+ * LIMIT: the webhook's idle timeout exceeds the 90 s for which API servers keep idle connections, so that lockwarden never closes first.
+ * Closing a connection just as the API server sends on it fails the POST, which Go does not retry.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/net/http.go (SetTransportDefaults, http.DefaultTransport)
  */
 const idleTimeoutMs = 120_000;
 
 export const connectionLimits: ConnectionLimits = {
   keepAliveTimeout: idleTimeoutMs,
-  // LIMIT: as long as the idle timeout, because node:http applies these timeouts to connections that have sent nothing yet. Go may open a
-  // connection, send the request on another one, and keep the first for later. Slow headers gain an attacker nothing over an idle
-  // connection. Bodies have a shorter limit (`bodyTimeoutMs`).
+  // LIMIT: the header and request timeouts equal the idle timeout, because node:http also applies them to connections that have sent
+  // nothing yet. Go may open a connection, send the request on another one, and keep the first for later. Slow headers gain an attacker
+  // nothing over an idle connection. Bodies have a shorter limit (`bodyTimeoutMs`).
   // SOURCE: https://github.com/golang/go/blob/go1.26.0/src/net/http/transport.go (queueForDial)
   // SOURCE: https://github.com/nodejs/node/blob/v26.12.1/src/node_http_parser.cc (Initialize, ConnectionsList::Expired)
   headersTimeout: idleTimeoutMs,
   requestTimeout: idleTimeoutMs,
-  // LIMIT: a handshake is two round trips and a millisecond of work; API servers give up on it after 10 s.
+  // LIMIT: the timeout of a TLS handshake. A handshake needs only two round trips and a millisecond of work, and API servers give up on it
+  // after 10 s.
   handshakeTimeout: 10_000,
   connectionsCheckingInterval: 1_000,
-  // LIMIT: an API server handles 200 writes at a time by default, each with one call to a webhook; five of them make
-  // 1,000. A connection takes some 50 KiB.
+  // LIMIT: the maximum number of connections to the webhook. By default an API server handles 200 writes at a time, each with one webhook
+  // call, so five API servers need 1,000. A connection takes some 50 KiB.
   // SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/server/config.go (MaxMutatingRequestsInFlight)
   connectionsMax: 1_000,
 };

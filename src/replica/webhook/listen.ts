@@ -3,13 +3,15 @@ import { isIPv6, type AddressInfo, type Server } from 'node:net';
 import { LockwardenError, messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
 
 /**
- * Starts `server` on `host`:`port` (0 for any free port) and resolves with the port. `flag` is named in error messages.
+ * Starts `server` on `host`:`port` (0 for any free port), and resolves to the actual port. `flag` is the command-line flag that sets the
+ * port, for error messages.
  *
- * @throws LockwardenError `ListenFailed`, saying what to do, when the address cannot be bound
+ * @throws LockwardenError `ListenFailed`, with advice for the user, when the address cannot be bound
  */
 export async function listenOn(server: Server, port: number, host: string, flag: string): Promise<number> {
   try {
-    // Without a host, Node listens on `::` for both families, and falls back to 0.0.0.0 if the kernel has no IPv6.
+    // The host `::` is not passed to Node. Without a host, Node listens on `::` for both IPv4 and IPv6, and falls back to 0.0.0.0 if the
+    // kernel has no IPv6.
     await once(server.listen(host === '::' ? { port } : { port, host }), 'listening');
     return (server.address() as AddressInfo).port;
   } catch (cause) {

@@ -1,13 +1,17 @@
-/** The conditions that must hold before lockwarden may be called. */
+/** The conditions that must all hold before `/readyz` reports the replica as ready for webhook calls. */
 export type ReadinessCondition = 'certificate' | 'caches' | 'webhook' | 'serving';
 
 /**
- * States that `/readyz` shows, but that never make the process unready. A broken path from the API server affects all replicas. If they
- * became unready, the Service would lose its endpoints, and an easily fixed bundle or policy would become an outage.
+ * The checks that `/readyz` lists for information, but that never make the replica unready. Their failures, such as API servers that cannot
+ * reach the webhook, affect all replicas at once. If all became unready, the Service would lose its endpoints, and an easily fixed CA
+ * bundle or NetworkPolicy would become an outage.
  */
 export type InformationalReadyzCheck = 'election' | 'webhook' | 'canary' | 'watch' | 'suspension';
 
-/** The state of one condition; `why` is a clause that follows its name (`not registered: ...`). */
+/**
+ * The state of one readiness condition. `why` is the explanation that `/readyz` prints after the condition's name, such as `not registered:
+ * ...`.
+ */
 export interface ReadinessState {
   readonly name: ReadinessCondition;
   readonly ready: boolean;
@@ -20,12 +24,15 @@ export interface InformationalReadyzResult {
   readonly why: string;
 }
 
-/** lockwarden is ready when all conditions hold. Each is set by the component that is responsible for it. */
+/**
+ * The readiness of a replica, which is ready when all its conditions hold. Each condition is set by the component that is responsible for
+ * it.
+ */
 export class Readiness {
   readonly #states = new Map<ReadinessCondition, ReadinessState>();
   readonly #details = new Map<InformationalReadyzCheck, InformationalReadyzResult>();
 
-  /** @param conditions the required conditions, all false at first */
+  /** @param conditions the conditions that the replica's readiness requires. All of them start as false. */
   constructor(conditions: readonly ReadinessCondition[]) {
     for (const name of conditions) this.#states.set(name, { name, ready: false, why: 'not ready yet' });
   }
@@ -42,12 +49,12 @@ export class Readiness {
     return this.states().every((state) => state.ready);
   }
 
-  /** All conditions, in the order in which they were required. */
+  /** Returns the state of each readiness condition, in the order in which the constructor received them. */
   states(): readonly ReadinessState[] {
     return [...this.#states.values()];
   }
 
-  /** All details, in the order in which they were first reported. */
+  /** Returns the informational checks of `/readyz`, which do not affect readiness, in the order in which they were first reported. */
   details(): readonly InformationalReadyzResult[] {
     return [...this.#details.values()];
   }

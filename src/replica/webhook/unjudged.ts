@@ -1,6 +1,6 @@
 /**
- * Answers a write that could not be judged, as the lock's policy says. By default it is allowed with a warning. Deletions by the system are
- * always allowed.
+ * Builds the admission response for a write whose check has failed or timed out. The lock's policy decides the response; by default the
+ * write is allowed with a warning. Deletions by Kubernetes' own controllers, such as the garbage collector, are always allowed.
  */
 import { controlPlaneDeleterUsers } from '../../core/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
@@ -15,7 +15,10 @@ import {
 } from '../../enforcement/judge/response.ts';
 import type { AdmissionRequest } from '../../enforcement/judge/review.ts';
 
-/** The answer to a write that could not be checked. `why` is the cause of the failure, as a lower-case clause. Never throws. */
+/**
+ * Returns the admission response for a write that could not be checked. `why` is the cause of the failure, as a lower-case clause for the
+ * message. Never throws.
+ */
 export function responseForUncheckedWrite(
   request: AdmissionRequest,
   why: string,
@@ -41,7 +44,10 @@ export function responseForUncheckedWrite(
   }
 }
 
-/** A lock's settings, or null on an error: `settingsFor` may have caused the failure, so it may throw again. */
+/**
+ * Returns a lock's policy settings, or null if resolving them throws. `settingsFor` may be what made the check of the write fail, so it may
+ * throw again.
+ */
 function settingsOf(lock: LockRef, settingsFor: (lock: LockRef) => Settings | null): Settings | null {
   try {
     return settingsFor(lock);

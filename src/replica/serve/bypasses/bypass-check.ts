@@ -1,9 +1,10 @@
 /**
- * Reports bypasses: stored writes that ended a live lease, although no replica has allowed them. A deletion has no stamp, so a watch that
- * lags can make it seem earlier or later.
+ * Detects writes that bypassed the webhook: stored writes that ended an unexpired lease, although no replica has allowed them. A deletion
+ * has no managedFields timestamp, so a lagging watch can misdate it in either direction.
  *
- * Only one replica is asked about a write, so each publishes what it has allowed and what it has not (`stored/bypasses.ts`). The answer to
- * a patch has the lists of all. The first replica to claim a bypass there reports it.
+ * The API server asks only one replica about a write. So each replica lists, in a shared ConfigMap, the writes that it has allowed and
+ * those that it has not (`stored/bypasses.ts`). The response to its patch contains the lists of all replicas. The first replica to add a
+ * bypass to that ConfigMap also reports it.
  */
 import { abortAfter, repeatUntilAborted } from '../../../runtime/ports.ts';
 import { endsLeaseOfAnotherHolder } from '../../../core/decide.ts';
@@ -57,33 +58,51 @@ interface Options
   readonly report: WebhookBypassCallback;
 }
 
-/** The installation at one moment. A write is compared with the state at its own time, however late it is read. */
+/**
+ * Which locks the webhook covered at one moment, whether this replica was ready, and which replicas ran. A stored write is compared with
+ * the snapshots from its own time, however late the watch delivers it.
+ */
 interface Snapshot {
-  /** When the snapshot was taken, on the monotonic clock. */
+  /** When this snapshot of the webhook's state was taken, on the monotonic clock. */
   readonly at: number;
   readonly isReady: boolean;
   readonly covers: (lock: LockRef) => boolean;
   readonly replicas: readonly string[];
 }
 
-/** LIMIT: replicas and API servers learn of a new configuration, a new policy or a resume within a few seconds. */
+/**
+ * LIMIT: for this long after a change of the webhook configuration, a new policy or the end of a suspension, a write may skip the webhook
+ * without being reported. Replicas and API servers take a few seconds to learn of such a change.
+ */
 const settleMs = 10_000;
-/** LIMIT: three minutes of snapshots. A watch that shows nothing for 150 s is replaced by a list. */
+/**
+ * LIMIT: the snapshots of the webhook's state, one a second, are kept for three minutes. No watch event arrives later than that, because a
+ * watch that is silent for 150 s is replaced by a list.
+ */
 const snapshotsMax = 180;
-/** LIMIT: a deleted or damaged ConfigMap hides a bypass from `status` for about this long. */
+/**
+ * LIMIT: a replica rewrites its key in the ConfigMap of webhook bypasses this often. If the ConfigMap is deleted or damaged, `lockwarden
+ * status` misses a bypass for about this long.
+ */
 const repairMs = 10_000;
-/** LIMIT: the API server waits this long for an answer. */
+/** LIMIT: the webhook's timeout. The API server waits this long for the response to an admission request. */
 const callMs = 2_000;
-/** LIMIT: a tenant whose policy allows early takeovers can cause four writes a second. */
+/**
+ * LIMIT: an allowed write that looks like a theft is published to the other replicas within this time. So a tenant whose policy allows
+ * early takeovers can cause at most four ConfigMap writes a second.
+ */
 const urgentMs = 250;
-/** LIMIT: the whole shutdown has only a few seconds. */
+/** LIMIT: the timeout for the last ConfigMap write of a stopping replica. The whole shutdown has only a few seconds. */
 const lastWriteMs = 1_000;
 
 export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   readonly #lists: AllowedWritesComparer;
   readonly #stopping = new AbortController();
   #snapshots: readonly Snapshot[] = [];
-  /** Whether this replica has allowed a write that looks like a theft, and has not published it. The others would report it as a bypass. */
+  /**
+   * Whether this replica has allowed a write that looks like a theft, and has not yet told the other replicas. Unless they learn of it
+   * soon, they report that the write bypassed the webhook.
+   */
   #isUrgent = false;
 
   constructor(options: Options) {
@@ -103,7 +122,10 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     void repeatUntilAborted(() => this.#takeSnapshot(), 1_000, this.options.sleep, this.#stopping.signal);
   }
 
-  /** Publishes the last allowed writes, which the other replicas would otherwise doubt. */
+  /**
+   * Stops the check, and publishes the writes that this replica has allowed last. Otherwise the other replicas would suspect those writes
+   * of bypassing the webhook.
+   */
   override async stop(): Promise<void> {
     this.#stopping.abort();
     await super.stop();
@@ -117,7 +139,8 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     if (dryRun || isRoutine || decision.outcome === 'Deny' || this.#isTooLate(write, decision)) return;
     const { nowMs, isStandalone } = this.options;
     const key = lockWriteHashOf(lock, before, after);
-    // The API server has stored the write without waiting for this answer.
+    // The watch has shown this write before the webhook decided on it, so the API server stored it without waiting for the response. The
+    // write must not be listed as allowed.
     if (this.#lists.isOpen(key) && endsLeaseOfAnotherHolder(write, decision)) return;
     if (decision.violations[0]?.reason === 'ForeignRelease') this.#lists.markForeign(key);
     this.#lists.allowed(key, nowMs(), !isStandalone);
@@ -127,9 +150,12 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     this.wake();
   }
 
-  /** Checks a watch event before it is applied to the lock's memory. `state` is the object's last one if it `isDeleted`. */
+  /**
+   * Checks whether a watch event shows a write that may have bypassed the webhook. Call this before the event updates the replica's record
+   * of the lock. If `isDeleted` is true, `state` is the lock's last state.
+   */
   event(lock: LockRef, before: ObservedStoredLock | null, state: LockState, isDeleted: boolean): void {
-    // With a finalizer, the deletion is the write that begins it.
+    // If the lock has a finalizer, the write that sets its `deletionTimestamp` counts as the deletion.
     const isDeletion = isDeleted || (state.terminating && before?.state.terminating === false);
     const [after, arrival] = [isDeletion ? null : state, this.#arrival()];
     const ending =
@@ -153,14 +179,17 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     this.wake();
   }
 
-  /** The recent bypasses of a lock, whichever replica has reported them. Null while a write to it is being compared. */
+  /**
+   * Returns the recent writes to a lock that bypassed the webhook, whichever replica has reported them. Null while the replicas are still
+   * checking a write to that lock.
+   */
   recentOf(lock: string): readonly WriteThatBypassedWebhook[] | null {
     return this.#lists.recentOf(lock, this.options.clock.monotonicMs());
   }
 
   /**
-   * Whether another replica has let somebody other than the holder release the lock. Only the replica that reviewed a release knows who
-   * made it, and its report has arrived once `recentOf` no longer returns null.
+   * Whether another replica has allowed somebody other than the holder to release the lock. Only the replica that answered the admission
+   * request knows who sent it. That replica's report has arrived once `recentOf` returns a list instead of null.
    */
   wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
     return this.#lists.wasReleasedByStranger(lock, holder, atMs);
@@ -173,8 +202,8 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * Whether a review came too late to count, because this replica stood still and the write was stored long before. It still counts if the
-   * holder's pod made the write.
+   * Whether this replica was paused, and handled an admission request only after the API server had given up waiting and stored the write.
+   * Such a write does not count as allowed. Writes by the holder's own pod always count.
    */
   #isTooLate({ before, after, requester }: LockWrite, { expiry }: Decision): boolean {
     const { waitedMs, serverMs } = this.#arrival();
@@ -186,7 +215,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
       return false;
     const writtenMs =
       stamp === null ? lockRecordOf(after)?.renewTime?.at : subsecondManagedFieldsTimeMs(stamp, after);
-    // A deletion carries no time. Its review counts as late only if the lease has expired meanwhile.
+    // A deletion carries no timestamp. So its admission request counts as handled too late only if the lease has expired meanwhile.
     if (writtenMs == null) return expiry.verdict === 'expired';
     const isSuspect =
       expiry.verdict !== 'live' || (before !== null && isWriteByForeignFieldManager(before, after));
@@ -195,17 +224,21 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
 
   #takeSnapshot(): void {
     const { clock, readiness, sync, protection, roster } = this.options;
-    // A replica that starts does not know the configuration yet.
+    // A starting replica does not know the webhook configuration until its initial sync is done. Until then, it assumes that the webhook
+    // covers every lock.
     const installation = sync.isDone ? protection.installation : null;
     const covers = (lock: LockRef) =>
       !installation || (!installation.isSuspended && installation.failurePolicyFor(lock) !== null);
-    // A replica that cannot reach the API server may still be called by it.
+    // Replicas that have stopped reporting are included: a replica that cannot reach the API server may still receive its webhook calls.
     const replicas = [...roster.living(), ...roster.unheard()].map(({ name }) => name);
     const snapshot = { at: clock.monotonicMs(), isReady: readiness.ready, covers, replicas };
     this.#snapshots = [...this.#snapshots.slice(1 - snapshotsMax), snapshot];
   }
 
-  /** Whether the webhook configuration was missing or new at that time. A replica that stood still or was starting has no snapshot of it. */
+  /**
+   * Whether the webhook configuration did not exist yet at `atMs`, or had only just been created. The creationTimestamp decides this,
+   * because a replica that was paused or starting has no record of that moment.
+   */
   #wasOffAt(atMs: number): boolean {
     const { configuration } = this.options.webhookWriter;
     const createdMs = parseOptionalTimestampMs(configuration?.metadata?.creationTimestamp) ?? 0;
@@ -213,8 +246,8 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * The replicas that may have reviewed a write. Null if it may rightly have passed without a review, as a handover does while lockwarden
-   * starts.
+   * Returns the replicas that the API server may have asked about a write. Null if the write may legitimately have skipped the webhook, as
+   * an orderly handover does while lockwarden is starting.
    */
   #judgesOf(lock: LockRef, writtenAt: number, isForeign: boolean): readonly string[] | null {
     const first = this.#snapshots.findLastIndex(({ at }) => at <= writtenAt - settleMs);
@@ -223,7 +256,9 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     return isExpected ? [...new Set(since.flatMap(({ replicas }) => replicas))] : null;
   }
 
-  /** @throws KubeError */
+  /**
+   * Runs one round of comparing allowed writes with the other replicas, and resolves to the delay until the next round. @throws KubeError
+   */
   async #compare(signal: AbortSignal): Promise<number> {
     if (!(await this.#publish(signal))) return this.#lists.isBusy ? webhookBypassCheckIntervalMs : Infinity;
     if (this.#lists.hasClaims) await this.#publish(signal);
@@ -240,7 +275,9 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * Writes this replica's entry, and reports the bypasses that it finds. Resolves to false if there was nothing to write. @throws KubeError
+   * Writes this replica's lists of writes to the shared ConfigMap, compares them with the other replicas' lists, and reports the writes
+   * that no replica has allowed. Resolves to false if there was nothing to write.
+   * @throws KubeError
    */
   async #publish(signal: AbortSignal): Promise<boolean> {
     const own = this.#entry();

@@ -1,4 +1,7 @@
-/** Reports a bypass in the log, an Event, the metrics and the summary. */
+/**
+ * Reports a write that ended a lease without passing the webhook: in the log, in an Event, in the metrics, and in the ConfigMap that
+ * summarizes what replicas have seen.
+ */
 import { createHash } from 'node:crypto';
 import { parseLockRef } from '../../../core/lock.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
@@ -21,7 +24,7 @@ export function createWebhookBypassReporter(
   return (bypass, { uid, id }) => {
     const lock = parseLockRef(bypass.lock);
     metrics.protection.bypasses.inc({ kind: lock.kind });
-    // The keys are spelled out, so that the test of public interfaces sees them.
+    // The keys of the log line are listed one by one, so that the test that tracks lockwarden's public log fields finds them in the source.
     const { change, holder, newHolder, atMs, unconfirmedBy } = bypass;
     const fields = { lock: bypass.lock, change, holder, newHolder, atMs, unconfirmedBy };
     logger.warn({ ...fields, remedy: webhookBypassAdvice }, webhookBypassLogMessage);

@@ -1,4 +1,7 @@
-/** Reports the replica's view of its API servers in the log, the metrics and `/readyz`. */
+/**
+ * Reports the results of probing the API servers (whether they call the webhook, and whether their clocks agree) in the log, the metrics
+ * and `/readyz`.
+ */
 import { monotonicMs } from '../../../core/time.ts';
 import {
   provesWebhookIsNotWorking,
@@ -21,9 +24,12 @@ import {
   type ApiServerProbeState,
 } from './view.ts';
 
-/** LIMIT: an API server loads a new registration within a second, so early failures are normal. Well below the promised ten seconds. */
+/**
+ * LIMIT: failed probes are not logged for this long after the first probe, because an API server takes up to a second to load a new webhook
+ * configuration. The delay is well below the ten seconds within which a failure must be reported.
+ */
 const settleMs = 4_000;
-/** LIMIT: if the cause keeps changing, it is logged every half minute, not for every probe. */
+/** LIMIT: if webhook probes keep failing for changing reasons, a new reason is logged every half minute, and not for every probe. */
 const otherCauseMs = 30_000;
 
 type Options = PickDependencies<'logger' | 'metrics' | 'readiness'>;
@@ -33,7 +39,7 @@ export class ProbeResultReporter {
   #view = initialApiServerProbeState;
   #report = summarizeApiServerProbes(initialApiServerProbeState);
   #firstProbeAt = Infinity;
-  /** The last canary failure that was logged since an attempt last succeeded. */
+  /** The cause and time of the last failed webhook probe that was logged. Null again once a probe succeeds. */
   #logged: { readonly cause: string; readonly at: number } | null = null;
 
   constructor(options: Options) {
@@ -50,9 +56,9 @@ export class ProbeResultReporter {
   }
 
   /**
-   * Updates the log, the metrics and `/readyz` from a new view.
+   * Updates the log, the metrics and `/readyz` from the latest results of probing the API servers.
    *
-   * @param answer the sample that has led to `view`, if that was an answer
+   * @param answer the probe response that caused this update, if any
    */
   show(view: ApiServerProbeState, answer?: ApiServerProbeResponse): void {
     const { attempts } = this.#options.metrics.canary;
@@ -88,12 +94,13 @@ export class ProbeResultReporter {
     metrics.canary.proven.set(0);
     const remedy = canaryFailureAdviceByCause[cause];
     readiness.setDetail('canary', false, `not proven: ${cause}: ${remedy} (${printable(detail, 600)})`);
-    // Failures are normal until API servers have loaded the registration, except `notPossible`, which does not depend on that.
+    // Probes fail harmlessly until the API servers have loaded the webhook configuration, so early failures are not logged. The exception
+    // is `notPossible` (the probe could not be made at all), which does not depend on that configuration.
     const isEarly =
       this.#view.provenAt === -Infinity && cause !== 'notPossible' && at - this.#firstProbeAt < settleMs;
     if (isEarly || !this.#isNews(cause, at)) return;
     this.#logged = { cause, at };
-    // Only a warning if no probe was possible, because the webhook may still work.
+    // A probe that could not be made is logged as a warning and not as an error, because the webhook may still work.
     const level = provesWebhookIsNotWorking({ cause, detail }) ? 'error' : 'warn';
     logger[level]({ cause, remedy, detail }, 'canary not proven');
   }
@@ -101,7 +108,8 @@ export class ProbeResultReporter {
   #isNews(cause: CanaryCheckFailure['cause'], at: number): boolean {
     const last = this.#logged;
     if (last === null) return true;
-    // A fault often begins by cutting off a call, and only the next call shows what is wrong.
+    // If the last logged cause was the generic `callFailed`, a different cause is logged without delay. A fault often begins by cutting off
+    // a webhook call, and only the next call shows what is wrong.
     return last.cause !== cause && (last.cause === 'callFailed' || at - last.at >= otherCauseMs);
   }
 

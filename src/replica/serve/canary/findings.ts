@@ -1,6 +1,6 @@
 /**
- * Derives findings from a replica's view of its API servers: which call the webhook, whether their clocks differ, and whether the watch
- * lags. Pure.
+ * Pure functions that draw conclusions from a replica's probes of the API servers: which servers call the webhook, whether their clocks
+ * differ, and whether the replica's Lease watch lags.
  */
 import type { ApiServerHealthReport } from '../../../enforcement/stand-in/server-report.ts';
 import { clockSkewOf } from '../../probe/canary-path.ts';
@@ -13,11 +13,20 @@ import {
   type ApiServerProbeState,
 } from './view.ts';
 
-/** LIMIT: how long a successful canary attempt counts. As for the heartbeat, one late and one lost probe must not end that. */
+/**
+ * LIMIT: a successful probe counts for this long as proof that an API server calls the webhook. Four probe rounds are enough to survive one
+ * late and one lost probe, as lockwarden's heartbeat Lease does.
+ */
 export const successfulProbeValidityMs = 4 * probeRoundIntervalMs;
-/** LIMIT: a read may show a write before its watch event arrives. The watch counts as behind from the second tick after the read. */
+/**
+ * LIMIT: a direct read may show a write shortly before its watch event arrives. So the Lease watch counts as behind only if it still lacks
+ * the write two iterations of the probe loop after the read.
+ */
 const graceMs = 1.9 * probeLoopIntervalMs;
-/** LIMIT: this is enough time to move a watch that is behind to another API server. */
+/**
+ * LIMIT: a lagging Lease watch is reported to the other replicas and the CLI only after this time, which is enough to reconnect the watch
+ * to another API server.
+ */
 const staleMs = 6_000;
 
 export const apiServerAddressOrName = ({
@@ -27,7 +36,7 @@ export const apiServerAddressOrName = ({
 
 export function summarizeApiServerProbes(view: ApiServerProbeState): ApiServerHealthReport {
   const { servers, listed, spread, at } = view;
-  // Servers with one name can be counted only if they have addresses of their own.
+  // API servers that report the same name count as one server, unless they were reached at different addresses.
   const groups = [...Map.groupBy(servers, ({ name }) => name).values()].flatMap((group) => {
     const direct = group.filter(({ address }) => address !== null);
     return direct.length > 1 ? direct.map((each) => [each]) : [group];
@@ -46,22 +55,31 @@ export function summarizeApiServerProbes(view: ApiServerProbeState): ApiServerHe
   };
 }
 
-/** Whether the watch of Leases is behind what is stored. */
+/** Whether a direct read has shown a Lease version that the replica's watch has still not delivered after `forMs`. */
 export function isLeaseWatchBehindEtcd({ awaited, at }: ApiServerProbeState, forMs = graceMs): boolean {
   return awaited !== null && at - awaited.since >= forMs;
 }
 
-/** Whether `Date` headers disagree, and further probes must show if all clocks have stepped, or only one. */
+/**
+ * Whether the `Date` headers of API servers disagree, but clock skew is not confirmed yet. Further probes must show whether all clocks have
+ * jumped together, or only one.
+ */
 export function hasUnconfirmedClockSkew({ servers, spread, at }: ApiServerProbeState): boolean {
   const recent = servers.filter(({ answeredAt }) => at - answeredAt < 2 * probeRoundIntervalMs);
   return spread === null && clockSkewOf(recent.map(({ offsetMs }) => offsetMs)) !== null;
 }
 
-/** Whether some calls fail and others work, and further probes must show if an API server is to blame. */
+/**
+ * Whether webhook calls fail through one API server and succeed through another, but the failing server is not confirmed as the cause yet.
+ * Further probes must settle that.
+ */
 export const hasUnconfirmedApiServerFailure = (view: ApiServerProbeState): boolean =>
   view.servers.some(isApiServerSuspectedOfFailing) && apiServersReachingWebhook(view).length > 0;
 
-/** The name that all servers share, if none has an address of its own. Any new connection may then lead to a different server. */
+/**
+ * Returns the name that all known API servers report, if they share one name and none was reached at its own address; otherwise null. In
+ * that case the name does not tell which server a new connection has reached.
+ */
 export function nameSharedByAllApiServers({ servers }: ApiServerProbeState): string | null {
   const name = servers[0]?.name ?? null;
   return servers.every((each) => each.name === name && each.address === null) ? name : null;

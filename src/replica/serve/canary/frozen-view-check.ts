@@ -1,4 +1,7 @@
-/** While this replica leads, it asks the API servers which heartbeat their admission policies see, and notes frozen views in the heartbeat. */
+/**
+ * A task of the leading replica that detects API servers whose admission policies read Leases from a frozen informer cache. It asks each
+ * server which renewal of lockwarden's heartbeat Lease it sees, and records the outdated answers on that Lease.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { LeaderTask } from '../../../election/leader-task.ts';
 import type { Term } from '../../../election/term.ts';
@@ -25,11 +28,20 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'metrics' | 'n
   readonly canary: Pick<ApiServerProber, 'addresses'>;
 }
 
-/** LIMIT: each question is a rejected dry run, which API servers count. So they are asked often only while the finding may change. */
+/**
+ * LIMIT: the interval between checks for frozen Lease caches. Each check is a rejected dry run, which shows in the API servers' rejection
+ * metrics. So checks are frequent only while the result is uncertain.
+ */
 const gapMs = { inDoubt: 2_500, settled: 60_000 };
-/** LIMIT: a look at the keeper and the heartbeat costs no request. */
+/**
+ * LIMIT: the loop can look this often whether a check for frozen Lease caches is due, because looking reads only local state and costs no
+ * request.
+ */
 const tickMs = 500;
-/** The connections that the load balancer distributes in each round, beside one to each known address. `quiet`: all is well. */
+/**
+ * The number of connections that each check opens through the load balancer, in addition to one for each known API server address. `quiet`
+ * applies while no server is suspected of a stale Lease cache.
+ */
 const connections = { usual: 4, quiet: 2 };
 
 const remedy =
@@ -37,10 +49,16 @@ const remedy =
 
 export class FrozenLeaseViewDetector implements LeaderTask {
   readonly #options: Options;
-  /** The heartbeats that API servers were seen to have. Null unless this replica leads, and the stand-in can be asked. */
+  /**
+   * The evidence so far of API servers with stale Lease caches. Null unless this replica leads and the stand-in's admission policy, which
+   * answers the checks, is installed.
+   */
   #sightings: StaleLeaseCacheEvidence | null = null;
   #dueAt = -Infinity;
-  /** The frozen views that the heartbeat listed when the stand-in's keeper was last woken. */
+  /**
+   * The frozen Lease caches that were recorded on lockwarden's heartbeat Lease at the last look. When that list changes, the controller of
+   * the stand-in's admission policies is told to reconcile.
+   */
   #noted: readonly CachedHeartbeatRenewTime[] = [];
 
   constructor(options: Options) {
@@ -59,7 +77,7 @@ export class FrozenLeaseViewDetector implements LeaderTask {
   }
 
   wake(): void {
-    // Nothing to do: the next tick is soon enough.
+    // This task ignores wake-ups, because its loop runs every half second anyway.
   }
 
   async #tick(signal: AbortSignal): Promise<number> {
@@ -73,7 +91,8 @@ export class FrozenLeaseViewDetector implements LeaderTask {
     }
     const before = (this.#sightings ??= cacheEvidenceFromPreviousLeader(this.#noted));
     const at = clock.monotonicMs();
-    // While the heartbeat is not renewed, an API server with a frozen view of Leases looks like any other.
+    // The check is skipped while lockwarden's heartbeat Lease is not being renewed: a frozen cache then shows the same renewTime as a
+    // healthy cache.
     if (at < this.#dueAt || !isHeartbeatLive(record, nowMs())) return tickMs;
     const isQuiet = isLeaseCacheEvidenceStable(before) && before.suspects.length === 0;
     const seen = await this.#ask(isQuiet ? connections.quiet : connections.usual, signal);

@@ -1,11 +1,14 @@
-/** The single addresses of the API servers: the endpoints of the Service `kubernetes`. Many managed clusters list only a load balancer. */
+/**
+ * Finds the addresses of the individual API servers in the Endpoints of the Service `kubernetes`. Many managed clusters list only a load
+ * balancer there.
+ */
 import { isIP } from 'node:net';
 import type { Endpoints } from '../../../api-server/objects.ts';
 import { SingleObjectWatch } from '../../../api-server/observed-object.ts';
 import { endpoints } from '../../../api-server/resources.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 
-/** LIMIT: the largest control planes have five or seven. */
+/** LIMIT: a replica tracks at most this many API servers. The largest control planes have five or seven. */
 export const trackedApiServersMax = 16;
 
 export function watchApiServerEndpoints(
@@ -19,7 +22,10 @@ export function watchApiServerEndpoints(
   });
 }
 
-/** The addresses of the API servers, each as `IP:PORT`. A single address is omitted, because it leads where the Service does. */
+/**
+ * Returns the API server addresses in an Endpoints object, each as `IP:PORT`. The list is empty if there is only one address, because that
+ * leads to the same place as the Service.
+ */
 export function apiServerAddressesInEndpoints(listed: Endpoints | null): readonly string[] {
   const addresses = (listed?.subsets ?? []).flatMap((subset) => {
     const port = subset.ports?.[0]?.port;

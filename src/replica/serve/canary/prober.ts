@@ -1,6 +1,7 @@
 /**
- * Asks the API servers whether they call lockwarden, what time it is, and whether the watch of Leases is behind
- * (docs/decisions/0008-canary.md). Each answer changes the view as it arrives, so a slow server cannot delay the heartbeat.
+ * Probes each API server to learn whether it calls the webhook, what its clock says, and whether this replica's Lease watch is behind
+ * (docs/decisions/0008-canary.md). Each response is processed as it arrives. So a slow server cannot delay the renewal of lockwarden's
+ * heartbeat Lease, which keeps the stand-in inactive.
  */
 import { KubeError } from '../../../api-server/errors.ts';
 import type { Endpoints } from '../../../api-server/objects.ts';
@@ -64,21 +65,30 @@ interface Options extends PickDependencies<
   > | null;
 }
 
-/** LIMIT: the search for servers opens this many connections in each of the first rounds, and while a server is missing. */
+/**
+ * LIMIT: to discover the API servers behind a load balancer, the prober opens this many new connections in each of its first rounds, and in
+ * every round while a known server is missing.
+ */
 const fullSearch = { connections: 4, firstRounds: 3 };
 /**
- * LIMIT: the regular search for new servers. It opens two connections, because with one, a round-robin load balancer could send each
- * replica to the same server every time.
+ * LIMIT: how often the prober looks for new API servers behind the load balancer. Each search opens two connections, because with one, a
+ * round-robin load balancer could send each replica to the same server every time.
  */
 const regularSearch = { connections: 2, everyRounds: 5, everyRoundsWithOneName: 10 };
-/** LIMIT: the heartbeat is renewed in each round, so after this time a renewal is two seconds overdue. */
+/**
+ * LIMIT: if the watch shows no renewal of lockwarden's own Lease for this long, the Lease is read directly to see whether the watch is
+ * behind. The Lease is renewed in each probe round, so a renewal is two seconds overdue by then.
+ */
 const quietMs = probeRoundIntervalMs + 2 * probeLoopIntervalMs;
 /**
- * LIMIT: moving the watches to new connections costs two requests for each. If it does not help, all API servers may be in trouble, so the
- * gap doubles.
+ * LIMIT: the minimum time between two reconnections of all watches, which cost two requests for each watch. The time doubles if
+ * reconnecting does not help, because all API servers may be in trouble.
  */
 const moveGapMs = { first: 10_000, max: 80_000 };
-/** LIMIT: the watches are moved in every round at first, because a load balancer may lead back to the one server that lags. */
+/**
+ * LIMIT: while the Lease watch is behind, the first reconnections come in every probe round, without back-off. The load balancer may lead
+ * straight back to the one API server that lags.
+ */
 const quickMoves = 6;
 
 export class ApiServerProber {
@@ -96,7 +106,7 @@ export class ApiServerProber {
   #isRegistered = false;
   #isSynced = false;
   #readAt = -Infinity;
-  /** Since when all canary attempts have succeeded. */
+  /** The start of the current run of successful webhook probes, on the monotonic clock. Infinity after a failed probe. */
   #provenSince = Infinity;
   #lastMove = { at: -Infinity, gapMs: 0, count: 0 };
 
@@ -110,27 +120,30 @@ export class ApiServerProber {
     this.#loop = new Loop({ check, onError, sleep: options.sleep });
   }
 
-  /** The findings of this replica about the API servers, or those of another if they are worse. */
+  /** The report on the health of the API servers: this replica's own, or the one that another replica has published, whichever is worse. */
   get servers(): ApiServerHealthReport | null {
     return worseApiServerReportOf(this.#report, this.#options.heartbeat?.report ?? null);
   }
 
-  /** The addresses at which single API servers have answered. */
+  /** The addresses at which individual API servers have answered probes directly, without the load balancer. */
   get addresses(): readonly string[] {
     return this.#view.servers.flatMap(({ address }) => address ?? []);
   }
 
-  /** Whether the last canary attempt succeeded, and no API server is known to fail; null if no attempt could be made. */
+  /**
+   * Whether API servers are known to call the webhook: true if a recent probe succeeded and no server is known to fail. Null if no
+   * conclusive probe could be made recently.
+   */
   get isProven(): boolean | null {
     const outcome = this.#view.latest?.outcome;
     if (this.servers?.uncalled.length || (typeof outcome === 'object' && provesWebhookIsNotWorking(outcome)))
       return false;
-    // The last probe of a replica that has stood still may be very old.
+    // A successful probe counts only if it is recent. If this process was paused, its last probe may be very old.
     const isRecent = this.#options.clock.monotonicMs() - this.#view.provenAt < successfulProbeValidityMs;
     return (outcome === 'proven' && isRecent) || null;
   }
 
-  /** Starts probing. Until the webhook is registered, it asks the API servers only for the time. */
+  /** Starts the probe loop. Until the webhook is registered, the loop only asks the API servers for their time. */
   start(): void {
     void this.#options.sync.done.then(() => (this.#isSynced = true));
     void this.#options.webhookWriter.registered.then(() => {
@@ -148,7 +161,10 @@ export class ApiServerProber {
     for (const connection of this.#connections.values()) connection.close();
   }
 
-  /** This replica's report about the API servers. Null while none is proven to call the webhook; the heartbeat then expires by itself. */
+  /**
+   * This replica's own report on the health of the API servers. Null while no server is proven to call the webhook; lockwarden's heartbeat
+   * Lease then expires by itself, which activates the stand-in.
+   */
   get #report(): ApiServerHealthReport | null {
     const { at, provenAt, servers } = this.#view;
     return at - provenAt < successfulProbeValidityMs && servers.length > 0
@@ -171,7 +187,8 @@ export class ApiServerProber {
     const failure = typeof outcome === 'object' ? outcome : null;
     if (at < answeredAt + (failure?.retryAfterMs ?? 0)) return probeLoopIntervalMs;
     const round = (this.#ticks++ * probeLoopIntervalMs) / probeRoundIntervalMs;
-    // An API server that is in trouble gets no more probes than a healthy one.
+    // Extra probes between the regular rounds are skipped after throttling, a server error or a timeout, so that a struggling API server
+    // gets no more probes than a healthy one.
     const isInDoubt = failure === null ? heartbeat?.isInDoubt : failure.retryAfterMs === undefined;
     if (
       Number.isInteger(round) ||
@@ -188,8 +205,8 @@ export class ApiServerProber {
   }
 
   /**
-   * Probes each known API server. A connection on which a probe has failed is kept, so the finding does not depend on the load balancer's
-   * next choice.
+   * Probes each known API server on its own connection. A connection stays open after a failed probe, so that the next probe reaches the
+   * same server, and not whichever the load balancer picks.
    */
   #probeAll(): void {
     const { servers } = this.#view;
@@ -206,7 +223,7 @@ export class ApiServerProber {
       round % (nameSharedByAllApiServers(view) === null ? everyRounds : everyRoundsWithOneName) === 0;
     for (const address of view.listed.filter((each) => isDue || !listedBefore.includes(each)))
       if (!view.servers.some((each) => each.address === address)) this.#meet(this.#open(address));
-    // While no API server works, more connections would only add to their load.
+    // The search for further API servers pauses while no known server passes its probe. More connections would only add to their load.
     if (!Number.isInteger(round) || (round > 0 && apiServersReachingWebhook(view).length === 0)) return;
     const { count = 0, clockSkewMs = null } = this.#options.heartbeat?.report ?? {};
     const isMissing =
@@ -219,8 +236,8 @@ export class ApiServerProber {
   }
 
   /**
-   * Checks that the watch of Leases shows lockwarden's own renewals. An API server without etcd still sends bookmarks, so its watch looks
-   * healthy.
+   * Checks that the Lease watch is current, by whether it delivers the renewals of lockwarden's own Lease. Bookmarks prove nothing, because
+   * an API server that has lost etcd still sends them.
    */
   #checkWatch(name: string): void {
     const { at, shown } = this.#view;
@@ -248,7 +265,10 @@ export class ApiServerProber {
     else this.#meet(id);
   }
 
-  /** While one server fails, the first working server is probed again at once, to show that the others can call the webhook. */
+  /**
+   * Probes the API server behind one connection. While another server is failing, the first working server is probed repeatedly without a
+   * pause, to show that the fault lies with the failing server and not with the webhook.
+   */
   async #probeOn(id: number, connection: ApiServerProbeConnection): Promise<void> {
     const { controls, webhookWriter } = this.#options;
     for (let probes = 0; probes < passedProbesToRuleOutReplica; probes += 1) {
@@ -279,7 +299,8 @@ export class ApiServerProber {
     const isTimeKnown = !hasUnconfirmedClockSkew(this.#view);
     if (date !== null && isTimeKnown) serverTime.sampled(date);
     if (outcome === 'met') return;
-    // A watch whose connection hangs looks healthy for minutes. Probes show sooner that nothing gets through.
+    // The policy watch is marked as failing when probes get no response from any API server. A watch on a hanging connection looks healthy
+    // for minutes, so the probes reveal the outage sooner.
     if (date !== null) failures.worked('PolicyWatch');
     else if (at - this.#view.provenAt > successfulProbeValidityMs)
       failures.failed('PolicyWatch', 'no API server answers it');
@@ -295,7 +316,8 @@ export class ApiServerProber {
     if (isFailedWebhookCall(outcome)) heartbeat?.failed(sentAt);
     if (this.#view.latest === answer && ['allowed', 'untrusted'].includes(outcome.cause))
       webhookWriter.recheck();
-    // Each watch has its own connection, so any watch may be connected to the stalled server.
+    // If one API server hangs while others work, all watches are reconnected. Each watch has its own connection, so any of them may be
+    // connected to the hanging server.
     const othersWork = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
     if (outcome.isStalled === true && othersWork && !(typeof before === 'object' && before.isStalled))
       this.#moveWatches(`the API server ${apiServerAddressOrName(answer)} does not answer`);
@@ -317,7 +339,8 @@ export class ApiServerProber {
     this.#lastMove = { at, gapMs: isQuick ? probeRoundIntervalMs - 1 : gapMs, count };
     metrics.watch.moves.inc();
     logger.warn({ reason }, 'watches moved to new connections');
-    // A timeout turns off the memory of locks until the watch is back. So it is reported only if the watch is known to be behind.
+    // The watches are interrupted with a timeout error only if the Lease watch is known to be behind. After a timeout, the replica stops
+    // trusting its watched state of locks until the watch is back.
     client.reconnect?.(
       new KubeError(isLeaseWatchBehindEtcd(this.#view) ? 'timeout' : 'unreachable', reason, {
         reason: deliberateReconnectReason,
@@ -336,7 +359,10 @@ export class ApiServerProber {
     return this.#view.servers.some(({ connection }) => connection === id);
   }
 
-  /** Runs `work` on a connection. It does nothing if the connection is busy, because a second request would open another. */
+  /**
+   * Runs `work` on one of the probe connections. Does nothing if that connection is busy, because a concurrent request would open a second
+   * connection, perhaps to another API server.
+   */
   #use(id: number, work: (connection: ApiServerProbeConnection) => Promise<void>): void {
     const connection = this.#connections.get(id);
     if (connection === undefined || this.#busy.has(connection)) return;

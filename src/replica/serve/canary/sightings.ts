@@ -1,4 +1,7 @@
-/** Tells frozen views of Leases from views that only lag, by what API servers have said about the heartbeat in several rounds. Pure. */
+/**
+ * Pure functions that tell an API server whose Lease cache is frozen from one whose cache only lags. The evidence is which renewal of
+ * lockwarden's heartbeat Lease the servers' admission policies see, over several rounds of checks.
+ */
 import { parseTimestampMs } from '../../../core/locks/recorded-time.ts';
 import { isQuotedRenewTimeStale } from '../../../enforcement/cel/stale-view.ts';
 import {
@@ -8,15 +11,21 @@ import {
 import { heartbeatLeaseDurationSeconds } from '../../../enforcement/stand-in/heartbeat-record.ts';
 
 export interface LeaseCacheProbeRound {
-  /** When the API servers were asked, on the monotonic clock. */
+  /** When this round of checks for stale Lease caches began, on the monotonic clock. */
   readonly at: number;
-  /** The renew time of the stored heartbeat, before the API servers were asked. */
+  /**
+   * The renewTime that lockwarden's heartbeat Lease had before this round of checks. An API server that reports an earlier time has a stale
+   * cache.
+   */
   readonly stored: string;
-  /** The heartbeat that the API server sees, for each connection that has answered. */
+  /** The renewTime of lockwarden's heartbeat Lease in the API server's cache, for each connection that answered in this round. */
   readonly seen: readonly CachedHeartbeatRenewTime[];
 }
 
-/** An outdated heartbeat that some API server sees. `misses` counts the rounds since one last reported it. */
+/**
+ * An outdated renewTime of lockwarden's heartbeat Lease that some API server has reported from its cache. `misses` counts the rounds of
+ * checks since any server last reported this time.
+ */
 interface Suspect {
   readonly seen: CachedHeartbeatRenewTime;
   readonly since: number;
@@ -27,20 +36,38 @@ interface Suspect {
 
 export interface StaleLeaseCacheEvidence {
   readonly suspects: readonly Suspect[];
-  /** The number of rounds since the start, or since an API server last saw an outdated heartbeat that is not known to be frozen. */
+  /**
+   * The number of consecutive rounds of checks in which no API server reported a stale Lease cache, apart from caches that are already
+   * known to be frozen.
+   */
   readonly calmRounds: number;
 }
 
-/** LIMIT: with four connections in each round, a load balancer that chooses at random misses one of three servers once in 17,000 times. */
+/**
+ * LIMIT: a stale Lease cache is forgotten after this many rounds in which no API server reports it. With four connections in each round, a
+ * random load balancer misses one of three servers for that long once in 17,000 times.
+ */
 const roundsToForget = 6;
-/** LIMIT: the heartbeat changes every three seconds, so a view that only lags moves on within this time. */
+/**
+ * LIMIT: an API server's Lease cache counts as frozen only if it shows the same outdated renewal for this long. lockwarden renews its
+ * heartbeat Lease every three seconds, so a cache that merely lags changes within this time.
+ */
 const standstillMs = 5_000;
-/** LIMIT: an API server also quotes no heartbeat until it has loaded the stand-in's policy and listed the Leases. */
+/**
+ * LIMIT: an API server whose cache has no heartbeat Lease of lockwarden at all counts as frozen only after this longer time. A starting
+ * server gives the same answer until it has loaded the stand-in's admission policy and listed the Leases.
+ */
 const silenceMs = 15_000;
-/** LIMIT: two API servers that start one after the other may each quote no heartbeat once. */
+/**
+ * LIMIT: a Lease cache counts as frozen only after this many rounds with the same outdated answer. Two rounds are not enough, because two
+ * API servers that start one after the other may each answer once from an empty cache.
+ */
 const roundsToConfirm = 3;
 
-/** Starts from the frozen views that an earlier leader has found. They stay frozen until no API server has them any more. */
+/**
+ * Builds a new leader's initial evidence from the frozen Lease caches that the previous leader has recorded. They count as frozen until no
+ * API server reports them any more.
+ */
 export function cacheEvidenceFromPreviousLeader(
   views: readonly CachedHeartbeatRenewTime[],
 ): StaleLeaseCacheEvidence {
@@ -70,7 +97,7 @@ export function heartbeatsInFrozenLeaseViews({
   return suspects.flatMap(({ seen, isFrozen }) => (isFrozen ? [seen] : [])).slice(0, frozenLeaseViewsMax);
 }
 
-/** Whether further rounds are unlikely to change the finding soon. */
+/** Whether further checks are unlikely to change soon which API server caches count as frozen, so that the checks can slow down. */
 export function isLeaseCacheEvidenceStable({ suspects, calmRounds }: StaleLeaseCacheEvidence): boolean {
   return calmRounds >= roundsToForget && suspects.every(({ misses }) => misses === 0);
 }
@@ -84,7 +111,8 @@ function seenAgain(suspect: Suspect, at: number, stored: string): Suspect {
   const rounds = suspect.rounds + 1;
   const behindMs = (parseTimestampMs(stored) ?? 0) - (parseTimestampMs(seen ?? '') ?? -Infinity);
   const standsStill = rounds >= roundsToConfirm && at - since >= (seen === null ? silenceMs : standstillMs);
-  // A view that lags by less than the heartbeat's duration does not activate the stand-in, so it does no harm.
+  // A cache counts as frozen only if it is behind by at least the duration of lockwarden's heartbeat Lease. With a smaller lag that Lease
+  // does not look expired, so the stand-in is not activated by mistake.
   const isFrozen = suspect.isFrozen || (standsStill && behindMs >= heartbeatLeaseDurationSeconds * 1_000);
   return { ...suspect, rounds, misses: 0, isFrozen };
 }

@@ -1,8 +1,8 @@
 /**
- * A replica's view of its API servers, and the one function that changes it. Pure.
+ * The state that a replica builds from probing the API servers, and the one pure function that updates it.
  *
- * The view lists connections and not names, because some providers give all their API servers one name. Two connections count as one
- * server unless their names, their clocks or their outcomes differ.
+ * Servers are tracked by connection and not by name, because some providers give all their API servers the same name. Two connections count
+ * as one server unless their server names, clocks or probe results differ.
  */
 import type { ResourceVersion } from '../../../core/resource-version.ts';
 import { enclosingInterval, intersect, type Interval } from '../../../core/time.ts';
@@ -16,7 +16,7 @@ import {
 } from '../../probe/canary-path.ts';
 import { trackedApiServersMax } from './listed-servers.ts';
 
-/** An API server's answer to a canary attempt, or to a request for its name and time. All times are on the monotonic clock. */
+/** An API server's response to a webhook probe, or to a request for the server's name and time. All times are on the monotonic clock. */
 export interface ApiServerProbeResponse extends Pick<
   CanaryProbeResult,
   'address' | 'name' | 'offsetMs' | 'outcome'
@@ -27,7 +27,10 @@ export interface ApiServerProbeResponse extends Pick<
   readonly at: number;
 }
 
-/** An input that changes the view. `shown` and `stored` are versions of a Lease that lockwarden renews: in the watch, and in etcd. */
+/**
+ * An event that updates the probe state: a probe response, a tick of the loop, or a direct read of a Lease that lockwarden renews. `shown`
+ * is that Lease's resourceVersion in the watch, and `stored` is its resourceVersion in etcd.
+ */
 export type ProbeStateEvent =
   | ApiServerProbeResponse
   | {
@@ -39,22 +42,25 @@ export type ProbeStateEvent =
   | { readonly kind: 'read'; readonly at: number; readonly stored: ResourceVersion };
 
 export interface ProbedApiServer extends Pick<ApiServerProbeResponse, 'address' | 'name' | 'outcome'> {
-  /** The connection to this API server. Null if that now leads to another server. */
+  /** The id of the probe connection to this API server. Null if the connection has since turned out to lead to a different server. */
   readonly connection: number | null;
   readonly offsetMs: Interval;
-  /** The server's clock has had `offsetMs` from `offsetSince` until its last answer, at `answeredAt`. */
+  /**
+   * The period in which the API server's clock offset has stayed within `offsetMs`: from `offsetSince` until the server's last response, at
+   * `answeredAt`.
+   */
   readonly offsetSince: number;
   readonly answeredAt: number;
   readonly provenAt: number;
   /**
-   * `proofs` counts the server's successful probes in a row since any server began to fail. `workingSince` is the first one after its last
-   * failure.
+   * `proofs` counts the consecutive successful probes through this API server since any server began to fail. `workingSince` is the time of
+   * this server's first successful probe after its own last failure.
    */
   readonly proofs: number;
   readonly workingSince: number;
-  /** How often the server has failed to call the webhook since it last succeeded. */
+  /** How many times this API server has failed to call the webhook since its last successful call. */
   readonly failures: number;
-  /** Why the server does not call the webhook, once that is confirmed. */
+  /** Why this API server fails to call the webhook. Null until probes have confirmed that the fault lies with this server. */
   readonly blamed: CanaryCheckFailure['cause'] | null;
 }
 
@@ -62,25 +68,37 @@ export interface ApiServerProbeState {
   readonly at: number;
   readonly listed: readonly string[];
   readonly servers: readonly ProbedApiServer[];
-  /** The latest probe, apart from failures that concern only one API server. */
+  /**
+   * The most recent probe response that says something about the webhook as a whole. Failures that affect only one API server are skipped.
+   */
   readonly latest: ApiServerProbeResponse | null;
   readonly provenAt: number;
-  /** The offsets of all clocks and their difference, while that exceeds the tolerance. */
+  /**
+   * The clock skew between API servers: the range that covers all their clock offsets, and bounds on the largest difference. Null while the
+   * skew is within the tolerance for early takeovers.
+   */
   readonly spread: { readonly offsetMs: Interval; readonly skewMs: Interval } | null;
   readonly shown: { readonly version: ResourceVersion; readonly since: number };
-  /** A stored version that the watch has not shown yet. */
+  /**
+   * A resourceVersion of lockwarden's own Lease that a direct read has returned but the watch has not delivered yet, and since when. Null
+   * if the watch is current.
+   */
   readonly awaited: ApiServerProbeState['shown'] | null;
 }
 
 /**
- * LIMIT: a suspension must take effect within three seconds, so a round of three ticks is shorter. `Date` headers have whole seconds, so
- * probes at changing fractions of a second narrow the estimate of a server's clock.
+ * LIMIT: the probe loop ticks at this interval, and three ticks make one probe round. A round is shorter than the three seconds in which a
+ * suspension of lockwarden must take effect. The odd value puts probes at changing fractions of a second, which narrows the clock estimate
+ * from `Date` headers that have only whole seconds.
  */
 export const probeLoopIntervalMs = 937;
 export const probeRoundIntervalMs = 3 * probeLoopIntervalMs;
-/** LIMIT: 48 new connections look for a lost server. A load balancer that chooses at random among five misses it once in 45,000 times. */
+/**
+ * LIMIT: an API server that has not answered for twelve probe rounds is forgotten. By then 48 new connections have looked for it. With a
+ * random load balancer and five servers, all 48 miss it only once in 45,000 times.
+ */
 const forgetMs = 12 * probeRoundIntervalMs;
-/** LIMIT: NTP slews a clock by 500 ppm at most. */
+/** LIMIT: the maximum drift that is assumed between an API server's clock and the local clock. NTP slews a clock by 500 ppm at most. */
 const driftMax = 0.0005;
 
 export const initialApiServerProbeState: ApiServerProbeState = {
@@ -103,8 +121,8 @@ export function nextApiServerProbeState(
   if (sample.kind === 'answer') return withSpread(afterAnswer(view, sample));
   const { shown, awaited } = view;
   if (sample.kind === 'read') {
-    // Stop waiting for a version if a read shows an older one: the Lease was deleted, or etcd was restored, so the watch will never show
-    // it.
+    // Stop waiting for the watch to deliver a resourceVersion if a later read returns an older one. The Lease was deleted or etcd was
+    // restored, so the awaited version will never arrive.
     const kept =
       awaited !== null && sample.stored >= awaited.version ? awaited : { version: sample.stored, since: at };
     return { ...view, awaited: sample.stored > shown.version ? kept : null };
@@ -123,7 +141,7 @@ export function nextApiServerProbeState(
 export const isApiServerSuspectedOfFailing = ({ failures, blamed, connection }: ProbedApiServer): boolean =>
   failures > 0 && blamed === null && connection !== null;
 
-/** The servers that have called the webhook in the last round. */
+/** Returns the API servers that have successfully called the webhook in the last probe round. */
 export function apiServersReachingWebhook({ servers, at }: ApiServerProbeState): readonly ProbedApiServer[] {
   return servers.filter(
     ({ outcome, provenAt }) =>
@@ -168,7 +186,7 @@ function afterClock(
   if (offsetMs === null || name === null) return known;
   const untried = { provenAt: -Infinity, proofs: 0, workingSince: Infinity, failures: 0, blamed: null };
   const server = known ?? { connection, address, name, outcome, ...untried };
-  // A date that contradicts the earlier ones means that a clock has stepped.
+  // If the new `Date` header contradicts the earlier ones from this API server, a clock has jumped, and the offset estimate starts afresh.
   return (known && narrowed(known, offsetMs, at)) ?? { ...server, offsetMs, offsetSince: at, answeredAt: at };
 }
 
@@ -193,7 +211,8 @@ function afterOutcome(
   }
   if (!isFailedWebhookCall(outcome)) return { ...server, outcome };
   const failures = server.failures + 1;
-  // Successful probes that began after this one was sent may show only that an outage has ended.
+  // Another API server counts as working only if its successes began before this failed probe was sent. Later successes may only show that
+  // a general outage has ended.
   const othersWork = others.some(
     (each) => each.proofs >= passedProbesToRuleOutReplica && each.workingSince < sentAt,
   );
@@ -202,7 +221,10 @@ function afterOutcome(
   return { ...server, outcome, proofs: 0, workingSince: Infinity, failures, blamed };
 }
 
-/** Keeps one connection to each server: the one to its own address, or else the oldest. A failing one is never replaced by a working one. */
+/**
+ * Merges the connections that lead to the same API server. It keeps the connection to the server's own address, or else the oldest. A
+ * failing connection is never replaced by a working one.
+ */
 function merged(servers: readonly ProbedApiServer[]): readonly ProbedApiServer[] {
   const rank = ({ address, connection }: ProbedApiServer): number =>
     Number(address === null) + Number(connection === null);
@@ -224,14 +246,16 @@ function merged(servers: readonly ProbedApiServer[]): readonly ProbedApiServer[]
 
 function isTwin(kept: ProbedApiServer, other: ProbedApiServer): boolean {
   if (kept.name !== other.name) return false;
-  // A server whose connection was lost counts as failing until the new connection has its own result.
+  // A failing API server whose connection was lost stays on the list until a new connection to a server of that name has a probe result of
+  // its own.
   if (other.connection === null)
     return other.blamed === null || kept.blamed !== null || kept.outcome === 'proven';
   return clockSkewOf([kept.offsetMs, other.offsetMs]) === null && kept.failures > 0 === other.failures > 0;
 }
 
 function withSpread(view: ApiServerProbeState): ApiServerProbeState {
-  // All clocks may have stepped since an older answer. So such an answer can confirm a known difference, but cannot show a new one.
+  // Responses from before the latest clock jump can confirm a known skew, but cannot establish a new one. The clocks of all API servers may
+  // have jumped together since then.
   const lastStepAt = Math.max(...view.servers.map(({ offsetSince }) => offsetSince));
   const validFrom = view.spread === null ? lastStepAt + probeLoopIntervalMs / 2 : -Infinity;
   const offsets = view.servers.filter((each) => each.answeredAt > validFrom).map((each) => each.offsetMs);

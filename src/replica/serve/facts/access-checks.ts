@@ -1,6 +1,7 @@
 /**
- * Tries the requests that stop a theft in two steps: lookups of pods, and writes of shared facts. A quiet cluster needs neither, so without
- * these checks a missing permission or a full quota would first be noticed by a thief. They store nothing, and do not call the webhook.
+ * Periodically tests two permissions that are needed to stop a thief who first releases or deletes a lock: reading pods, and writing the
+ * ConfigMaps in which replicas share what they know about locks. A quiet cluster uses neither, so a missing permission or a full quota
+ * would otherwise show only during a theft. The tests store nothing, and do not call the webhook.
  */
 import type { KubeClient } from '../../../api-server/client.ts';
 import {
@@ -23,21 +24,27 @@ import {
 } from '../../../stored/fact-shard.ts';
 import type { PickDependencies } from '../context.ts';
 
-/** LIMIT: with one retry and two timeouts, a failure is known within 30 s. */
+/** LIMIT: the interval between permission checks. Including one retry and two timeouts, a failure is known within 30 s. */
 const intervalMs = 20_000;
 export const accessCheckRetryMs = 5_000;
 const timeoutMs = 2_000;
-/** LIMIT: only the lookup of a deleted pod needs a watch, so every third check tries one. */
+/** LIMIT: only every third permission check also opens a watch on pods, because only the lookup of a deleted pod needs a watch. */
 const watchEvery = 3;
 
-/** A pod and a namespace that do not exist. Only a permission for the whole cluster covers them. */
+/** The name of the nonexistent pod and namespace that the permission check reads. Only a cluster-wide permission covers that namespace. */
 const missingName = 'lockwarden-access-check';
 const missingPod = { ...pods, namespace: missingName, name: missingName };
 
-/** The name under which an access check reports, so that its success does not hide a failure of the task's real requests. */
+/**
+ * The key under which a permission check records its result, separately from the task's real requests. So a successful check does not hide
+ * a failure of those requests.
+ */
 export const accessCheckFailureKey = 'check';
 
-/** A loop that repeats `attempt`, and reports its outcome as that of `task`. */
+/**
+ * Creates a loop that runs the permission check `attempt` periodically, and records each result as a success or failure of the background
+ * task `task`.
+ */
 export function createAccessCheckLoop(
   { failures, sleep }: PickDependencies<'failures' | 'sleep'>,
   task: ReplicaTask,
@@ -70,7 +77,8 @@ export function createPodAccessCheckLoop(
       if (!isObjectNotFoundError(error)) throw error;
     });
     if (successes % watchEvery === 0) {
-      // Without a version, the API server may wait for seconds until its cache of pods is known to be fresh.
+      // The test watch uses resourceVersion 0. Without a version, the API server may wait for seconds until its pod cache is known to be
+      // fresh.
       const query = { watch: 'true', resourceVersion: '0', fieldSelector: `metadata.name=${missingName}` };
       (
         await client.stream({ method: 'GET', path: collectionPath(missingPod), query, timeoutMs, signal })
@@ -91,7 +99,10 @@ export function createPodAccessCheckLoop(
   );
 }
 
-/** Removes the made-up namespace from the error, so that nobody grants the permission only there. Real lookups would still fail. */
+/**
+ * Rethrows a Forbidden error without the made-up namespace of the permission check. Otherwise an administrator might grant the permission
+ * only in that namespace, and real pod lookups would still fail.
+ */
 function rethrowForCluster(error: unknown): never {
   if (!isKubeErrorOfKind(error, 'forbidden') || error.missing === null) throw error;
   throw new KubeError('forbidden', describeMissingPermission({ ...error.missing, namespace: null }), {
@@ -99,7 +110,11 @@ function rethrowForCluster(error: unknown): never {
   });
 }
 
-/** Creates one ConfigMap of facts and updates another, in dry runs. A quota or a role may allow only one of the two. @throws KubeError */
+/**
+ * Tests in dry runs that lockwarden may both create and update the ConfigMaps in which replicas share what they know about locks. A quota
+ * or a role may allow only one of the two.
+ * @throws KubeError
+ */
 export async function dryRunSharedLockFactsWrites(
   client: KubeClient,
   namespace: string,

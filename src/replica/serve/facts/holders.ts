@@ -1,6 +1,7 @@
 /**
- * Finds out which pod holds a lock, and as which user it writes. A replica knows both for the takeovers that it has judged, and reads the
- * other holders' pods in the background. A pod that no replica knew becomes a shared fact. The user is kept for the checks of policies.
+ * Finds out which pod holds a lock, and as which Kubernetes user that pod writes. A replica learns both from the admission request of a
+ * takeover. For all other holders, it reads the pod in the background. A newly found pod is shared with the other replicas, and the user is
+ * kept to check whether policies would reject the holder.
  */
 import { Backoff } from '../../../runtime/backoff.ts';
 import { isKubeErrorOfKind } from '../../../api-server/errors.ts';
@@ -28,24 +29,30 @@ import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 
 interface Known {
   readonly holder: string;
-  /** The user that the holder writes as. Null if its pod was not found. */
+  /** The Kubernetes user as which the lock's holder writes. Null if the holder's pod was not found. */
   readonly requester: Requester | null;
-  /** The uid of the pod that was known to hold the lock at the time, or empty. */
+  /** The UID of the pod that held the lock when the holder's user was cached. Empty if the pod was not known. */
   readonly podUid: string;
 }
 
-/** LIMIT: an entry takes about 500 bytes. */
+/** LIMIT: the users of at most this many lock holders are cached. Each takes about 500 bytes. */
 const knownMax = 10_000;
 /**
- * LIMIT: up to this many locks, the users of holders are looked up in advance. In a larger cluster, that happens only once a policy or a
- * fence asks for them.
+ * LIMIT: the Kubernetes user of a lock's holder is looked up in advance for up to this many locks. For further locks, it is looked up only
+ * when a policy or a fence needs it.
  */
 const inAdvanceMax = 1_000;
-/** LIMIT: at most 100 locks a second. A cluster with 300 elections takes three seconds, and one with 100,000 a quarter of an hour. */
+/**
+ * LIMIT: the pods of holders are looked up for at most 100 locks a second. A cluster with 300 elections takes three seconds, and one with
+ * 100,000 a quarter of an hour.
+ */
 const [batchMax, pauseMs] = [10, 100];
-/** LIMIT: checking this many locks in memory keeps reviews waiting for a few milliseconds. */
+/** LIMIT: one pass examines at most this many queued locks in memory, which blocks admission requests for only a few milliseconds. */
 const scanMax = 500;
-/** LIMIT: if another replica has judged the takeover, its fact has arrived by then. */
+/**
+ * LIMIT: the lookup of a new holder's pod is delayed by this long. If another replica has admitted the takeover, it has shared the pod's
+ * name by then, and no search is needed.
+ */
 const settleMs = 1_000;
 const taking: readonly Decision['transition'][] = ['create-held', 'acquire', 'takeover'];
 
@@ -54,13 +61,22 @@ type Options = PickDependencies<CommonDependencyKeys | 'memories' | 'ownNamespac
 export class HolderPodResolver extends Loop {
   readonly #options: Options;
   readonly #known = new Map<string, Known>();
-  /** The locks to look up, the earliest first. A lock is queued when its holder `isNew`, or when a policy or a fence needs its user. */
+  /**
+   * The locks whose holder's pod is to be looked up, the earliest due first. A lock is queued when it gets a new holder (`isNew`), or when
+   * a policy or a fence needs the holder's user.
+   */
   readonly #queue = new Map<string, { lock: LockRef; dueAt: number; isNew: boolean }>();
-  /** The expired locks, whose holders are looked up after their next renewal. */
+  /** The locks whose holder's pod is looked up only after the next renewal, usually because the lease has expired. */
   readonly #dormant = new Set<string>();
-  /** LIMIT: no verdict depends on a user, so users get five requests a second, however fast locks change hands. */
+  /**
+   * LIMIT: lookups of only a holder's Kubernetes user get five requests a second, however fast locks change hands. No admission decision
+   * depends on them.
+   */
   readonly #userLookups = new TokenBucket({ burst: inAdvanceMax, perSecond: 5 });
-  /** LIMIT: lookups go on within five seconds after a permission is granted. The loop's own back-off would end whenever no lock is due. */
+  /**
+   * LIMIT: failed pod lookups back off for at most five seconds, so they resume soon after a missing permission is granted. This back-off
+   * is separate from the loop's own, which would reset whenever no lookup is due.
+   */
   readonly #backoff = new Backoff({ capMs: 5_000 });
   #hasWarned = false;
 
@@ -84,7 +100,10 @@ export class HolderPodResolver extends Loop {
     if (holder !== null) this.#remember(lock, { holder, requester, podUid: requester.pod?.uid ?? '' });
   }
 
-  /** A lock's record and the user that holds it. Null if nobody does. If the user is not known, it is looked up for a later call. */
+  /**
+   * Returns a lock's leader-election record and the Kubernetes user of its holder, or null if the lock has no holder. An unknown user is
+   * looked up in the background, for a later call.
+   */
   holdingOf(lock: LockRef): LockRecordWithHolderUser | null {
     const record = lockRecordOf(this.#options.memories.memoryOf(lock).stored?.state ?? null);
     if (record?.holder == null) return null;
@@ -124,7 +143,7 @@ export class HolderPodResolver extends Loop {
     const { sync, clock } = this.#options;
     if (!sync.isDone) return Infinity;
     const lookups: Promise<void>[] = [];
-    // After a failure, one lookup must succeed before the others follow.
+    // After a failed pod lookup, only one lookup runs at a time, until one succeeds.
     const atOnce = this.#backoff.attempts === 0 ? batchMax : 1;
     const leftMin = this.#queue.size - scanMax;
     for (const [key, { lock, dueAt, isNew }] of this.#queue) {
@@ -136,13 +155,13 @@ export class HolderPodResolver extends Loop {
     const failure = (await Promise.allSettled(lookups)).find((each) => each.status === 'rejected');
     if (failure !== undefined) throw failure.reason;
     if (lookups.length > 0) this.#backoff.reset();
-    // `wake` must not cut this pause short.
+    // The pause between batches of lookups is a plain sleep, so that waking the loop cannot shorten it and exceed the rate limit.
     if (lookups.length > 0) await this.#options.sleep(pauseMs, signal);
     const [next] = this.#queue.values();
     return next === undefined ? Infinity : Math.max(1, next.dueAt - clock.monotonicMs());
   }
 
-  /** Looks up the holder's pod and user. Null if the lock needs no request. */
+  /** Starts looking up the pod and the Kubernetes user of a lock's holder. Returns null if no request to the API server is needed. */
   #lookUp(lock: LockRef, isNew: boolean, signal: AbortSignal): Promise<void> | null {
     const { client, memories, clock } = this.#options;
     const [at, holder] = [clock.monotonicMs(), memories.memoryOf(lock).stored?.holder ?? null];
@@ -153,7 +172,7 @@ export class HolderPodResolver extends Loop {
     if (unknown !== null) {
       const { verdict } = expiryOf(unknown.state, null, memories.serverTimeAt(at), 0);
       if (verdict !== 'expired') return this.#search(lock, unknown, signal);
-      // Most clusters have many abandoned locks, so an expired lock gets no request until it is renewed.
+      // Most clusters have many abandoned locks, so the holder's pod of an expired lock is not looked up until the lock is renewed.
       this.#dormant.add(describeLock(lock));
     }
     const isWanted = !isNew || (this.#known.size < inAdvanceMax && (pod.uid !== '' || unknown !== null));
@@ -163,7 +182,10 @@ export class HolderPodResolver extends Loop {
     );
   }
 
-  /** Tries each pod name that the holder's identity may contain. @throws KubeError, after it has queued the lock again */
+  /**
+   * Searches for the holder's pod by reading each pod whose name the holder identity may contain.
+   * @throws KubeError, after queueing the lock again
+   */
   async #search(lock: LockRef, stored: ObservedStoredLock, signal: AbortSignal): Promise<void> {
     const { client, memories } = this.#options;
     const tenancy = holderAcquireAndRenewTimesOf(stored.state);
@@ -188,7 +210,8 @@ export class HolderPodResolver extends Loop {
   #failed(error: unknown): void {
     const { logger } = this.#options;
     const fields = { reason: messageOf(error) };
-    // Other components report an outage.
+    // Only the first Forbidden error is logged as a warning. Other errors are logged at debug level, because other components already
+    // report an unreachable API server.
     if (this.#hasWarned || !isKubeErrorOfKind(error, 'forbidden'))
       logger.debug(fields, 'holder not looked up');
     else logger.warn(fields, 'pods cannot be read, so leaders that were there first are not fully protected');

@@ -1,4 +1,7 @@
-/** Reads the facts about one lock from their ConfigMap, for a review that must not rely on the watch (`core/second-pod.ts`). */
+/**
+ * Reads what replicas have shared about one lock directly from its ConfigMap. The webhook needs this before it rejects a second pod that
+ * uses the holder's identity, because a lagging watch is not good enough for that decision (`core/second-pod.ts`).
+ */
 import { admissionLookupDeadlineMs } from '../../../api-server/holder-processes.ts';
 import type { ConfigMap } from '../../../api-server/objects.ts';
 import { get } from '../../../api-server/requests.ts';
@@ -14,8 +17,8 @@ type Options = PickDependencies<'client' | 'clock' | 'memories' | 'sleep', 'name
 export class LockFactsConfigMapReader {
   readonly #options: Options;
   /**
-   * The pending reads, by the name of the ConfigMap. Reviews share a request, so a flood of them causes at most one for each ConfigMap at a
-   * time.
+   * The ConfigMap reads in flight, by ConfigMap name. Concurrent admission requests share a read, so even a flood of them causes only one
+   * read of each ConfigMap at a time.
    */
   readonly #inFlight = new Map<string, Promise<ConfigMap | null>>();
 
@@ -23,7 +26,10 @@ export class LockFactsConfigMapReader {
     this.#options = options;
   }
 
-  /** Reads the stored facts about a lock. Null if there is no answer in time. Never throws. */
+  /**
+   * Reads from the API server what replicas have shared about a lock, such as its holder's pod. Null if the read fails or misses the
+   * deadline. Never throws.
+   */
   read(lock: LockRef, deadlineMs = admissionLookupDeadlineMs): Promise<SharedLockFacts | null> {
     const answered = new AbortController();
     const overdue = this.#options.sleep(deadlineMs, answered.signal).then(() => null);
@@ -35,8 +41,8 @@ export class LockFactsConfigMapReader {
     const facts =
       lockFactsInConfigMap(await this.#shard(factsConfigMapNameOf(lock)), lock) ?? noSharedLockFacts;
     memories.addSharedFacts(lock, facts, clock.monotonicMs());
-    // The stored fact about the holder's pod was lost, as when somebody deletes the ConfigMap. Only this fact is written back, and until
-    // then no replica rejects a second pod with the holder's identity.
+    // The ConfigMap names a different holder pod than this replica knows, for example because somebody has deleted the ConfigMap. So the
+    // holder's pod, and nothing else, is published again. Until then no replica rejects a second pod with the holder's identity.
     if (holderPodInSharedFacts(memories.memoryOf(lock).known)?.uid !== holderPodInSharedFacts(facts)?.uid)
       memories.publishAgain(lock);
     return facts;

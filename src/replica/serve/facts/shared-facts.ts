@@ -1,8 +1,9 @@
 /**
- * Shares facts about locks between replicas, and across restarts, through ConfigMaps in lockwarden's namespace.
+ * Shares what each replica has learned about locks, such as the holder's pod or who deleted a lock, with the other replicas and across
+ * restarts. These "facts" are stored in ConfigMaps in lockwarden's namespace.
  *
- * Facts are written after the review is answered. A late or lost fact is simply unknown to other replicas, and
- * missing knowledge never causes a rejection. Anyone who may write ConfigMaps in the namespace is trusted.
+ * A fact is written after the admission request has been answered. If it is late or lost, other replicas simply do not know it, and missing
+ * knowledge never causes a rejection. Anyone who may write ConfigMaps in the namespace is trusted.
  */
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { mergeFacts, noSharedLockFacts, type SharedLockFacts } from '../../../core/shared-facts.ts';
@@ -44,49 +45,60 @@ import {
 import { LockFactsWriteScheduler } from './turns.ts';
 
 /**
- * LIMIT: with 100,000 locks a ConfigMap has 400 KiB, which the API server stores and every replica reads. Forty of those a second would
- * keep them all busy.
+ * LIMIT: even in a burst, a replica writes at most 2 MiB of shared lock state a second. With 100,000 locks each ConfigMap has 400 KiB, and
+ * forty such writes a second would keep the API server and all replicas busy.
  */
 const burstBytesPerMs = (2 * 1024 * 1024) / 1000;
 /**
- * LIMIT: at this rate, one replica fills 182 MiB of etcd's 2 GiB quota, if etcd keeps ten minutes of history. The burst is enough for
- * 10,000 changes of holder in a minute.
+ * LIMIT: the sustained byte rate for writing shared lock state. At this rate one replica fills 182 MiB of etcd's 2 GiB quota, if etcd keeps
+ * ten minutes of history. The burst allowance is enough for 10,000 changes of holder in a minute.
  */
 const bytesPerMs = (256 * 1024) / 1000;
 const burstMs = 128_000;
 /**
- * LIMIT: the queue of one ConfigMap. All queues together hold three times the 10,000 locks that may change holders in a minute. At a
- * kilobyte for each lock, that is 32 MiB.
+ * LIMIT: the maximum number of locks with queued updates for one ConfigMap. All queues together hold three times the 10,000 locks that may
+ * change holders in a minute. At a kilobyte for each lock, that is 32 MiB.
  */
 const batchMax = 512;
-/** LIMIT: the time for the last writes, out of the thirty seconds that Kubernetes gives a pod to stop. */
+/**
+ * LIMIT: a stopping replica has this long to write its queued lock state, out of the thirty seconds that Kubernetes gives a pod to stop.
+ */
 const flushMs = 1_500;
-/** LIMIT: some twenty times as long as a write of a ConfigMap takes. */
+/** LIMIT: the timeout of a request for a ConfigMap of shared lock state. It is some twenty times as long as a write usually takes. */
 const timeoutMs = 5_000;
-/** LIMIT: a full ConfigMap takes 30 ms to read. All 64 in one page would stop the replica for longer than a review may take. */
+/**
+ * LIMIT: the ConfigMaps of shared lock state are listed in pages of four. Parsing a full ConfigMap takes 30 ms, so all 64 in one page would
+ * block the replica for longer than an admission request may take.
+ */
 const pageObjects = 4;
 
 const notWrittenYet = 'shared facts not written yet';
 const cannotWrite =
   'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
 
-/** Queued facts about a lock. `since` is when the first of them was queued. */
+/**
+ * What this replica has learned about one lock and has yet to write to the shared ConfigMap. `since` is when the oldest part of it was
+ * queued.
+ */
 interface Queued extends LockWithSharedFacts {
   readonly since: MonotonicMs;
 }
 
-/** The queued facts for one ConfigMap, by lock. */
+/** The lock updates that wait to be written to one shared ConfigMap, by lock. */
 type Batch = Map<string, Queued>;
 
 interface Shard {
-  /** The resource version; empty if the ConfigMap does not exist. */
+  /** The ConfigMap's latest known resourceVersion. Empty if the ConfigMap does not exist. */
   version: string;
   lines: FactLinesByLock;
   marks?: LabelsAndAnnotations;
   broken: number;
-  /** The last version that the watch has shown. */
+  /** The ConfigMap's resourceVersion in the latest watch event. */
   watchedVersion: string;
-  /** The last write that the watch has not shown yet, and when its facts were queued. */
+  /**
+   * This replica's last write to the ConfigMap, until the watch delivers it: its resourceVersion, and when its updates were queued. Used
+   * for the metric of the sharing delay.
+   */
   written: { readonly version: string; readonly since: readonly MonotonicMs[] } | null;
 }
 
@@ -99,25 +111,27 @@ export class LockFactsConfigMapSyncer {
   readonly #options: Options;
   readonly #metrics: Options['metrics']['sharedFacts'];
   readonly #shards = new Map<string, Shard>();
-  /** Queued facts by ConfigMap name, oldest first. */
+  /** The lock updates that wait to be written, by ConfigMap name. The oldest batch comes first. */
   readonly #queue = new Map<string, Batch>();
   readonly #turns = new LockFactsWriteScheduler();
   readonly #watch: Watch<ConfigMap>;
   readonly #loop: Loop;
   readonly #accessCheck: Loop;
-  /** Aborted when `stop` has taken `flushMs`. */
+  /** Aborts the final ConfigMap writes of a shutdown when their time (`flushMs`) is up. */
   readonly #flushTimeout = new AbortController();
   #isStopped = false;
-  /** The ConfigMaps whose last write was rejected. Their facts stay queued, and do not hold up the others. */
+  /**
+   * The ConfigMaps whose last write the API server rejected. Their updates stay queued, without holding up writes to the other ConfigMaps.
+   */
   readonly #rejected = new Set<string>();
-  /** When one of the rejected ConfigMaps is tried again. */
+  /** The earliest time, on the monotonic clock, to retry a ConfigMap whose last write the API server rejected. */
   #retryAt = -Infinity;
-  /** The write in flight, so that its watch event is not taken for new facts. */
+  /** The ConfigMap write in flight. It is remembered so that its own watch event is not mistaken for news from another replica. */
   #sending: { readonly name: string; readonly lines: FactLinesByLock } | null = null;
-  /** The earliest time at which the byte rate limit allows the next write. */
+  /** The earliest time at which the byte rate limit allows the next ConfigMap write. */
   #nextWriteAt = -Infinity;
   #lastBytes = 0;
-  /** The last warning about writes, until one succeeds. */
+  /** The last logged warning about failing ConfigMap writes, kept so that it is not repeated. Null once writes succeed again. */
   #lastWarning: string | null = null;
 
   constructor(options: Options) {
@@ -136,7 +150,7 @@ export class LockFactsConfigMapSyncer {
       'FactWrites',
       (signal) => this.#tryWrites(signal),
       (error) => {
-        // Other components log an outage.
+        // Only a rejection of the dry-run write is logged here. Other components already log an unreachable API server.
         if (isPermanentRejection(error)) this.#warn(error);
       },
     );
@@ -148,7 +162,7 @@ export class LockFactsConfigMapSyncer {
     this.#accessCheck.start();
   }
 
-  /** Writes the queued facts, for at most `flushMs`, and stops. */
+  /** Writes the lock updates that are still queued, for at most `flushMs`, and stops the watch and the loops. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     const flushed = new AbortController();
@@ -162,7 +176,7 @@ export class LockFactsConfigMapSyncer {
     await Promise.all([timer, this.#watch.stop()]);
   }
 
-  /** Queues facts for the other replicas. Never waits, never throws. */
+  /** Queues what this replica has learned about a lock, to be shared with the other replicas. Never blocks, and never throws. */
   publish(lock: LockRef, all: SharedLockFacts): void {
     const { facts, dropped } = lockFactsThatFitLineFormat(all);
     this.#drop('size', dropped);
@@ -174,7 +188,7 @@ export class LockFactsConfigMapSyncer {
     }
   }
 
-  /** Queues facts for their ConfigMap. Returns false if its queue is full. */
+  /** Adds a lock's update to the write queue of the ConfigMap that stores the lock. Returns false if that queue is full. */
   #enqueue({ lock, facts, since }: Queued): boolean {
     const name = factsConfigMapNameOf(lock);
     const batch = this.#queue.get(name) ?? new Map<string, Queued>();
@@ -189,7 +203,10 @@ export class LockFactsConfigMapSyncer {
     return true;
   }
 
-  /** Writes the ConfigMap whose turn it is. */
+  /**
+   * One iteration of the write loop: writes the queued updates of the ConfigMap that the scheduler picks, and then pauses for the rate
+   * limits.
+   */
   async #check(signal: AbortSignal): Promise<number> {
     const { clock, failures } = this.#options;
     if (this.#queue.size === 0) {
@@ -203,7 +220,7 @@ export class LockFactsConfigMapSyncer {
     );
     if (next === undefined) return retryInMs;
     const [name, batch] = next;
-    // The batch is dequeued before the write, so that facts that arrive meanwhile start a new batch.
+    // The batch of lock updates is dequeued before it is written, so that updates that arrive during the write start a new batch.
     this.#queue.delete(name);
     try {
       await this.#write(name, batch);
@@ -218,7 +235,8 @@ export class LockFactsConfigMapSyncer {
   }
 
   async #tryWrites(signal: AbortSignal): Promise<void> {
-    // Real writes are backing off. They report their own failure, and an API server in trouble needs no further requests.
+    // The dry-run permission check is skipped while real writes are backing off. They report their own failure, and a struggling API server
+    // needs no further requests.
     if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
     await dryRunSharedLockFactsWrites(
       this.#options.client,
@@ -242,7 +260,10 @@ export class LockFactsConfigMapSyncer {
     this.#lastWarning = null;
   }
 
-  /** Queues the batch again, unless no later attempt can succeed. Rethrows an error that calls for a back-off. */
+  /**
+   * Handles a failed ConfigMap write. The batch of updates is queued again, unless it is too large ever to succeed. An error that calls for
+   * a back-off is rethrown.
+   */
   #notWritten(name: string, batch: Batch, error: unknown): void {
     const { clock, config, logger } = this.#options;
     if (error instanceof KubeError && (error.kind === 'too-large' || error.status === 413)) {
@@ -266,7 +287,8 @@ export class LockFactsConfigMapSyncer {
       async () => {
         if (isRaced) await this.#read(name);
         isRaced = true;
-        // etcd was restored from a backup. The batch is about writes that the restore undid.
+        // The ConfigMap's resourceVersion has gone backwards, so etcd was restored from a backup. The batch is dropped, because it
+        // describes writes that the restore undid.
         if (isOlderResourceVersion(this.#shards.get(name)?.version ?? known, known)) return;
         await this.#writeOnce(name, batch);
       },
@@ -354,7 +376,7 @@ export class LockFactsConfigMapSyncer {
     const drop = ({ name }: { readonly name: string }): void => void this.#shards.delete(name);
     return {
       restored: () => {
-        // The queued facts are about writes that the restore undid.
+        // etcd was restored from a backup, so the queued updates are dropped: they describe writes that the restore undid.
         this.#queue.clear();
         this.#shards.clear();
         this.#rejected.clear();
@@ -374,7 +396,7 @@ export class LockFactsConfigMapSyncer {
         const fields = { reason: error.message, namespace: config.namespace };
         if (!isLogged) logger.warn(fields, 'watch on shared facts interrupted');
         isLogged = true;
-        // Readiness does not wait for facts that cannot be listed.
+        // If the ConfigMaps of shared lock state cannot be listed, the replica becomes ready without them.
         sync.listed('SharedFacts');
       },
     };
@@ -397,11 +419,14 @@ export class LockFactsConfigMapSyncer {
     return shard;
   }
 
-  /** Measures the time until the local watch shows a fact. Other replicas see it then too, but their clocks cannot be compared. */
+  /**
+   * Records the metric of the sharing delay: the time from queueing a lock update until this replica's own watch delivers it. Other
+   * replicas receive it at about the same time, but their clocks cannot be compared with this one.
+   */
   #measureWindow(shard: Shard): void {
     const { clock } = this.#options;
     const { written, watchedVersion } = shard;
-    // The event of a write often comes before the answer to it.
+    // The delay is recorded once both the write's response and its watch event have arrived. The event often comes first.
     if (written === null || watchedVersion === '' || isOlderResourceVersion(watchedVersion, written.version))
       return;
     for (const since of written.since)

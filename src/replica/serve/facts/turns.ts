@@ -1,27 +1,37 @@
-/** The order and the pace of the writes of shared facts. Reviews wait for facts, so a busy namespace must not delay those of the others. */
+/**
+ * Decides the order and the pace of writes to the ConfigMaps in which replicas share what they know about locks. Admission requests may
+ * wait for those writes, so namespaces take turns, and a busy namespace cannot delay the rest.
+ */
 import type { LockWithSharedFacts } from '../../../stored/fact-shard.ts';
 
-/** LIMIT: 40 writes a second are less than the renewals of a hundred elections. */
+/** LIMIT: the pause between two ConfigMap writes. It allows 40 writes a second, which is less than the renewals of a hundred elections. */
 const gapMs = 25;
-/** LIMIT: after a quiet time, this many writes need no gap. More could not be stored within the time that a review waits for facts. */
+/**
+ * LIMIT: after a quiet period, this many ConfigMap writes may follow each other without a pause. More could not be stored anyway within the
+ * time that an admission request waits for them.
+ */
 const burstWrites = 32;
 
 type NamedBatch = readonly [name: string, batch: ReadonlyMap<string, LockWithSharedFacts>];
 
 export class LockFactsWriteScheduler {
-  /** For each namespace with queued facts, the number of the turn in which it was last served. */
+  /** The round-robin state: for each namespace with queued updates, the sequence number of the last ConfigMap write that served it. */
   #turns = new Map<string, number>();
   #turn = 0;
   #nextWriteAt = -Infinity;
 
-  /** Chooses the oldest batch of the namespace whose last turn was longest ago. `batches` begins with the oldest. */
+  /**
+   * Chooses the next batch of updates to write: the oldest batch of the namespace that was served longest ago. `batches` must be sorted
+   * oldest first.
+   */
   choose<Batch extends NamedBatch>(batches: readonly Batch[]): Batch | undefined {
     const turns = new Map<string, number>();
     let chosen: Batch | undefined;
     let earliest = Infinity;
     for (const batch of batches)
       for (const { lock } of batch[1].values()) {
-        // A namespace that joins comes after those that wait already, but before the one that has just had its turn.
+        // A namespace that is new in the queue ranks behind the namespaces that are already waiting, but ahead of the one that was served
+        // last.
         const turn = this.#turns.get(lock.namespace) ?? this.#turn - 0.5;
         turns.set(lock.namespace, turn);
         if (turn < earliest) [chosen, earliest] = [batch, turn];
@@ -32,7 +42,7 @@ export class LockFactsWriteScheduler {
     return chosen;
   }
 
-  /** Counts a write that lasted from `startedAt` to `at`, and returns the pause before the next one. */
+  /** Charges a ConfigMap write, which lasted from `startedAt` to `at`, to the rate limit. Returns the pause before the next write. */
   pauseMs(startedAt: number, at: number): number {
     this.#nextWriteAt =
       Math.max(this.#nextWriteAt, startedAt - burstWrites * gapMs) + (at - startedAt) + gapMs;

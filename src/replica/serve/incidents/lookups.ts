@@ -1,4 +1,7 @@
-/** The requests that a replica makes about a lock whose renewals have stopped. All of them only read. */
+/**
+ * The read-only requests with which a replica finds out why a lock's renewals have stopped: for the lock itself, the holder's pod, and the
+ * Lease of the pod's node.
+ */
 import { isObjectNotFoundError, isOutcomeUnknownError, KubeError } from '../../../api-server/errors.ts';
 import { listWithoutPaging } from '../../../api-server/list.ts';
 import type { LockRef, LockState } from '../../../core/lock.ts';
@@ -16,16 +19,22 @@ import type { PickDependencies } from '../context.ts';
 
 type Options = PickDependencies<'client' | 'nowMs' | 'sleep'>;
 
-/** LIMIT: client-go gives a request for its lock at least a second, and five by default. */
+/**
+ * LIMIT: the timeout of each diagnostic read. It is in the range that a leader has for a request on its lock: client-go allows at least a
+ * second, and five by default.
+ */
 const timeoutMs = 2_000;
-/** LIMIT: the API server replays past watch events at once. */
+/** LIMIT: a watch that replays a pod's past events is closed after this time. The API server sends past events at once. */
 const replayMs = 1_000;
-/** LIMIT: a pod counts as young for longer than the API server keeps the history of a watch. */
+/**
+ * LIMIT: a pod younger than this may have replaced a deleted pod of the same name, so the past watch events for that name are replayed. The
+ * API server's watch history does not reach back further.
+ */
 const youngMs = 300_000;
 
 type PodPlace = ObjectApiLocation<Pod> & { readonly namespace: string };
 
-/** The namespace and name of a pod that is given as `NAMESPACE/NAME`. */
+/** Parses `NAMESPACE/NAME` into a reference to a pod. */
 function placeOf(pod: string): PodPlace {
   const [namespace = '', name = ''] = pod.split('/');
   return { ...pods, namespace, name };
@@ -38,7 +47,7 @@ export class LockLossEvidenceReader {
     this.#options = options;
   }
 
-  /** Whether the API server and etcd answer a read. Null if the answer tells neither. */
+  /** Tests whether the API server and etcd respond, by reading one of lockwarden's own Leases. Null if the result is inconclusive. */
   async isServed(namespace: string, signal: AbortSignal): Promise<boolean | null> {
     try {
       await this.#get({ ...leases, namespace, name: 'lockwarden' }, signal);
@@ -50,7 +59,8 @@ export class LockLossEvidenceReader {
   }
 
   /**
-   * The stored state of a lock, read directly from the API server. It uses a list, because replicas may not get ConfigMaps.
+   * Reads a lock's current state directly from the API server. It uses a list with a field selector, because replicas have no permission to
+   * `get` ConfigMaps.
    * @throws KubeError
    */
   async stored({ kind, namespace, name }: LockRef, signal: AbortSignal): Promise<LockState | null> {
@@ -59,7 +69,11 @@ export class LockLossEvidenceReader {
     return object === undefined ? null : readLock(kind, object);
   }
 
-  /** The facts about a pod and its node since the lock had `version`. `node` is empty if it is not known. @throws KubeError */
+  /**
+   * Collects what has happened to a holder's pod and its node since the lock had the resourceVersion `version`. In the result, `node` is
+   * empty if the pod's node is not known.
+   * @throws KubeError
+   */
   async factsAbout(
     pod: string,
     version: string,
@@ -69,7 +83,8 @@ export class LockLossEvidenceReader {
     const seenMs = this.#options.nowMs();
     const found = await this.#get(place, signal);
     const facts = found === null ? [] : lifecycleFactsOfPod(found, seenMs);
-    // A StatefulSet replaces a pod with one of the same name, so a young pod may hide a deleted one.
+    // A StatefulSet replaces a pod with one of the same name. So if the pod is young, the holder may have been its deleted predecessor, and
+    // the past watch events are needed too.
     const isYoung = seenMs - Date.parse(found?.metadata?.creationTimestamp ?? '') < youngMs;
     const past = found === null || isYoung ? await this.#pastStates(place, version, signal) : [];
     const node = found?.spec?.nodeName ?? '';
@@ -83,14 +98,14 @@ export class LockLossEvidenceReader {
     return { facts: all, node };
   }
 
-  /** The node of a pod. Empty if the pod does not exist or has no node. @throws KubeError */
+  /** Reads the name of the node that a pod runs on. Empty if the pod does not exist or is not scheduled. @throws KubeError */
   async nodeOf(pod: string, signal: AbortSignal): Promise<string> {
     return (await this.#get(placeOf(pod), signal))?.spec?.nodeName ?? '';
   }
 
   /**
-   * A pod's states since `version`, replayed from a watch. The API server keeps that history for a minute or more. If it has less, the
-   * pod's end stays unknown.
+   * Returns the states that a pod went through after the resourceVersion `version`, by replaying a watch from there. The API server keeps
+   * that history for a minute or more. If the history is gone, it stays unknown how the pod ended.
    */
   async #pastStates(place: PodPlace, version: string, signal: AbortSignal): Promise<Pod[]> {
     const { client, sleep } = this.#options;
@@ -112,7 +127,7 @@ export class LockLossEvidenceReader {
     return states;
   }
 
-  /** Reads an object. Null if it does not exist. */
+  /** Reads an object from the API server, with a short timeout. Null if the object does not exist. */
   async #get<T>(place: ObjectApiLocation<T>, signal: AbortSignal): Promise<T | null> {
     try {
       return await getOrThrow(this.#options.client, place, { timeoutMs, signal });

@@ -1,9 +1,9 @@
 /**
- * Keeps the evidence of lost locks that would be gone by the morning. If the tracker shows that renewals have stopped, it
- * samples the API server and the other leaders, reads the holder's pod, and reports the incident once its cause is settled.
+ * Finds out why a leader lost its lock while the evidence still exists. When a lock's renewals stop, it measures the API server's latency,
+ * checks whether other leaders are late too, and reads the holder's pod. It reports the loss once the cause is clear.
  *
- * INVARIANT: while all renewals come in time, it makes no request. Otherwise its requests have a fixed rate, however many locks are lost, and
- * pause while the API server is overloaded.
+ * INVARIANT: while all renewals are on time, it makes no requests. Otherwise its request rate is bounded, however many locks are lost, and
+ * it pauses while the API server is overloaded.
  */
 import { Backoff } from '../../../runtime/backoff.ts';
 import { isTransientError, KubeError } from '../../../api-server/errors.ts';
@@ -54,47 +54,66 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs' | 'own
   readonly bypasses: Pick<WebhookBypassMonitor, 'recentOf' | 'wasReleasedByStranger'>;
 }
 
-/** Whether any renewal is late for an unknown reason, and if so, whether its holder may still be trying to renew. */
+/**
+ * Whether any lock's renewal is late for an unknown reason. `inLease`: the holder may still be trying to renew. `afterLease`: the holder
+ * must have given up by now.
+ */
 type Lateness = 'none' | 'inLease' | 'afterLease';
 
 const tickMs = 1_000;
 /**
- * LIMIT: the API server is sampled for this long after a late renewal, which is longer than the usual renew deadlines. A lease may be
- * hours.
+ * LIMIT: after a renewal becomes late, the API server's latency is measured for at most this long. That exceeds the usual renew deadlines.
+ * The lease duration is no useful bound, because it may be hours.
  */
 const sampledMaxMs = 120_000;
-/** LIMIT: if another lock was written this recently, the API server works and need not be asked. */
+/**
+ * LIMIT: if the watch has shown a write to any lock this recently, the API server evidently works, and no request is needed to test that.
+ */
 const quietMs = 1_000;
 /**
- * LIMIT: a lookup for one lost lock takes at most seven requests. At this rate, the leaders of a lost node take seconds, and those of a
- * zone minutes.
+ * LIMIT: the rate at which lost locks are investigated. One investigation step takes at most seven requests. At this rate, the leaders of a
+ * failed node are covered in seconds, and those of a zone in minutes.
  */
 const lookRate: RateLimit = { burst: 50, perSecond: 5 };
 const looksAtOnce = 8;
-/** LIMIT: a silent node counts as lost after 24 s, and is looked at every few seconds until then. */
+/**
+ * LIMIT: a lost lock is examined every three seconds, up to twelve times. That covers the 24 s after which a node that does not renew its
+ * Lease counts as failed.
+ */
 const [lookEveryMs, looksMax] = [3_000, 12];
-/** LIMIT: a watch that lags makes every lock look lost, and may do so for long. */
+/**
+ * LIMIT: if direct reads keep failing to confirm that a lock is lost, it is read again only once a minute. A lagging watch makes every lock
+ * look lost, and may lag for a long time.
+ */
 const unconfirmedEveryMs = 60_000;
-/** LIMIT: about 1 KiB each, and as many as the locks of a large cluster. */
+/** LIMIT: at most this many lost locks are under investigation at once, as many as a large cluster has locks. Each takes about 1 KiB. */
 const casesMax = 20_000;
-/** LIMIT: classifying this many lost locks takes a few milliseconds, so that reviews do not wait. */
+/**
+ * LIMIT: at most this many lost locks are classified in each pass. That takes a few milliseconds, so admission requests are not held up.
+ */
 const casesPerTick = 200;
-/** LIMIT: an uninstalled program leaves its lock behind, which looks like a pod that was not replaced. It must not alert for ever. */
+/**
+ * LIMIT: a lost lock counts in the metric of leaderless locks for at most a day, or an hour if the holder's pod was deleted. An uninstalled
+ * program leaves its lock behind, and that must not fire an alert for ever.
+ */
 const [leaderlessMaxMs, afterDeletionMaxMs] = [86_400_000, 3_600_000];
 
-/** LIMIT: a pod that releases a lock after a short time, and keeps running, may have used it as a mutex. That must not alert. */
+/**
+ * LIMIT: a pod that releases a lock after holding it for less than this time, and keeps running, may have used the lock as a mutex. Such a
+ * lock does not count as leaderless, so that no alert fires.
+ */
 const mutexMaxMs = 600_000;
 
 export class LockLossInvestigator extends Loop {
   readonly #options: Options;
   readonly #lookups: LockLossEvidenceReader;
   readonly #surroundings: ControlPlaneSampler;
-  /** The lost locks that are not reported yet, the longest waiting first. */
+  /** The lost locks that are still being investigated and are not reported yet. The lock that has waited longest comes first. */
   readonly #cases = new Set<LockLossInvestigation>();
   readonly #contact: ApiServerAvailability;
   readonly #looks = new TokenBucket(lookRate);
   readonly #backoff = new Backoff({ baseMs: lookEveryMs, capMs: 30_000 });
-  /** No lookup begins before this time, on the monotonic clock. */
+  /** After a sign of API server overload, no diagnostic read begins before this time, on the monotonic clock. */
   #pausedUntil = -Infinity;
 
   constructor(options: Options) {
@@ -127,7 +146,8 @@ export class LockLossInvestigator extends Loop {
     if (leads === null && tracked.term !== null) return;
     const { vacancy = null, rejections = [], foreignEnd = null } = tracked.trouble ?? {};
     if (vacancy !== null) this.#cases.delete(vacancy);
-    // A watch that lags may have yet to show the write that was reviewed.
+    // The note that a non-holder was allowed to release or delete the lock is kept if the watch has not delivered that write yet. The watch
+    // may lag behind the admission request.
     const isAhead =
       tracked.term !== null && (foreignEnd?.version ?? 0) >= (tracked.latest?.version ?? Infinity);
     tracked.trouble = isAhead ? { rejections: [], foreignEnd, vacancy: null } : null;
@@ -139,7 +159,9 @@ export class LockLossInvestigator extends Loop {
     else this.#options.reporter.recovered(withPod(loss));
   }
 
-  /** Notes a violation that this replica has logged, as evidence for a later incident. */
+  /**
+   * Remembers a rule violation on a lock that this replica has logged. If the lock's leader is lost later, the violation may explain why.
+   */
   refused(record: LoggedViolatingWrite): void {
     const tracked = this.#options.renewals.get(parseLockRef(lockNameInLogRecord(record)));
     const facts = failedRequestsFromRejection(record);
@@ -148,7 +170,10 @@ export class LockLossInvestigator extends Loop {
     trouble.rejections = [...trouble.rejections.slice(0, 2), ...facts];
   }
 
-  /** Notes an allowed release or deletion by somebody other than the holder, as evidence for a later incident. */
+  /**
+   * Remembers that the webhook has allowed somebody other than the holder to release or delete a lock. If the lock's leader is lost later,
+   * that write may explain why.
+   */
   decided({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
     const by = first === undefined ? null : foreignReleaserOrDeleterKind({ ...first, dryRun });
     if (by === null || before === null) return;
@@ -188,7 +213,8 @@ export class LockLossInvestigator extends Loop {
       const areBypassesKnown = this.#addBypasses(each);
       const causes = causesOfLockLoss(this.#circumstancesOf(each));
       const isTaken = loss.next !== null;
-      // A release that no replica has judged may be a theft.
+      // A release is not reported as orderly until the replicas have checked that it passed the webhook. A release that bypassed the
+      // webhook may be a theft.
       if (causes[0] === 'Released' && !areBypassesKnown) each.dueMs = startMs + tickMs;
       else if (isTaken && causes[0] === 'Released') this.#report(each);
       else if (looks.length < looksNow && this.#looks.take(at)) looks.push(this.#lookUp(each, signal));
@@ -200,8 +226,8 @@ export class LockLossInvestigator extends Loop {
   }
 
   /**
-   * Marks a release as foreign if another replica has reviewed it as such. In a watch, a release by another pod of the holder's program
-   * looks like the holder's own.
+   * Marks a lock's release as made by a non-holder, if the replica that answered the admission request says so. In a watch, a release by
+   * another pod of the same program looks like the holder's own.
    */
   #withReleaser(loss: LockLoss): LockLoss {
     const { lock, ending, holder, releasedMs } = loss;
@@ -210,7 +236,10 @@ export class LockLossInvestigator extends Loop {
     return isForeign ? { ...loss, ending: 'freed', releaser: 'stranger' } : loss;
   }
 
-  /** Adds the lock's bypasses to the evidence. Returns false while the replicas are still checking whether a write bypassed them. */
+  /**
+   * Adds the writes that bypassed the webhook to the evidence about a lost lock. Returns false while the replicas are still checking a
+   * write to that lock.
+   */
   #addBypasses(open: LockLossInvestigation): boolean {
     const facts = this.#options.bypasses
       .recentOf(open.loss.lock)
@@ -219,7 +248,10 @@ export class LockLossInvestigator extends Loop {
     return facts !== undefined;
   }
 
-  /** The result of a lookup, or null if the API server fails it. If that may be from overload, all lookups pause. */
+  /**
+   * Awaits a diagnostic read, and returns null if the request fails. If the error suggests that the API server is overloaded, all
+   * diagnostic reads pause.
+   */
   async #orNull<Found>(lookup: Promise<Found>): Promise<Found | null> {
     try {
       return await lookup;
@@ -253,7 +285,8 @@ export class LockLossInvestigator extends Loop {
       if (term.release !== null || term.renewals === 0 || silentMs > 2 * term.leaseMs) continue;
       const isLate = silentMs > lateRenewalThresholdMs(term);
       peers[isLate ? 'late' : 'onTime'] += 1;
-      // Keep one pod more than is looked up, because the list includes the holder whose loss is being explained.
+      // The list of pods with late renewals keeps one pod more than will be looked up, because it also includes the pod whose lost lock is
+      // being explained.
       if (!isLate || peers.latePods.length > lateLeaderPodLookupsMax) continue;
       const lock = describeLock(ref);
       peers.latePods.push({
@@ -264,7 +297,9 @@ export class LockLossInvestigator extends Loop {
     return peers;
   }
 
-  /** Starts looking for the cause of each lock that has expired or is free. */
+  /**
+   * Opens an investigation for each lock that has expired or was released, and has no new holder. Also returns whether any renewal is late.
+   */
   async #findVacancies(signal: AbortSignal): Promise<Lateness> {
     const nowMs = this.#options.nowMs();
     const found = new Set<Lateness>();
@@ -279,11 +314,12 @@ export class LockLossInvestigator extends Loop {
 
   #findVacancy(tracked: TrackedLock, nowMs: number): Lateness {
     const { lock, term, trouble, latest } = tracked;
-    // The lock may have changed during a pause of this pass.
+    // The lock's state is checked again, because the scan yields to other work, and the lock may have changed meanwhile.
     if (term === null || latest === null || term.renewals === 0) return 'none';
     if (trouble?.vacancy?.countsUntilMs != null) return 'none';
     const renewed = tracked.renewed ?? latest;
-    // A stamp from an API server whose clock was behind makes a renewal look older than the watch has seen it.
+    // The lease must also have expired by the time since the watch delivered the last renewal. The managedFields timestamp alone makes the
+    // renewal look too old if the API server's clock was behind.
     const seenMs =
       renewed.stampedAt === null ? Infinity : this.#options.clock.monotonicMs() - renewed.since.max;
     const mayBeVacant = trouble?.vacancy == null && (term.release !== null || seenMs >= term.leaseMs);
@@ -326,7 +362,10 @@ export class LockLossInvestigator extends Loop {
       this.#report(open);
   }
 
-  /** Whether the lock really has no leader. A watch that lags shows healthy leaders as silent. */
+  /**
+   * Confirms with a direct read that a lock really has no leader. A lagging watch makes healthy leaders look as if they had stopped
+   * renewing.
+   */
   async #confirm(open: LockLossInvestigation, signal: AbortSignal): Promise<boolean> {
     const { lock, term, latest } = open.tracked;
     if (term === null || latest === null) return false;
@@ -353,7 +392,10 @@ export class LockLossInvestigator extends Loop {
     return new DiagnosisFactIndex(this.#factsOf(open)).circumstancesOf(open.loss);
   }
 
-  /** A newer lock in the same namespace that the workload holds instead of the vacant one, as after a renaming. */
+  /**
+   * Looks for a newer lock in the same namespace that the workload holds instead of the leaderless lock. That happens when a rollout
+   * renames the lock.
+   */
   #replacementOf({ loss, tracked, renewed }: LockLossInvestigation): readonly DiagnosisFact[] {
     if (loss.next !== null) return [];
     for (const { lock, term, latest } of this.#options.renewals.all()) {
@@ -393,7 +435,9 @@ function withPod(loss: LockLoss): LockLoss {
   return { ...loss, pod: loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder ?? '') };
 }
 
-/** Removes repeated facts. Of those that differ only in when they were seen, the last one stays. */
+/**
+ * Removes duplicates from the observations about a lost lock. Of observations that differ only in when they were made, the last is kept.
+ */
 function distinct(facts: readonly DiagnosisFact[]): readonly DiagnosisFact[] {
   const keyOf = (fact: DiagnosisFact): string => `${fact.kind} ${'fromMs' in fact ? fact.fromMs : fact.atMs}`;
   return [...new Map(facts.map((fact) => [keyOf(fact), fact])).values()];

@@ -1,4 +1,4 @@
-/** Writes the log line, the Event and the metric of each incident, at a bounded rate. */
+/** Reports each time that a leader loses its lock, with a metric, a log line and an Event. The log lines and Events are rate-limited. */
 import { createHash } from 'node:crypto';
 import type { LockRef } from '../../../core/lock.ts';
 import type { LockLoss } from '../../../reports/diagnosis/evidence.ts';
@@ -17,17 +17,29 @@ import { setInLruMap } from '../../../reports/records/lru.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../context.ts';
 
-/** LIMIT: a lock that is lost more often than once a minute is unhealthy, and ten lines show why. */
+/**
+ * LIMIT: the rate limit for log lines about one lock's lost leaders. A lock that is lost more often than once a minute is unhealthy, and
+ * ten lines are enough to show why.
+ */
 const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
 const locksMax = 10_000;
-/** LIMIT: a line has 2 KiB, and a kubelet keeps 10 MiB of a log. One outage must not push out all that came before. */
+/**
+ * LIMIT: the rate limit for all log lines about lost locks. A line has 2 KiB and a kubelet keeps 10 MiB of a log, so one outage must not
+ * push out all earlier lines.
+ */
 const lines: RateLimit = { burst: 1_000, perSecond: 2 };
-/** LIMIT: an API server that has just come back should not get an Event for every lock. */
+/**
+ * LIMIT: the rate limit for Events about lost locks. An API server that has just recovered should not receive an Event for every lock in
+ * the cluster.
+ */
 const events: RateLimit = { burst: 100, perSecond: 0.5 };
 
 interface Options extends PickDependencies<'clock' | 'logger' | 'metrics'> {
   readonly events: KubernetesEventSink;
-  /** Gets every incident and recovery, also those that the log has no room for. */
+  /**
+   * The writer of the ConfigMap that summarizes what replicas have seen. It receives every loss of a leader and every recovery, even those
+   * that the log's rate limit drops.
+   */
   readonly summary: { observed(incident: LockLossWithFacts): void };
 }
 
@@ -41,7 +53,10 @@ export class LockLossReporter {
     this.#options = options;
   }
 
-  /** Reports the incidents of a lost lock. `version` is that of the last renewal, which all replicas agree on. */
+  /**
+   * Reports that a lock has lost its leader. `version` is the resourceVersion of the last renewal. It is the same on all replicas, so they
+   * derive the same Event name from it.
+   */
   lost(found: LockLossWithFacts, lock: LockRef & { readonly uid: string }, version: string): void {
     const { clock, logger, metrics } = this.#options;
     const observed = withoutGuess(found);
@@ -82,7 +97,8 @@ export class LockLossReporter {
 }
 
 /**
- * Removes a pod name that was only guessed from the holder's identity. If the recorder has found no such pod, the identity may name a node.
+ * Removes the pod name from the report of a lost lock, if the name was only guessed from the holder identity and no such pod was found. The
+ * identity may be the name of a node instead.
  */
 function withoutGuess({ loss, facts }: LockLossWithFacts): LockLossWithFacts {
   const pods = new GuessedPodNameVerifier({ losses: [], facts: [...facts], acquisitions: [] });

@@ -1,4 +1,7 @@
-/** Times a read and counts the other leaders while a renewal is late, so that a timeout can be explained afterwards. */
+/**
+ * While a lock's renewal is late, this module measures the API server's read latency and counts how many other leaders are late too. The
+ * samples explain afterwards why the holder timed out.
+ */
 import type { ApiServerAvailability } from '../../../reports/diagnosis/contact.ts';
 import type { DiagnosisFactOfKind, LockLoss } from '../../../reports/diagnosis/evidence.ts';
 import {
@@ -11,9 +14,15 @@ import type { LockLossEvidenceReader } from './lookups.ts';
 
 export type OnTimeAndLateLeaders = Pick<ControlPlaneLatencySample, 'onTime' | 'late' | 'latePods'>;
 
-/** LIMIT: at one sample a second, these cover the longest usual lease and the wait for a lookup. */
+/**
+ * LIMIT: this many samples of the API server's latency are kept. At one sample a second, they cover the longest usual lease plus the wait
+ * until a lost lock is investigated.
+ */
 const samplesMax = 300;
-/** LIMIT: each pod costs a request. If this many late leaders share the holder's node, that is no coincidence. */
+/**
+ * LIMIT: the node is looked up for at most this many other leaders with late renewals, because each pod costs a request. If so many share
+ * the node of the lost lock's holder, that is no coincidence.
+ */
 export const lateLeaderPodLookupsMax = 3;
 
 interface Options extends PickDependencies<'clock' | 'nowMs'> {
@@ -29,7 +38,10 @@ export class ControlPlaneSampler {
     this.#options = options;
   }
 
-  /** Takes a sample while `read` runs, and resolves to its result. */
+  /**
+   * Measures how long the request `read` takes, and stores the latency together with the counts of late and punctual leaders. Resolves to
+   * the request's result.
+   */
   async sample<Result>(peers: OnTimeAndLateLeaders, read: Promise<Result>): Promise<Result> {
     const [atMs, startedAt] = [this.#options.nowMs(), this.#options.clock.monotonicMs()];
     const result = await read;
@@ -39,8 +51,9 @@ export class ControlPlaneSampler {
   }
 
   /**
-   * How the API server and the other leaders fared while one lock was lost. With `asksPeers`, it looks up whether the late leaders run on
-   * the holder's node. @throws KubeError
+   * Summarizes the API server's latency and the renewals of other leaders during the lease in which a lock was lost. If `asksPeers` is
+   * true, it also looks up whether the late leaders run on the same node as the lock's holder.
+   * @throws KubeError
    */
   async during(
     loss: LockLoss,
@@ -50,7 +63,8 @@ export class ControlPlaneSampler {
   ): Promise<DiagnosisFactOfKind<'meanwhile'> | null> {
     const { lock, atMs, leaseMs, next } = loss;
     const period = { fromMs: atMs, toMs: Math.min(atMs + (leaseMs ?? usualLeaseMs), next?.atMs ?? Infinity) };
-    // The slow reads of a replica that was cut off say nothing about the control plane.
+    // Latency samples from a time when this replica was cut off from the API server are ignored, because they say nothing about the control
+    // plane.
     const samples = this.#samples.filter((each) => !this.#options.contact.wasCutOffAt(each.atMs));
     const found = controlPlaneHealthDuringPeriod(samples, lock, period);
     if (found === null || holderNode === '' || !asksPeers || found.peers.late === 0) return found;

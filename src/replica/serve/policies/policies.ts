@@ -1,5 +1,6 @@
 /**
- * Keeps the policy store up to date: one watch for each kind of policy, and one on namespaces for their labels.
+ * Keeps the replica's in-memory store of policies up to date, with one watch each on LockPolicies, ClusterLockPolicies and namespaces (for
+ * their labels).
  *
  * The CRDs are optional: without them there are no policies. They may be installed or removed at any time.
  */
@@ -33,30 +34,46 @@ import type { LockWatches } from '../lock-watch.ts';
 
 export interface WatchedPolicy {
   /**
-   * The policy as the watch last showed it. Only the generation and the status are kept: a tenant can put hundreds of kilobytes into the
-   * rest.
+   * The policy object from the latest watch event, reduced to its generation and status. A tenant could put hundreds of kilobytes into the
+   * other fields.
    */
   latest: WatchedObject<LockPolicyObject>;
-  /** The generation that this replica last wrote to `status.lastValid`. */
+  /** The generation of the policy that this replica last saved in `status.lastValid`, the copy of the last valid spec. */
   offeredGeneration?: number;
-  /** Rejections by this replica that are not yet written to the status. */
+  /** The number of writes that this replica has rejected under the policy, and has not yet added to the count in the policy's status. */
   unwrittenRejections: number;
-  /** A write of the status that got no answer: how many rejections it added, and their total. */
+  /**
+   * A status update that got no response, and so may or may not be stored: how many rejections it added to the policy's count, and the
+   * resulting total.
+   */
   unconfirmed?: { readonly added: number; readonly total: number } | undefined;
 }
 
-/** LIMIT: a policy must take effect within two seconds, and a list of five thousand should count as one change. */
+/**
+ * LIMIT: policy changes are debounced for this long. A policy must take effect within two seconds, and a list of five thousand policies
+ * should trigger only one reconciliation.
+ */
 const debounceMs = 100;
-/** LIMIT: API servers compile what the leader writes after a change. After thirty changes in a row, there is one a second. */
+/**
+ * LIMIT: after a burst of thirty policy changes, at most one change a second is passed on. Each makes the leader rewrite CEL expressions,
+ * which every API server must compile.
+ */
 const sustainedMs = 1_000;
 const burstMs = 30 * sustainedMs;
-/** LIMIT: the first policy should take effect soon after the CRDs are installed. */
+/**
+ * LIMIT: a failed watch on policies is retried at least every five seconds, so that the first policy takes effect soon after the CRDs are
+ * installed.
+ */
 const backoff = { capMs: 5_000 };
-/** LIMIT: a starting API server answers 404 for custom resources, for a few seconds. */
+/**
+ * LIMIT: the policy CRDs count as removed only after 404 responses for this long. A starting API server answers 404 for custom resources
+ * for a few seconds.
+ */
 const startingMs = 10_000;
 /**
- * LIMIT: a missed change of a policy is noticed within 15 s, as one of a Lease is. A missed first policy, or a label of a namespace, takes
- * longer, because every installation pays for these lists. None reads more than 50 objects a second.
+ * LIMIT: how often policies and namespaces are listed again, to catch changes that a watch has missed. A missed policy change is noticed
+ * within 15 s, like a missed Lease change. A missed first policy or namespace label takes longer, because every installation pays for those
+ * lists. No list reads more than 50 objects a second on average.
  */
 const comparePoliciesMs = (count: number): number => (count === 0 ? 60_000 : Math.max(11_000, 20 * count));
 const compareNamespacesMs = (count: number): number => Math.max(120_000, 20 * count);
@@ -68,16 +85,22 @@ interface Options extends PickDependencies<
   readonly locks: Pick<LockWatches, 'includeNodes'>;
 }
 
-/** Emits `change` if the store has changed, and `update` after any watch event, even one about a status. Both are debounced. */
+/**
+ * Watches policies and namespaces. Emits `change` if the policies in the store have changed, and `update` after any watch event, even a
+ * status update. Both events are debounced.
+ */
 export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
   readonly store: PolicyStore;
-  /** The policies that the watches have shown, by their names as in `describePolicy`. */
+  /** The policy objects that the watches have delivered, keyed by the name that `describePolicy` returns. */
   readonly watched = new Map<string, WatchedPolicy>();
   readonly #options: Options;
   readonly #watches: (Watch<LockPolicyObject> | Watch<Namespace>)[];
   #emittedVersion = 0;
   #isDebouncing = false;
-  /** The state of the rate limit: when the changes so far would have been emitted at the sustained rate. */
+  /**
+   * The state of the rate limit on `change` events: the time by which all policy changes so far would have been emitted at the sustained
+   * rate.
+   */
   #caughtUpAt = 0;
   readonly #stopping = new AbortController();
   readonly #rereading: Loop;
@@ -114,7 +137,10 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     await Promise.all([...this.#watches, this.#rereading].map((each) => each.stop()));
   }
 
-  /** Counts a rejection for a policy's status. `policy` is the name that a decision gives. */
+  /**
+   * Counts a rejected write, to be added to the status of the policy that caused the rejection. `policy` is the policy's name as it appears
+   * in the admission decision.
+   */
   countRejection(policy: string): void {
     const watched = this.watched.get(policy);
     if (watched !== undefined) watched.unwrittenRejections += 1;
@@ -189,12 +215,13 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     const known = this.watched.get(policy);
     const latest = withoutContent(whole);
     const isReplaced = known !== undefined && known.latest.uid !== latest.uid;
-    // A new policy of the same name inherits no valid version from the deleted one.
+    // A policy that was deleted and recreated under the same name must not fall back on the last valid spec of its predecessor.
     if (isReplaced) this.store.delete(ref);
     if (known === undefined || isReplaced) this.watched.set(policy, { latest, unwrittenRejections: 0 });
     else known.latest = latest;
     this.#emitSoon();
-    // Changes of the labels or the status keep the generation. They matter only if the status names a valid version that is not known here.
+    // An update that keeps the policy's generation changes only metadata or status, so the policy is not parsed again. The exception is an
+    // invalid policy whose status holds a newer last valid spec than this replica knows.
     const stored = this.store.get(ref);
     const hasNews =
       stored?.generation !== generationOf(latest.object) ||
@@ -215,13 +242,17 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     }
   }
 
-  /** Reads the policies that exceeded the limits of their namespace and now fit again. Their content was not kept. */
+  /**
+   * Fetches the policies that were ignored because their namespace exceeded its policy limits, and that fit again. Their specs were not
+   * kept in memory.
+   */
   async #reread(signal: AbortSignal): Promise<number> {
     for (const stored of [...this.store.policies].filter(mustReloadEvictedPolicy)) {
       const { ref } = stored;
       const collection = { ...policyResources.LockPolicy, namespace: ref.namespace };
       const take = (found: WatchedObject<LockPolicyObject>): void => {
-        // If the policy has changed meanwhile, the watch delivers it.
+        // The fetched policy is used only if its UID and generation are still the expected ones. If the policy has changed meanwhile, the
+        // watch delivers the new version.
         const isSame =
           this.watched.get(describePolicy(ref))?.latest.uid === found.uid &&
           generationOf(found.object) === stored.generation;
@@ -240,7 +271,8 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
   }
 
   #synced(kind: string): void {
-    // This comes first, so that the initial sync also waits for the Leases of nodes.
+    // The watch on node Leases must start before the policies are marked as listed, so that readiness also waits for the first list of node
+    // Leases.
     if (isNamespaceNamedByLeasePolicy(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
     this.#options.sync.listed(kind);
     this.#emitSoon();
@@ -275,7 +307,10 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
   }
 }
 
-/** LIMIT: more than the longest status that lockwarden writes. Longer conditions count as missing, and are written anew. */
+/**
+ * LIMIT: the maximum size of a policy status that is kept in memory. It exceeds the longest status that lockwarden writes. The conditions
+ * of a larger status are treated as missing, and are written again.
+ */
 const statusLengthMax = 65_536;
 
 function withoutContent(watched: WatchedObject<LockPolicyObject>): WatchedObject<LockPolicyObject> {

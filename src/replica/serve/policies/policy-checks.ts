@@ -1,4 +1,7 @@
-/** Checks policies against the cluster: for the warnings of `kubectl apply`, and for the conditions `LocksOut`, `Mistaken` and `HasWarnings`. */
+/**
+ * Checks policies for mistakes, using the cluster's actual locks and ServiceAccounts. The results become warnings on `kubectl apply`, and
+ * the policy conditions `LocksOut`, `Mistaken` and `HasWarnings`.
+ */
 import type { WorkTimeSlicer } from '../../../runtime/pacer.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { PolicyAdmissionLinter } from '../../../enforcement/judge/policy-review.ts';
@@ -24,15 +27,24 @@ import type { ServiceAccountNameWatch } from './service-accounts.ts';
 
 interface Evaluation {
   readonly effective: EffectivePolicy;
-  /** The other inputs of the result. */
+  /**
+   * The cache key for whether a lock's holder could be elected again, apart from the policy: the holder identity, lease duration,
+   * transition count and user name.
+   */
   readonly inputs: string;
   readonly reelection: HolderReelectionVerdict;
 }
 
-/** LIMIT: sorting this many locks by namespace takes a millisecond. More are sorted once in ten seconds, and not for each review. */
+/**
+ * LIMIT: up to this many locks are grouped by namespace afresh on every call, which takes a millisecond. With more locks, the grouping is
+ * cached for ten seconds, and not repeated for each admission request.
+ */
 const sortedAnewMax = 2_000;
 const sortedForMs = 10_000;
-/** LIMIT: a tenant's expressions may take milliseconds for each lock. Its other locks have their turn in the next pass. */
+/**
+ * LIMIT: one pass spends at most this long on evaluating policies for the locks of one namespace, because a tenant's CEL expressions may
+ * take milliseconds for each lock. The remaining locks are evaluated in the next pass.
+ */
 const namespaceMsMax = 100;
 
 interface Options extends PickDependencies<'clock' | 'memories', 'namespace'> {
@@ -46,15 +58,15 @@ export class PolicyMistakeChecker {
   readonly #options: Options;
   readonly #mistakes = new WeakMap<Policy, readonly string[]>();
   /**
-   * The cached warnings of each policy. `among` is the store's list for the policy's namespace, which is replaced by any change that
-   * matters.
+   * The cached lint warnings of each policy. `among` is the list of all policies that apply in the policy's namespace. The store replaces
+   * that list on any relevant change, which invalidates the cached warnings.
    */
   readonly #warnings = new WeakMap<
     Policy,
     { readonly among: readonly Policy[]; readonly warnings: readonly string[] }
   >();
   #sorted: { readonly at: number; readonly locks: ReadonlyMap<string, readonly LockRef[]> } | null = null;
-  /** The results of the latest pass, by lock. */
+  /** For each lock, the result of the latest check whether its policies would let the current holder acquire it again. */
   #evaluations = new Map<string, Evaluation>();
 
   constructor(options: Options) {
@@ -70,7 +82,7 @@ export class PolicyMistakeChecker {
     });
   }
 
-  /** A policy's `lint` errors. */
+  /** Returns the errors that `lockwarden lint` would report for a policy. */
   mistakesIn(policy: Policy): readonly string[] {
     const mistakes =
       this.#mistakes.get(policy) ??
@@ -82,7 +94,10 @@ export class PolicyMistakeChecker {
     return mistakes;
   }
 
-  /** The `lint` warnings about values that do not do what they seem to. They do not depend on which locks exist. */
+  /**
+   * Returns the `lockwarden lint` warnings about a policy's values that do not have the effect they seem to have. These warnings do not
+   * depend on which locks exist.
+   */
   async warningsAbout(policy: Policy, pacer: WorkTimeSlicer): Promise<readonly string[]> {
     const among = this.#options.store.policiesFor(policy.ref.namespace);
     const known = this.#warnings.get(policy);
@@ -103,8 +118,8 @@ export class PolicyMistakeChecker {
   }
 
   /**
-   * Begins a pass over all locks. The returned function says whether a lock's holder could take it again, or null if the lock is free or
-   * open to everybody.
+   * Begins a pass over all locks. The returned function says whether a lock's policies would let its current holder acquire it again. That
+   * function returns null if the lock has no holder, or if its policies restrict nobody.
    */
   beginPass(): (lock: LockRef, effective: EffectivePolicy) => HolderReelectionVerdict | null {
     const { clock } = this.#options;
@@ -136,7 +151,7 @@ export class PolicyMistakeChecker {
     };
   }
 
-  /** The locks of a namespace. In a large cluster, the list may be ten seconds old. */
+  /** Returns the locks in a namespace. In a large cluster the list is cached, and may be ten seconds old. */
   locksIn(namespace: string): readonly LockRef[] {
     const { memories, clock } = this.#options;
     const at = clock.monotonicMs();

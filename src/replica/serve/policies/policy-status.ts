@@ -61,13 +61,16 @@ interface Options extends PickDependencies<
   >;
 }
 
-/** Totals over the locks that a policy covers. */
+/** The totals over all locks that one policy covers, from which the policy's status is built. */
 class LockTally {
   locksMatched = 0;
   readonly protection = emptyProtectionCounts();
   readonly conflicts = new Map<string, PolicyFieldConflict>();
   readonly whileDown: Record<string, number> = {};
-  /** For each cause, the first lock that has such a gap, now and while lockwarden is down. */
+  /**
+   * For each cause of incomplete protection, one affected lock as an example. The two maps are for normal operation, and for the time while
+   * lockwarden is down.
+   */
   readonly gaps = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
   readonly gapsWhileDown = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
   readonly ifHoldersDied = new Map<string, LockCountPerDeadHolderAction>();
@@ -77,12 +80,18 @@ class LockTally {
   warnings: readonly string[] = [];
 }
 
-/** LIMIT: passes take a twentieth of the leader's time, however often a tenant touches its policies. */
+/**
+ * LIMIT: after updating the policy statuses, the writer rests 19 times as long as it has worked. So it uses a twentieth of the leader's
+ * time, however often a tenant edits its policies.
+ */
 const restFactor = 19;
-/** LIMIT: a status is at most this late. */
+/** LIMIT: the longest pause between two rounds of status updates, so that a policy's status is at most about this stale. */
 const restMsMax = 60_000;
 
-/** LIMIT: after an overload, the writer waits at least until the next regular pass. */
+/**
+ * LIMIT: the back-off after a status update fails because the API server is overloaded. It lasts at least until the next periodic round of
+ * updates.
+ */
 const afterOverload = { baseMs: 10_000, capMs: 30_000 };
 
 export class PolicyStatusWriter {
@@ -96,7 +105,7 @@ export class PolicyStatusWriter {
     this.#options = options;
   }
 
-  /** Writes the statuses that have changed, one run at a time. Never throws. */
+  /** Updates the status of each policy whose status has changed. A call during a running update joins that update. Never throws. */
   refresh(): Promise<void> {
     return (this.#running ??= this.#writeAll().finally(() => (this.#running = null)));
   }
@@ -122,7 +131,8 @@ export class PolicyStatusWriter {
       const coverage = coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally());
       if (coverage && checks && policy.inForce)
         coverage.warnings = await checks.warningsAbout(policy.inForce, pacer);
-      // Thousands of writes take a while. If leadership is lost meanwhile, the next leader writes the rest.
+      // Updating thousands of policy statuses takes a while. If this replica loses the leadership meanwhile, it stops, and the next leader
+      // writes the rest.
       if (signal.aborted || (coverages !== null && !leadership.leads)) return;
       const error = await this.#write(policy, coverage, pacer);
       if (error !== null) failures.failed('PolicyStatus', error);
@@ -185,8 +195,8 @@ export class PolicyStatusWriter {
   }
 
   /**
-   * Writes one policy's status, and resolves to the error if that failed. `coverage` is null on a follower, which writes only the count of
-   * rejections.
+   * Writes one policy's status, and resolves to the error if the write failed, or else to null. `coverage` holds the totals over the
+   * policy's locks. It is null on a follower, which leaves those totals to the leader.
    */
   async #write(policy: StoredPolicy, coverage: LockTally | null, pacer: WorkTimeSlicer): Promise<unknown> {
     const { client, logger } = this.#options;
@@ -202,7 +212,7 @@ export class PolicyStatusWriter {
     const rejections = (before.rejections ?? 0) + unwrittenRejections;
     const counted = coverage === null ? { rejections } : this.#status(policy, coverage, rejections, before);
     if (!isUnsaved && isStored(counted, before)) return null;
-    // A merge patch keeps what it does not name.
+    // A merge patch keeps the fields that it omits, so an obsolete `releaseDeniedIn` in the status must be set to null explicitly.
     const cleared = coverage !== null && before.releaseDeniedIn !== undefined && { releaseDeniedIn: null };
     const valid = policy.inForce;
     const lastValid =
@@ -216,15 +226,17 @@ export class PolicyStatusWriter {
       });
       await pacer.waitFor(request);
       if (lastValid !== undefined) watched.offeredGeneration = lastValid.generation;
-      // Rejections that came during the write remain for the next one.
+      // Only the rejections that this status update included are subtracted. Those counted during the request remain for the next update.
       watched.unwrittenRejections -= unwrittenRejections;
       watched.unconfirmed = undefined;
       return null;
     } catch (error) {
-      // If several writes in a row get no answer, keep the total of the first. Any of them that was stored has reached it.
+      // If several status updates in a row get no response, the expected rejection total of the first is kept. Whichever update was stored,
+      // the stored count has reached at least that total.
       if (isOutcomeUnknownError(error) && unwrittenRejections > 0)
         watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
-      // The policy was changed or deleted meanwhile. The watch delivers the new state, and the next run tries again.
+      // A conflict or 404 means that the policy was changed or deleted meanwhile, and is no failure. The watch delivers the new state, and
+      // the next round of status updates tries again.
       if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'not-found')) return null;
       logger.warn({ policy: name, reason: messageOf(error) }, 'status of lock policy not written');
       return error;
@@ -278,16 +290,16 @@ export function policyStatusSubresourceOf({ ref }: StoredPolicy): ObjectApiLocat
 }
 
 /**
- * Whether a policy's status should report a holder that is locked out. A team may not see a floor, so if one overrules the team's policy,
- * that policy reports it too.
+ * Whether a policy's status should report that a lock's current holder could not acquire the lock again. The policy that causes the
+ * rejection reports it. So does a team's policy that a floor overrules, because the team may have no permission to read the floor.
  */
 function isConcerned(ref: PolicyRef, responsible: string, { overruled = [] }: EffectivePolicy): boolean {
   return responsible === describePolicy(ref) || overruled.some(({ policy }) => policy.ref === ref);
 }
 
 /**
- * Whether the stored status equals the new one. The CRD of an earlier release drops `releaseDeniedIn`, so its absence alone causes no
- * write.
+ * Whether a policy's stored status already equals the new status. The CRD of an earlier lockwarden release prunes `releaseDeniedIn`, so the
+ * absence of that field alone causes no write.
  */
 function isStored({ releaseDeniedIn, ...status }: PolicyStatus, before: PolicyStatus): boolean {
   return isDeepStrictEqual(
@@ -297,8 +309,8 @@ function isStored({ releaseDeniedIn, ...status }: PolicyStatus, before: PolicySt
 }
 
 /**
- * An unanswered write of the status was stored if the watch shows its total. Its rejections must not be added again, or the count would
- * grow with each timeout.
+ * Settles a status update that got no response. If the watch shows the expected total of rejections, the update was stored, and its
+ * rejections must not be added again. Otherwise the count would grow with each timeout.
  */
 function confirmRejections(watched: WatchedPolicy): void {
   const { latest, unconfirmed } = watched;
@@ -308,19 +320,26 @@ function confirmRejections(watched: WatchedPolicy): void {
   watched.unconfirmed = undefined;
 }
 
-/** Whether `status.lastValid` needs to be written. A follower does so only if it is alone in having seen the last valid version. */
+/**
+ * Whether the policy's last valid spec still has to be saved in `status.lastValid`. Normally the leader saves it. A follower does so only
+ * if the current spec is invalid, and the follower knows a newer valid spec than the saved one.
+ */
 function hasUnsavedVersion(
   { inForce, faults }: StoredPolicy,
   watched: WatchedPolicy,
   leads: boolean,
 ): boolean {
-  // The CRD of an earlier release drops the field, so each generation is offered only once.
+  // Each generation is written to `status.lastValid` only once. The CRD of an earlier lockwarden release prunes that field, so the write
+  // would otherwise repeat for ever.
   if (inForce === null || inForce.generation === watched.offeredGeneration) return false;
   const saved = lastValidGenerationOf(watched.latest.object);
   return faults.length > 0 ? inForce.generation > saved : leads && inForce.generation !== saved;
 }
 
-/** Keeps the lock that sorts first, so that a status does not change with the order of renewals. */
+/**
+ * Records a lock as the example for a cause of incomplete protection. The lock whose name sorts first wins, so that the policy's status
+ * does not change with the order of renewals.
+ */
 function keepExample(examples: LockTally['gaps'], lock: LockRef, gap: ProtectionGap): void {
   const name = describeLock(lock);
   if (name <= (examples.get(gap.cause)?.[0] ?? name)) examples.set(gap.cause, [name, gap]);

@@ -1,11 +1,17 @@
-/** Watches the names of all ServiceAccounts, to find typing errors in policies. Readiness does not wait for it. */
+/**
+ * Watches the names of all ServiceAccounts, to detect policies that name a ServiceAccount that does not exist. Readiness does not wait for
+ * this watch.
+ */
 import type { ServiceAccount } from '../../../api-server/objects.ts';
 import { serviceAccounts } from '../../../api-server/resources.ts';
 import type { ObjectDeletedUnseen } from '../../../api-server/resource.ts';
 import { Watch } from '../../../api-server/watch.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 
-/** LIMIT: an installation whose permissions were not upgraded gets one rejected request in this time. */
+/**
+ * LIMIT: a failed watch on ServiceAccounts backs off to one attempt a minute. So an installation whose RBAC rules were not upgraded causes
+ * only one Forbidden request a minute.
+ */
 const backoff = { capMs: 60_000 };
 
 export class ServiceAccountNameWatch extends Watch<ServiceAccount> {
@@ -38,7 +44,7 @@ export class ServiceAccountNameWatch extends Watch<ServiceAccount> {
     );
   }
 
-  /** Whether `namespace/name` exists; null: not known. */
+  /** Whether the ServiceAccount `namespace/name` exists. Null if it has not been seen and the watch is not synced. */
   has(account: string): boolean | null {
     if (this.#names.has(account)) return true;
     return this.#isListed && this.#isConnected ? false : null;

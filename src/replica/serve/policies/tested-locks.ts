@@ -1,4 +1,7 @@
-/** Knows the locks on which a policy test is running. Their writes are checked like all others, and reported nowhere. */
+/**
+ * Knows the locks on which a policy test (`lockwarden test`) is running. The webhook checks writes to these locks as usual, but reports
+ * them nowhere, because the test stages thefts on purpose.
+ */
 import type { LockRef } from '../../../core/lock.ts';
 import type { Labels } from '../../../policy/selector.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
@@ -18,7 +21,10 @@ export class LocksUnderPolicyTest {
     this.#options = options;
   }
 
-  /** When the lock's mark expires, in Unix milliseconds; null if no test is running on it. */
+  /**
+   * Returns when the label that marks a lock as being under a policy test expires, in Unix milliseconds. Null if no test is running on the
+   * lock.
+   */
   untilMs(lock: LockRef): number | null {
     const { store, config, nowMs } = this.#options;
     const labels = store.labelsOf(config.namespace);

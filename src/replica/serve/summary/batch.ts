@@ -1,4 +1,7 @@
-/** Adds what one replica has seen since its last save to the summary. Pure. */
+/**
+ * Pure functions that merge one replica's unsaved observations into the summary: the ConfigMap that keeps violations and lost leaders after
+ * the replicas' logs are gone.
+ */
 import {
   mergeOverlappingPeriods,
   clipPeriodsToBounds,
@@ -15,20 +18,35 @@ export interface UnsavedSummaryBatch extends ActivitySummaryRows {
   readonly run: ReplicaProcessRun;
   readonly watched: readonly TimePeriod[];
   readonly suspended?: readonly TimePeriod[];
-  /** The first and the last report of each other replica in the roster. */
+  /** For each other replica, the times of the first and the last liveness report that this replica has seen from it since the last save. */
   readonly peers: ReadonlyMap<string, TimePeriod>;
 }
 
-/** LIMIT: users collect a week of evidence before they enforce, and may decide some weeks later. */
+/**
+ * LIMIT: the summary ConfigMap keeps its records for thirty days. Users collect a week of evidence before they enforce, and may decide some
+ * weeks later.
+ */
 const keptMs = 30 * 86_400_000;
-/** LIMIT: a hundred rollouts of two replicas, in 40 KiB with the usual names. */
+/**
+ * LIMIT: the summary ConfigMap lists at most this many replica processes. That covers a hundred rollouts of two replicas, and takes 40 KiB
+ * with typical pod names.
+ */
 const runsMax = 200;
-/** LIMIT: 25 KiB. Only an outage of all replicas begins a new period. */
+/**
+ * LIMIT: the summary ConfigMap keeps at most this many periods in which lockwarden was checking writes, which take 25 KiB. Only an outage
+ * of all replicas begins a new period.
+ */
 const periodsMax = 500;
-/** LIMIT: a replica saves for the last time and leaves the roster at about the same moment. */
+/**
+ * LIMIT: the tolerance when a replica's liveness reports are matched to a process in the summary ConfigMap. A stopping replica makes its
+ * last save and its last liveness report at about the same moment.
+ */
 const leavingMs = 10_000;
 
-/** The summary with a batch added. Null if it already has the batch, because only the answer to an earlier write was lost. */
+/**
+ * Returns the stored summary with a replica's batch of new observations merged in. Null if the summary already contains the batch, which
+ * happens when only the response to an earlier write was lost.
+ */
 export function mergeBatchIntoSummary(
   summary: ReplicaActivitySummary,
   batch: UnsavedSummaryBatch,
@@ -36,14 +54,15 @@ export function mergeBatchIntoSummary(
   const known = summary.runs.find(({ id }) => id === batch.run.id);
   if (known !== undefined && known.batch >= batch.run.batch) return null;
   const own = { ...known, ...batch.run, fromMs: known?.fromMs ?? batch.run.fromMs };
-  // Other replicas may have recorded this process, without its id, before its first save.
+  // Before this process first saved, other replicas may have listed it in the summary without its id. Such a placeholder is replaced too.
   const isOwn = (run: ReplicaProcessRun): boolean =>
     run === known || (run.id === '' && run.replica === own.replica && run.fromMs >= own.fromMs - leavingMs);
   const runs = [...batch.peers]
     .reduce(withPeer, [...summary.runs.filter((run) => !isOwn(run)), own])
     .toSorted((a, b) => b.aliveMs - a.aliveMs);
 
-  // A process that no longer fits into the list may have lost records, so the time up to its end no longer counts as watched.
+  // If a replica process drops off the summary's bounded list of processes, nobody can tell any more whether it saved all its records. So
+  // the time up to its end stops counting as fully observed.
   const oldestMs = own.savedMs - keptMs;
   const forgotten = runs[runsMax];
   const fromMs = Math.max(
@@ -67,7 +86,10 @@ export function mergeBatchIntoSummary(
   };
 }
 
-/** Notes that a replica ran. A replica of an earlier release answers calls but saves nothing, so its records are lost with its log. */
+/**
+ * Records in the summary's list of processes that another replica was running. A replica of an earlier lockwarden release answers webhook
+ * calls but saves nothing, so readers must learn that its records exist only in its log.
+ */
 function withPeer(
   runs: readonly ReplicaProcessRun[],
   [replica, { fromMs, toMs }]: [string, TimePeriod],

@@ -1,4 +1,7 @@
-/** Fits rows into a number of bytes, so that the flood of one tenant displaces only its own rows. Pure. */
+/**
+ * Pure functions that trim the rows of the summary ConfigMap to a byte limit, so that a flood from one tenant displaces only that tenant's
+ * own rows.
+ */
 
 export interface SummaryRowOwner {
   readonly namespace: string;
@@ -6,7 +9,10 @@ export interface SummaryRowOwner {
   readonly lastMs: number;
 }
 
-/** Namespaces share the space equally, and so do the locks of a namespace. Each lock keeps its newest rows. */
+/**
+ * Splits rows into those that fit within `bytesMax` and those that are dropped. Namespaces share the space equally, and so do the locks
+ * within a namespace. Each lock keeps its newest rows.
+ */
 export function trimRowsFairlyToByteLimit<Row>(
   rows: readonly Row[],
   bytesMax: number,
@@ -25,7 +31,7 @@ export function trimRowsFairlyToByteLimit<Row>(
   return { kept, dropped: end < 0 ? [] : kept.splice(end) };
 }
 
-/** Fair queueing: orders items by the bytes that their owner has used before them, and then as they were. */
+/** Sorts items as in fair queueing: by the bytes that the earlier items of the same owner take up. Ties keep their original order. */
 function inTurns<Item extends { readonly bytes: number }>(
   items: readonly Item[],
   ownerOf: (item: Item) => string,

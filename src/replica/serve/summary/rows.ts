@@ -1,4 +1,7 @@
-/** Merges the rows of summaries, and keeps them within their limits. Pure. */
+/**
+ * Pure functions that merge the rows of the summary ConfigMap (violations, holder changes and lost leaders), and keep them within their
+ * size limits.
+ */
 import { parseLockRef } from '../../../core/lock.ts';
 import {
   periodSpanningAll,
@@ -21,20 +24,35 @@ export type ActivitySummaryRows = Pick<
 type Incident = ActivitySummaryRows['incidents'][number];
 type Dropped = ActivitySummaryRows['dropped'][number];
 
-/** LIMIT: a ConfigMap holds 1 MiB. These are about 400 violations, 150 incidents and 300 namespaces, and the rest takes below 200 KiB. */
+/**
+ * LIMIT: the byte budget for each kind of row in the summary, since a ConfigMap holds 1 MiB. The budgets fit about 400 violations, 150 lost
+ * leaders and the holder changes of 300 namespaces. The summary's other fields take less than 200 KiB.
+ */
 const bytesMax = { violations: 480 * 1024, incidents: 192 * 1024, changes: 128 * 1024 };
-/** LIMIT: enough to show a pattern. Orderly handovers count separately, so that rollouts do not displace a crash. */
+/**
+ * LIMIT: the summary keeps this many losses of leadership for each lock, which is enough to show a pattern. Orderly handovers have a
+ * separate allowance, so that rollouts do not displace a crash.
+ */
 const incidentsPerLock = 10;
-/** LIMIT: replicas date the same last renewal within the precision of a stamp. */
+/**
+ * LIMIT: two reports that the same holder lost a lock are duplicates if their times differ by at most this much. Replicas date the last
+ * renewal by its managedFields timestamp, which has whole seconds.
+ */
 const sameIncidentMs = 1_000;
-/** LIMIT: 30 KiB. If more namespaces have lost rows, the loss counts for all. */
+/**
+ * LIMIT: the summary keeps at most this many notes, 30 KiB, on which namespaces had rows dropped for lack of space. Beyond that, the notes
+ * are merged into ones that apply to all namespaces.
+ */
 const droppedMax = 200;
-/** LIMIT: 4 KiB. Older periods with bypasses become one. */
+/**
+ * LIMIT: the summary keeps this many separate periods in which writes bypassed the webhook, which take 4 KiB. All older periods are merged
+ * into one.
+ */
 const bypassPeriodsMax = 50;
 
 /**
- * Merges the rows of several summaries. Rows that ended before `horizonMs` are forgotten, and any other row that does not fit is noted in
- * `dropped`.
+ * Merges several sets of summary rows into one. Rows that ended before `horizonMs` are forgotten. If a newer row does not fit the size
+ * limits, its namespace and period are noted in `dropped`.
  */
 export function mergeSummaryRows(parts: readonly ActivitySummaryRows[], horizonMs = 0): ActivitySummaryRows {
   const all = <Key extends keyof ActivitySummaryRows>(key: Key) =>
@@ -48,7 +66,7 @@ export function mergeSummaryRows(parts: readonly ActivitySummaryRows[], horizonM
       lastMs: periodOfWriteCounts(tally).toMs,
     }),
   );
-  // A missing row only lowers a count that is reported as a lower bound.
+  // Dropped counts of holder changes need no note in the summary, because readers report those counts as lower bounds anyway.
   const changes = trimRowsFairlyToByteLimit(
     addUp(all('changes'), ({ namespace }) => namespace, horizonMs),
     bytesMax.changes,
@@ -97,8 +115,8 @@ function lastIncidents(incidents: readonly Incident[]): Record<'kept' | 'dropped
 }
 
 /**
- * Merges the repeated reports of each incident, oldest first. Each replica reports an incident, and reports it again without its facts when
- * the lock has a leader again.
+ * Merges duplicate reports of the same loss of leadership, and returns the losses oldest first. Every replica reports each loss, and
+ * reports it again, without the evidence, when the lock has a new leader.
  */
 function withoutRepeats(incidents: readonly Incident[]): readonly Incident[] {
   const distinct: Incident[] = [];
@@ -116,7 +134,10 @@ function withoutRepeats(incidents: readonly Incident[]): readonly Incident[] {
   return distinct;
 }
 
-/** Notes a period whose rows were dropped. The period is never empty, so that the loss of a single write is a gap too. */
+/**
+ * Builds the note that a namespace's rows for a period were dropped from the summary. The period lasts at least a millisecond, so that even
+ * a single dropped write marks the summary as incomplete.
+ */
 function lossOf(of: 'violations' | 'incidents', namespace: string, { fromMs, toMs }: TimePeriod): Dropped {
   return { of, namespace, fromMs, toMs: toMs + 1 };
 }
@@ -132,7 +153,10 @@ function joinDropped(dropped: readonly Dropped[]): Dropped[] {
   );
 }
 
-/** Joins only the periods of bypasses that overlap, or are old: lockwarden did see the time between two bypasses. */
+/**
+ * Merges the periods in which writes bypassed the webhook, but only those that overlap or are old. The others stay separate, because
+ * lockwarden did see the writes in the time between them.
+ */
 function joinBypasses(bypasses: readonly TimePeriod[]): Dropped[] {
   const periods = mergeOverlappingPeriods(bypasses);
   const older = periodSpanningAll(periods.slice(0, -bypassPeriodsMax));

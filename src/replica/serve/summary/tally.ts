@@ -1,13 +1,22 @@
-/** Counts over time in bounded space. The counts stay exact, and older times become coarser. Pure. */
+/**
+ * Pure functions for event counts over time, stored in a bounded number of time buckets. The total stays exact, and the buckets for older
+ * events become wider.
+ */
 import {
   periodOfWriteCounts,
   type WriteCountsOverTime,
   type WriteCountInPeriod,
 } from '../../../stored/summary.ts';
 
-/** LIMIT: enough to tell the last hour from the last day and the last week, in 400 bytes. */
+/**
+ * LIMIT: a count over time has at most this many time buckets. They take 400 bytes, and are enough to tell the last hour from the last day
+ * and the last week.
+ */
 const partsMax = 12;
-/** LIMIT: within the last hour, all times matter equally. */
+/**
+ * LIMIT: when time buckets are merged, newer buckets keep more precision than older ones. Within the last hour, all buckets are treated as
+ * about equally recent.
+ */
 const recentMs = 3_600_000;
 
 export function mergeTimeBucketedCounts(a: WriteCountsOverTime, b: WriteCountsOverTime): WriteCountsOverTime {
@@ -21,7 +30,9 @@ export function mergeTimeBucketedCounts(a: WriteCountsOverTime, b: WriteCountsOv
   return parts;
 }
 
-/** Joins the two neighbouring parts that span the least time relative to their age, so that recent counts keep precise times. */
+/**
+ * Merges the two adjacent time buckets that together span the least time relative to their age, so that recent counts keep precise times.
+ */
 function joinClosest(parts: WriteCountInPeriod[]): void {
   const newestMs = periodOfWriteCounts(parts).toMs;
   const pairs = parts.slice(1).map((next, index) => {

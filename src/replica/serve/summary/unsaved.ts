@@ -1,4 +1,7 @@
-/** Collects what a replica has seen since its last save, in bounded memory. Time is passed in. */
+/**
+ * Buffers, in bounded memory, the violations, holder changes and lost leaders that a replica has seen since it last wrote the summary
+ * ConfigMap. Callers pass in all times: this module reads no clock.
+ */
 import type { LockLossWithFacts } from '../../../reports/diagnosis/incident-record.ts';
 import { unverifiedPeriodBeforeBypass } from '../../../reports/records/bypass.ts';
 import { mergeOverlappingPeriods, type TimePeriod } from '../../../reports/records/coverage.ts';
@@ -8,15 +11,21 @@ import type { UnsavedSummaryBatch } from './batch.ts';
 import { mergeSummaryRows, type ActivitySummaryRows } from './rows.ts';
 import { mergeTimeBucketedCounts } from './tally.ts';
 
-/** LIMIT: sorting this many rows takes a few milliseconds, and they take 3 MiB at most. */
+/**
+ * LIMIT: the buffer is compacted whenever this many new rows have accumulated. Sorting them takes a few milliseconds, and they take 3 MiB
+ * at most.
+ */
 const freshMax = 500;
-/** LIMIT: as many periods and replicas as the summary keeps. */
+/** LIMIT: the buffer holds no more time periods and replicas than the summary ConfigMap itself keeps. */
 const [periodsMax, peersMax] = [500, 200];
 
 export class UnsavedSummaryBuffer {
-  /** Whether there is an unsaved violation or incident, which should be saved soon. */
+  /**
+   * Whether the buffer holds a violation, a lost leader or a write that bypassed the webhook. These should be saved to the summary
+   * ConfigMap soon.
+   */
   hasNews = false;
-  /** The earliest and the latest time of anything unsaved. */
+  /** The start and the end of the period that the buffered, unsaved records cover, in Unix milliseconds. */
   #fromMs: number;
   #toMs: number;
   #rows: ActivitySummaryRows = emptySummary();
@@ -31,7 +40,7 @@ export class UnsavedSummaryBuffer {
     this.#fromMs = this.#toMs = nowMs;
   }
 
-  /** Adds a violation. `record` is that of a single write. */
+  /** Buffers one write that violated a rule. `record` must describe a single write, and not a group of repeated rejections. */
   addViolation(record: RejectionRecord): void {
     const atMs = Date.parse(record.firstSeen);
     this.#fromMs = Math.min(this.#fromMs, atMs);
@@ -81,7 +90,10 @@ export class UnsavedSummaryBuffer {
       this.#peers.set(replica, { fromMs: known?.fromMs ?? atMs, toMs: atMs });
   }
 
-  /** Ends the batch at `nowMs`. INVARIANT: each write in it is within `period`, so that readers can tell which log lines it has. */
+  /**
+   * Returns the buffered records as a batch that ends at `nowMs`. INVARIANT: each write in the batch lies within the returned `period`, so
+   * that readers of the summary can tell which log lines it already includes.
+   */
   close(nowMs: number): Omit<UnsavedSummaryBatch, 'run'> & { readonly period: TimePeriod } {
     this.#compact();
     const period = { fromMs: this.#fromMs, toMs: Math.max(this.#toMs, nowMs) };

@@ -1,6 +1,7 @@
 /**
- * Saves what this replica has seen in the summary: soon after news, every few minutes otherwise, and when it stops. Each write replaces
- * the version that it was derived from, so replicas need no leader for this, and none of them loses another's rows.
+ * Saves the violations and lost leaders that this replica has seen in the summary ConfigMap, which outlives the logs. It saves soon after
+ * something notable, otherwise every few minutes, and at shutdown. Each write is conditional on the resourceVersion, so replicas need no
+ * leader for this, and never overwrite each other's rows.
  */
 import { isKubeErrorOfKind } from '../../../api-server/errors.ts';
 import type { ConfigMap } from '../../../api-server/objects.ts';
@@ -34,15 +35,29 @@ interface Options extends PickDependencies<
   readonly roster: { living(): readonly Pick<ReplicaReport, 'name' | 'saidAtMs'>[] };
 }
 
-/** LIMIT: the precision of the watched periods, and the longest delay before a first violation or incident is saved. */
+/**
+ * LIMIT: the summary writer checks this often whether the webhook is being called, and whether there is news to save. So this is both the
+ * precision of the recorded uptime, and the longest delay before a first violation or lost leader is saved.
+ */
 const tickMs = 1_000;
-/** LIMIT: if a tick is this late, the process was not just busy. It has stood still, and missed calls. */
+/**
+ * LIMIT: if the one-second timer fires this late, the process was paused and not just busy. It has missed webhook calls, so that time is
+ * not recorded as observed.
+ */
 const stalledMs = 10_000;
-/** LIMIT: a single theft is saved at once, and a flood causes one write a minute. */
+/**
+ * LIMIT: the rate limit for saving the summary ahead of schedule. A single theft is saved at once, and a flood of thefts causes one write a
+ * minute.
+ */
 const earlySaves: RateLimit = { burst: 5, perSecond: 1 / 60 };
-/** LIMIT: an API server that struggles should not get large writes in quick succession. */
+/**
+ * LIMIT: the pause after a failed write of the summary ConfigMap. A struggling API server should not get large writes in quick succession.
+ */
 const retryMs = 15_000;
-/** LIMIT: a pod has ten seconds after its drain, and a save takes two requests. */
+/**
+ * LIMIT: the timeout for saving the summary at shutdown. The pod has ten seconds left after draining its connections, and a save takes two
+ * requests.
+ */
 const lastSaveMs = 3_000;
 
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
@@ -52,13 +67,16 @@ export class SummaryConfigMapWriter {
   readonly #loop: Loop;
   readonly #earlySaves = new TokenBucket(earlySaves);
   readonly #stopping = new AbortController();
-  /** Identifies this process in the summary. Empty until the start. */
+  /** The id of this process in the summary ConfigMap: the replica's name and start time. Empty until `start` is called. */
   #id = '';
   #unsaved: UnsavedSummaryBuffer;
-  /** A batch whose write may or may not have arrived. It is sent again unchanged, so that the summary can recognise it. */
+  /**
+   * The batch of records whose write to the summary ConfigMap is not confirmed, and may or may not be stored. It is sent again unchanged,
+   * so that a duplicate can be recognized by its batch number.
+   */
   #sent: UnsavedSummaryBatch | null = null;
   #batches = 0;
-  /** The last tick, if the API server called this replica then. */
+  /** The time of the last periodic check, if API servers were calling the webhook and this replica was ready then. Otherwise null. */
   #watching: { readonly at: MonotonicMs; readonly serverMs: number } | null = null;
   #wasWatchingAtSave = false;
 
@@ -73,7 +91,10 @@ export class SummaryConfigMapWriter {
     });
   }
 
-  /** Starts saving. The API server's time must be known by now, and no review answered yet. */
+  /**
+   * Starts the periodic saving of the summary. Call this after the API server's time is known, and before the first admission request is
+   * answered.
+   */
   start(): void {
     this.#unsaved = new UnsavedSummaryBuffer(this.#nowMs);
     this.#id = `${this.#options.config.replicaName}@${this.#nowMs}`;
@@ -81,7 +102,7 @@ export class SummaryConfigMapWriter {
     void repeatUntilAborted(() => this.#tick(), tickMs, this.#options.sleep, this.#stopping.signal);
   }
 
-  /** Saves for the last time. Call this after the last review. Never throws. */
+  /** Saves the summary for the last time. Call this after the last admission request has been answered. Never throws. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#loop.stop();
@@ -91,7 +112,7 @@ export class SummaryConfigMapWriter {
   }
 
   violated(record: RejectionRecord): void {
-    // A dry run must leave nothing behind in the cluster.
+    // Violations in dry-run requests are not saved, because a dry run must leave nothing behind in the cluster.
     if (!record.dryRun) this.#unsaved.addViolation(record);
   }
 
@@ -121,22 +142,24 @@ export class SummaryConfigMapWriter {
   #observe(): void {
     const { clock, config, controls, readiness, canary, roster } = this.#options;
     const [before, now] = [this.#watching, { at: clock.monotonicMs(), serverMs: this.#nowMs }];
-    // During a suspension, API servers skip the entries that fail closed.
+    // The time while lockwarden is suspended does not count as observed. API servers then skip the webhooks that fail closed, so some
+    // writes are never seen.
     const isWatching = canary.isProven === true && readiness.ready && controls.suspension === null;
     this.#watching = isWatching ? now : null;
     if (isWatching && before !== null && now.at - before.at < stalledMs) {
-      // If the API server's clock jumps, the skipped time was not watched.
+      // If the API server's clock has jumped since the last check, the skipped interval is not recorded as time in which lockwarden
+      // observed writes.
       const isSteady = Math.abs(now.serverMs - before.serverMs) < 2 * stalledMs;
       if (isSteady) this.#unsaved.addWatched({ fromMs: before.serverMs, toMs: now.serverMs });
     }
-    // The period is two ticks long, so that it joins the last one even if this tick is late.
+    // Each check records a suspended period of two check intervals, so that it overlaps the previous period even if the timer is late.
     if (controls.suspension !== null)
       this.#unsaved.addSuspended({ fromMs: now.serverMs - 2 * tickMs, toMs: now.serverMs });
     for (const { name, saidAtMs } of roster.living())
       if (name !== config.replicaName) this.#unsaved.addPeer(name, Math.floor(saidAtMs));
   }
 
-  /** @throws KubeError */
+  /** Writes the unconfirmed previous batch, if any, and then the new records to the summary ConfigMap. @throws KubeError */
   async #save(hasEnded: boolean, signal: AbortSignal): Promise<void> {
     const store = (batch: UnsavedSummaryBatch): Promise<void> =>
       retryOnConflict(() => this.#store(batch, signal), isRaced);
