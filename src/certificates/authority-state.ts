@@ -1,6 +1,6 @@
 /**
- * The Secret's content: every key and certificate of a rotation. So each step is one write, and a leader that dies between two steps
- * leaves nothing half done.
+ * The content of lockwarden's CA Secret, which holds every key and certificate of a CA rotation. Each rotation step is therefore a single
+ * write, and a leader that dies between two steps leaves nothing half done.
  */
 import { distinctCertificates } from './bundle.ts';
 import {
@@ -13,39 +13,50 @@ import {
 import { unusableCertificateSource, type CertificateSourceContent } from './source.ts';
 
 export interface PreparedNextAuthority extends CertificateWithKey {
-  /** The next CA's key, signed by the current CA. Null if that one had expired or did not exist. */
+  /**
+   * The cross-signed certificate of the next CA: its public key, signed by the current CA. Null if there was no valid current CA to sign.
+   */
   readonly cross: Certificate | null;
   readonly preparedAtMs: number;
 }
 
-/** INVARIANT: `current` and `leaf` are both null or both not. If they are null, `next` is not. Times are the API server's. */
+/**
+ * The CAs, the serving certificate and the rotation progress that the CA Secret stores. Times are by the API server's clock.
+ *
+ * INVARIANT: the current CA and the serving certificate exist together or not at all. While they do not exist, a next CA does.
+ */
 export interface CaSecretState {
   readonly createdAtMs: number;
-  /** The cluster that the CA was created for; null if that was unknown. */
+  /** The ID of the cluster that the CA was created for, to detect a Secret copied from another cluster. Null if the ID was unknown. */
   readonly cluster: string | null;
   readonly current: CertificateWithKey | null;
   readonly next: PreparedNextAuthority | null;
-  /** Earlier CAs, latest first. Their keys are deleted, and API servers still trust them for a while. */
+  /** The CAs that rotations have replaced, latest first. Their private keys are deleted, but they stay in the `caBundle` for a while. */
   readonly retired: readonly { readonly certificate: Certificate; readonly retiredAtMs: number }[];
   readonly leaf: LeafCertificate | null;
-  /** When `current` took over. */
+  /** When the current CA began to sign the serving certificate; null before the first CA is in use. */
   readonly switchedAtMs: number | null;
-  /** When every live replica was seen serving a leaf of `current`. */
+  /** When every live replica was seen serving a certificate signed by the current CA; null until then. */
   readonly confirmedAtMs: number | null;
-  /** The token of the last rotation request that was handled. */
+  /** The token of the last manual rotation request that was carried out, so that the same request is not carried out twice. */
   readonly rotatedFor: string | null;
 }
 
-/** The result of reading a Secret. An expired CA is a `state` like any other. */
+/**
+ * The result of parsing lockwarden's CA Secret: missing, broken, or its content. A Secret whose CA has expired does not count as broken.
+ */
 export type CaSecretReadResult =
   | { readonly kind: 'missing' }
   | { readonly kind: 'broken'; readonly why: string }
   | { readonly kind: 'state'; readonly state: CaSecretState };
 
-/** LIMIT: at this many retired CAs, a requested rotation waits. Before a scheduled rotation, earlier ones have long expired. */
+/**
+ * LIMIT: a manually requested CA rotation waits while this many replaced CAs are still trusted. A scheduled rotation needs no limit,
+ * because earlier CAs have long expired by then.
+ */
 export const retiredAuthoritiesMax = 8;
 
-/** The text of each key of the Secret. A key without text is left out. */
+/** For each data key of the CA Secret, a function that returns the value to store. A key with an empty value is left out of the Secret. */
 const encoders = {
   'ca.crt': ({ current }) => current?.certificate.pem,
   'ca.key': ({ current }) => current?.keyPem,
@@ -61,7 +72,7 @@ const encoders = {
 export type CaSecretDataKey = keyof typeof encoders;
 export const caSecretDataKeys = Object.keys(encoders) as readonly CaSecretDataKey[];
 
-/** The `data` of a Secret that stores `state`. Keys of other writers are copied from `before`. */
+/** Encodes the CAs and certificates as the `data` of the CA Secret. Data keys that other writers have added are copied from `before`. */
 export function encodeCaSecretData(state: CaSecretState, before: object = {}): Record<string, string> {
   const data = new Map<string, string>(Object.entries(before));
   for (const key of caSecretDataKeys) {
@@ -86,7 +97,7 @@ function stateJson(state: CaSecretState): object {
   };
 }
 
-/** The CAs that API servers must trust, in PEM. Empty if all have expired. */
+/** The current, next and retired CAs that have not expired, as a PEM bundle for API servers to trust. Empty if all have expired. */
 export function caBundleOfSecretState({ current, next, retired }: CaSecretState, nowMs: number): string {
   const all = [current, next, ...retired].flatMap((each) => each?.certificate ?? []);
   return pemOf(distinctCertificates(all).filter((each) => !each.isExpiredAt(nowMs)));

@@ -1,10 +1,10 @@
 /**
  * Creates certificate authorities (CAs) and signs certificates.
  *
- * X.509 by @peculiar/x509 on WebCrypto. node-forge, the usual choice, has no ECDSA, and generating its RSA key blocks the event loop for
- * 140 ms. A P-256 key takes almost no time, and a handshake with it costs the least server time.
+ * The X.509 library is @peculiar/x509 on WebCrypto. node-forge, the usual choice, has no ECDSA, and generating its RSA key blocks the event
+ * loop for 140 ms. A P-256 key takes almost no time to generate, and its handshakes cost the server least.
  */
-// @peculiar/x509 fails on import without the metadata of decorators. Keep this line first.
+// Keep this import first: @peculiar/x509 fails to load unless the polyfill for decorator metadata is loaded before it.
 import 'reflect-metadata';
 import { KeyObject, randomBytes, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
@@ -15,29 +15,33 @@ const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as con
 /** The period in which a certificate is valid, in Unix milliseconds. Certificates round both ends down to whole seconds. */
 export type ValidityPeriod = Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>;
 
-/** The subject or the issuer of a certificate. */
+/** A distinguished name with its key pair, for use as the subject or the issuer of a certificate. */
 export interface NamedKeyPair {
   readonly name: x509.Name | string;
   readonly publicKey: x509.PublicKey | webcrypto.CryptoKey;
   readonly privateKey: webcrypto.CryptoKey;
-  /** The private key in PKCS #8. */
+  /** The private key, as PEM text in PKCS #8 format. */
   readonly keyPem: string;
 }
 
 const caExtensions = [
-  // No path length: with 0, this CA could not cross-sign the next one.
+  // The CA certificate has no path length limit, because a limit of 0 would keep the CA from cross-signing its successor.
   new x509.BasicConstraintsExtension(true, undefined, true),
   new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
 ];
 
-/** Generates a key for a distinguished name such as `CN=lockwarden`. */
+/** Generates a P-256 key pair for a certificate subject, given as a distinguished name such as `CN=lockwarden`. */
 export async function generateNamedKeyPair(name: string): Promise<NamedKeyPair> {
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();
   return { ...keys, name, keyPem };
 }
 
-/** @throws if the certificate cannot be parsed, or the key is not a P-256 key in PKCS #8 */
+/**
+ * Loads a CA's certificate and private key from PEM, so that the CA can sign certificates.
+ *
+ * @throws if the certificate cannot be parsed, or the key is not a P-256 key in PKCS #8
+ */
 export async function loadAuthority(certPem: string, keyPem: string): Promise<NamedKeyPair> {
   const { subjectName: name, publicKey } = new x509.X509Certificate(certPem);
   const der = x509.PemConverter.decodeFirst(keyPem);
@@ -53,7 +57,10 @@ export async function createAuthority(name: string, validity: ValidityPeriod): P
   };
 }
 
-/** Certifies the name and key of `next`. With this intermediate, clients that trust only `current` accept the leaves of `next`. */
+/**
+ * Signs the next CA's name and public key with the current CA. With the resulting intermediate certificate, clients that trust only the
+ * current CA also accept certificates that the next CA issues.
+ */
 export async function crossSign(next: CertificateWithKey, current: CertificateWithKey): Promise<Certificate> {
   const subject = await loadAuthority(next.certificate.pem, next.keyPem);
   const issuer = await loadAuthority(current.certificate.pem, current.keyPem);
@@ -72,7 +79,7 @@ export async function signCertificate(
   extensions: readonly x509.Extension[],
 ): Promise<Certificate> {
   const signed = await x509.X509CertificateGenerator.create({
-    // SOURCE: RFC 5280, 4.1.2.2: unique for a CA, positive, at most 20 octets.
+    // SOURCE: RFC 5280, 4.1.2.2 requires a serial number to be unique for its CA, positive, and at most 20 octets long.
     serialNumber: randomBytes(16).toString('hex'),
     subject: subject.name,
     issuer: issuer.name,

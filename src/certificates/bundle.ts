@@ -1,20 +1,26 @@
-/** The CA bundle (`caBundle`): the CAs that API servers trust, in PEM. */
+/** Computes and compares the `caBundle` of lockwarden's webhooks: the CAs that API servers trust, in PEM. */
 import { parsePemCertificates, pemOf, type Certificate, type LeafCertificate } from './certificate.ts';
 import type { ObservedTrustState } from './observed-bundle.ts';
 import type { CertificateSourceContent } from './source.ts';
 
 type Published = Pick<ObservedTrustState, 'bundles' | 'nowMs'>;
 
-/** LIMIT: other CAs in a webhook entry are kept while they may be needed. A rotation leaves one or two behind. */
+/**
+ * LIMIT: a `caBundle` keeps at most this many CAs besides the leader's, for replicas that may still need them. A rotation leaves only one
+ * or two such CAs behind.
+ */
 const extraAuthoritiesMax = 16;
-/** LIMIT: the API server takes objects up to some 1.5 MB; a bundle of more than a thousand certificates is not plausible. */
+/**
+ * LIMIT: at most this many certificates of a `caBundle` are parsed. The API server accepts objects up to about 1.5 MB, so more than a
+ * thousand certificates are not plausible.
+ */
 const blocksMax = 1024;
 
 /**
- * The bundle that every webhook entry should have: the leader's CAs, and those published ones that a living replica needs. Null if the
- * leader's source has no valid CA.
+ * The `caBundle` that the leader writes to every webhook: its own CAs, plus the already published CAs that a live replica still needs. Null
+ * if the leader has no valid CA.
  *
- * INVARIANT: only this function removes a CA. Two writers with different bundles would erase each other's CAs.
+ * INVARIANT: only this function removes a CA from the bundle. Two writers that both remove CAs would erase each other's.
  */
 export function bundleToPublish(offer: CertificateSourceContent, facts: ObservedTrustState): string | null {
   const { caPem } = offer;
@@ -25,18 +31,22 @@ export function bundleToPublish(offer: CertificateSourceContent, facts: Observed
   );
   if (needed !== null && extra.length === 0) return caPem;
   const wide = caPem + pemOf(extra.slice(0, extraAuthoritiesMax));
-  // An existing order is kept. It has no meaning, and changing it would restart the wait for API servers.
+  // Reuse a published bundle that has the same CAs in another order. Reordering would count as a change, and restart the wait for API
+  // servers to load the bundle.
   return (
     facts.bundles.find((each) => bundleContainsAllCas(each, wide) && bundleContainsAllCas(wide, each)) ?? wide
   );
 }
 
-/** The fingerprints of the CAs that replicas need. Null if that is not known, so that any published CA may be needed. */
+/**
+ * The fingerprints of the CAs that the live replicas need in the `caBundle`. Null if their needs are unknown, in which case every published
+ * CA must stay.
+ */
 function neededByReplicas(
   { leaf, isUnconfirmed }: CertificateSourceContent,
   { replicas }: ObservedTrustState,
 ): string[] | null {
-  // Earlier releases report only their leaf.
+  // Replicas of earlier lockwarden releases report only the certificate that they serve, and not the CAs that they need.
   const silent = replicas.filter(({ needs }) => needs === undefined);
   if (
     leaf === null ||
@@ -48,7 +58,7 @@ function neededByReplicas(
   return replicas.flatMap(({ needs }) => needs ?? []);
 }
 
-/** The names of the replicas that do not serve `leaf`. */
+/** The names of the replicas that serve a certificate other than `leaf`, or none at all. */
 export function replicasNotServingLeaf(
   leaf: LeafCertificate | null,
   replicas: ObservedTrustState['replicas'],
@@ -56,12 +66,12 @@ export function replicasNotServingLeaf(
   return replicas.filter((each) => each.servesLeaf !== leaf?.certificate.fingerprint).map(({ name }) => name);
 }
 
-/** `bundle` plus the CAs in `caPem`. This only adds trust, so any replica may write it at any time. */
+/** Returns `bundle` with the CAs of `caPem` added. No CA is removed, so any replica may safely write the result, not only the leader. */
 export function bundleWithAddedAuthorities(bundle: string, caPem: string): string {
   return pemOf(splitBundle(`${bundle}\n${caPem}`));
 }
 
-/** The published CAs that have not expired and are not in `caPem`. */
+/** The unexpired CAs that are in some webhook's `caBundle`, but not among the CAs of `caPem`. */
 export function otherPublishedAuthorities(
   caPem: string,
   { bundles, nowMs }: Published,
@@ -78,13 +88,13 @@ export function bundleContainsAllCas(bundle: string, caPem: string): boolean {
   return authoritiesMissingFrom(bundle, caPem).length === 0;
 }
 
-/** The CAs in `caPem` that `bundle` does not have. */
+/** The CA certificates in the PEM text `caPem` that are not in the PEM bundle `bundle`. */
 export function authoritiesMissingFrom(bundle: string, caPem: string): readonly Certificate[] {
   const trusted = new Set(splitBundle(bundle).map(({ fingerprint }) => fingerprint));
   return splitBundle(caPem).filter(({ fingerprint }) => !trusted.has(fingerprint));
 }
 
-/** The distinct certificates in a bundle. Invalid ones are skipped, as API servers skip them. */
+/** Parses a PEM bundle into its distinct certificates. Unparsable certificates are skipped, because API servers skip them too. */
 export function splitBundle(pem: string): readonly Certificate[] {
   return distinctCertificates(parsePemCertificates(pem, blocksMax).filter((each) => each !== null));
 }

@@ -1,6 +1,6 @@
 /**
- * Adds the CA of a follower to the bundle, if there is no leader or the leader has another certificate. Any replica may add a missing
- * CA, since that removes nothing.
+ * Lets a replica that is not the leader add its own CA to the webhooks' `caBundle`, for when there is no leader or the leader uses another
+ * CA. Adding a CA is safe for any replica, because no other CA is removed.
  */
 import { splitBundle, bundleWithAddedAuthorities } from './bundle.ts';
 import { messageOf } from '../runtime/errors.ts';
@@ -17,7 +17,10 @@ interface CaBundleRepairOptions {
   readonly logger: Logger;
 }
 
-/** LIMIT: a leader reverts an edit within a second. After two seconds, assume that no leader will add the CA. */
+/**
+ * LIMIT: a replica adds its CA to the `caBundle` itself once the CA has been missing for this long. A working leader would have restored
+ * the CA within a second.
+ */
 const delayMs = 2_000;
 
 export class CaBundleRepair {
@@ -29,7 +32,11 @@ export class CaBundleRepair {
     this.#options = options;
   }
 
-  /** Called about once a second. `missing`: the required CAs in PEM, if the bundle lacks them. */
+  /**
+   * Adds CAs to the `caBundle` once they have been missing for two seconds. Call about once a second.
+   *
+   * @param missing the CAs that this replica needs, in PEM, if the `caBundle` lacks any of them; otherwise null
+   */
   check(missing: string | null): void {
     const at = this.#options.clock.monotonicMs();
     if (missing === null || missing === '') {
@@ -44,7 +51,7 @@ export class CaBundleRepair {
     });
   }
 
-  /** Resolves when nothing is being written. */
+  /** Waits for a write of the `caBundle` that is in flight, if there is one. */
   async stop(): Promise<void> {
     await this.#writing;
   }
@@ -59,7 +66,8 @@ export class CaBundleRepair {
         return { ...entry, clientConfig: { ...entry.clientConfig, caBundle } };
       });
       if (JSON.stringify(webhooks) === JSON.stringify(entries)) return;
-      // The stored resource version makes this a compare-and-swap.
+      // The update includes the resourceVersion that was just read, so it cannot overwrite a concurrent change of the webhook
+      // configuration.
       await update(
         client,
         webhookConfigurationPlace,
@@ -68,7 +76,7 @@ export class CaBundleRepair {
       );
       logger.warn({ authorities: splitBundle(needed).length }, 'trust widened in the place of a leader');
     } catch (error) {
-      // The configuration was changed or deleted meanwhile. The watch delivers the new state.
+      // Somebody changed or deleted the webhook configuration concurrently. That is no error: the watch will deliver the new version.
       if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'not-found')) return;
       logger.warn({ reason: messageOf(error) }, 'trust not widened');
     }

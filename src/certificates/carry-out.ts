@@ -1,4 +1,4 @@
-/** Carries out one step of a rotation: creates keys, signs certificates, and returns the state to store. */
+/** Carries out one step of a certificate rotation: creates keys, signs certificates, and returns the new content of the CA Secret. */
 import { randomBytes } from 'node:crypto';
 import { LockwardenError } from '../runtime/errors.ts';
 import type { CaSecretState, PreparedNextAuthority } from './authority-state.ts';
@@ -11,9 +11,10 @@ import type { CaSecretWriteAction } from './plan.ts';
 type Changes = Partial<CaSecretState>;
 
 /**
- * The state after `action`. `before` is the state that it was planned from; null for `create` and `replaceBroken`.
+ * Applies a rotation step to the content of the CA Secret, and returns the new content to write.
  *
- * @throws LockwardenError `CertificateInvalid` if the state does not allow the action
+ * @param before the content that the step was planned from; null if the Secret is missing or broken
+ * @throws LockwardenError `CertificateInvalid` if that content does not allow the step
  */
 export async function carryOutRotationStep(
   action: CaSecretWriteAction,
@@ -52,7 +53,7 @@ async function changesFor(
       return { confirmedAtMs: options.nowMs };
     case 'retire': {
       const retired = action.keep ?? [];
-      // Cross-signatures are for API servers that trust only an earlier CA, so they end with the last of these.
+      // The cross-signed intermediates serve only API servers that trust an old CA, so drop them together with the last retired CA.
       return { retired, leaf: leaf !== null && retired.length === 0 ? { ...leaf, intermediates: [] } : leaf };
     }
   }

@@ -1,4 +1,7 @@
-/** The leader's loop that plans the next step of a rotation, and writes it to the Secret. A leader may stop after any step. */
+/**
+ * The leader's control loop for certificate rotation: plans the next step, and writes its result to the CA Secret. Each step is one write,
+ * so the leader may change between any two steps.
+ */
 import { isKubeErrorOfKind, KubeError } from '../api-server/errors.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
@@ -26,15 +29,21 @@ interface CertificateRotatorOptions {
   readonly sleep: Sleep;
 }
 
-/** LIMIT: scheduled steps have days of slack. One second is also short enough for tests with lifetimes of seconds. */
+/**
+ * LIMIT: the leader checks this often whether a rotation step is due. Scheduled steps have days of slack, but tests use certificates that
+ * live for seconds.
+ */
 const tickMs = 1_000;
-/** LIMIT: a failing step succeeds within three seconds after its cause is fixed. */
+/** LIMIT: the longest backoff after a failed rotation step, so that the step succeeds within three seconds after the cause is fixed. */
 const retryCapMs = 3_000;
 
 export class CertificateRotator implements LeaderTask {
   readonly #options: CertificateRotatorOptions;
   #loop: Loop | null = null;
-  /** Whether the Secret has to be read before the next step: the watch may not have shown what others have written. */
+  /**
+   * Whether to read the CA Secret from the API server before the next rotation step, because the watch cache may lack a write by another
+   * replica.
+   */
   #mustRead = true;
   #stepping: Promise<unknown> | null = null;
 
@@ -57,7 +66,10 @@ export class CertificateRotator implements LeaderTask {
     await this.#loop.run(term.signal);
   }
 
-  /** Takes a due step at a follower. That is safe beside any other writer, because a write replaces only the version that it was planned from. */
+  /**
+   * Carries out a due rotation step on a replica that is not the leader, for when the leader uses an external certificate. Concurrent
+   * writers are safe, because each write of the CA Secret is conditional on the resourceVersion that was read.
+   */
   stepAsFollower(): void {
     const fence = Math.max(0, leaseTransitionsAnnotatedOn(this.#options.store.secret ?? null));
     this.#stepping ??= this.#check({ fence, guard: () => undefined, remainingMs: () => Infinity })
@@ -65,7 +77,7 @@ export class CertificateRotator implements LeaderTask {
       .finally(() => (this.#stepping = null));
   }
 
-  /** Resolves when no follower's step is under way. */
+  /** Waits for a rotation step that this replica has started without being the leader, if one is running. */
   async stop(): Promise<void> {
     await this.#stepping;
   }
@@ -75,7 +87,8 @@ export class CertificateRotator implements LeaderTask {
     if (this.#mustRead) await store.refresh();
     this.#mustRead = false;
 
-    // INVARIANT: no `await` between here and the plan, so the write replaces the version that it was planned from.
+    // INVARIANT: no `await` comes between taking the cached Secret and planning the step, so the write is conditional on exactly the
+    // version of the Secret that the plan used.
     const { secret, cluster } = store;
     const facts = view.facts();
     if (secret === undefined || facts === null) return tickMs;
@@ -90,7 +103,8 @@ export class CertificateRotator implements LeaderTask {
       await store.write(await issuer.carryOut(action, before, { ...facts, cluster }), secret, term);
     } catch (error) {
       this.#mustRead = true;
-      // A concurrent write, such as a rotation request, is not a failure. The step is planned again.
+      // A conflict means that somebody else wrote the Secret, for example to request a rotation. That is no failure: the next round plans
+      // again.
       if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists')) return tickMs;
       throw error;
     }
@@ -101,7 +115,7 @@ export class CertificateRotator implements LeaderTask {
 
   #failed(error: unknown, retryInMs: number): void {
     const { logger, onFailure } = this.#options;
-    // Unexpected errors are logged with their stack.
+    // Only an unexpected error is logged with its stack trace. API errors and the loss of leadership are expected.
     const defect = error instanceof KubeError || error instanceof NotLeading ? {} : { err: error };
     logger.warn({ reason: messageOf(error), ...defect, retryInMs }, 'a step of the leader failed');
     onFailure();

@@ -1,20 +1,23 @@
-/** Parses certificates and verifies signatures. Results are cached, because replicas check the same few every second. */
+/** Parses certificates and verifies signatures. Results are cached, because a replica checks the same few certificates every second. */
 import { createPrivateKey, hash, X509Certificate, type AsymmetricKeyDetails } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { messageOf } from '../runtime/errors.ts';
 import { certificateDetailsOf, type CertificateDetails } from './details.ts';
 
-/** LIMIT: a certificate with an RSA key of 8192 bits takes 3 KB; anything much larger is not a certificate. */
+/** LIMIT: a PEM block longer than this is not parsed. Even a certificate with an RSA key of 8192 bits takes only 3 KB. */
 const pemMax = 16 * 1024;
-/** LIMIT: a few CAs and leaves are in use at any time; this many results stay below a few megabytes. */
+/**
+ * LIMIT: the cache of parsed certificates and signature checks holds this many results, a few megabytes at most. Only a few certificates
+ * are in use at any time.
+ */
 const cacheMax = 1024;
-/** LIMIT: a replica reads a handful of chains and bundles again and again. */
+/** LIMIT: this many parsed PEM chains and bundles are cached. A replica reads only a handful of them, again and again. */
 const recentMax = 32;
 const blockPattern = /-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]*-----END CERTIFICATE-----/g;
 
 export class Certificate {
   readonly x509: X509Certificate;
-  /** One normalised PEM block with a final line feed, so equal certificates have equal text. */
+  /** The certificate as one normalised PEM block with a final line feed, so that equal certificates have equal text. */
   readonly pem: string;
   readonly fingerprint: string;
   readonly notBeforeMs: number;
@@ -22,7 +25,7 @@ export class Certificate {
   readonly key: AsymmetricKeyDetails & { readonly type: string };
   readonly details: CertificateDetails;
 
-  /** @throws if `pem` cannot be parsed */
+  /** @throws if `pem` is not a certificate that can be parsed */
   constructor(pem: string) {
     this.x509 = new X509Certificate(pem);
     this.pem = this.x509.toString();
@@ -42,7 +45,10 @@ export class Certificate {
     return this.notAfterMs <= nowMs;
   }
 
-  /** Whether `issuer` has signed this certificate. Nothing else is checked. False if OpenSSL does not support the key type. */
+  /**
+   * Whether the key of `issuer` has signed this certificate. Names and validity are not checked. False if OpenSSL does not support the key
+   * type.
+   */
   isSignedBy({ x509: issuer, fingerprint }: Certificate): boolean {
     const verify = (): boolean => this.x509.verify(issuer.publicKey);
     return cached(`signature ${this.fingerprint} ${fingerprint}`, verify) === true;
@@ -58,14 +64,14 @@ function keyOf(x509: X509Certificate): Certificate['key'] {
   try {
     return { ...x509.publicKey.asymmetricKeyDetails, type: x509.publicKey.asymmetricKeyType ?? 'unknown' };
   } catch {
-    // A key that OpenSSL does not know does no harm in a certificate that is not needed.
+    // Do not fail on a key type that OpenSSL does not know: the certificate may be an unused member of a bundle.
     return { type: 'unknown' };
   }
 }
 
-/** The common name, or the whole subject if there is none. */
+/** The common name (CN) of a certificate's subject, or the whole subject if it has no common name. */
 export function commonNameOf({ x509 }: Certificate): string {
-  // Despite its type, an empty subject is undefined in Node 22.
+  // Node 22 returns undefined for an empty subject, although the property is declared as a string.
   const parts = (x509.subject as string | undefined)?.split('\n') ?? [];
   return parts.find((part) => part.startsWith('CN='))?.slice('CN='.length) ?? parts.join(', ');
 }
@@ -75,7 +81,10 @@ export interface CertificateWithKey {
   readonly keyPem: string;
 }
 
-/** A serving certificate. With lockwarden's own CA, the intermediates are cross-signatures by earlier CAs. */
+/**
+ * A serving certificate with its private key and intermediate certificates. If lockwarden's own CA issued it, the intermediates are
+ * cross-signatures by earlier CAs.
+ */
 export interface LeafCertificate extends CertificateWithKey {
   readonly intermediates: readonly Certificate[];
 }
@@ -90,7 +99,7 @@ export function pemOf(certificates: readonly Certificate[]): string {
 
 const recentBlocks = new Map<string, readonly (Certificate | null)[]>();
 
-/** Parses the first `max` certificate blocks in `pem`. An invalid block gives null. */
+/** Parses the first `max` certificates in a PEM text. A certificate that cannot be parsed appears as null in the result. */
 export function parsePemCertificates(pem: string, max = Infinity): readonly (Certificate | null)[] {
   const known = recentBlocks.get(pem);
   if (known !== undefined) return known.slice(0, max);
@@ -99,7 +108,7 @@ export function parsePemCertificates(pem: string, max = Infinity): readonly (Cer
     const parsed = block.length > pemMax ? null : cached(block, () => new Certificate(block));
     return parsed instanceof Certificate ? parsed : null;
   });
-  // Only a text that is nothing but certificates is cached, because any other may contain a private key.
+  // Cache the PEM text only if it consists of nothing but certificates, because any other text may contain a private key.
   if (pem.length <= pemMax && pem === certificates.map((each) => each?.pem).join('')) {
     if (recentBlocks.size >= recentMax) recentBlocks.clear();
     recentBlocks.set(pem, certificates);
@@ -107,20 +116,22 @@ export function parsePemCertificates(pem: string, max = Infinity): readonly (Cer
   return certificates;
 }
 
-/** The certificates in `pem`; null if there is none, or if one is invalid. */
+/** Parses a PEM certificate chain. Null if the text has no certificate, or if any of its certificates cannot be parsed. */
 export function parseCertificateChain(pem: string): readonly [Certificate, ...Certificate[]] | null {
   const [first, ...rest] = parsePemCertificates(pem);
   return first != null && rest.every((each) => each !== null) ? [first, ...rest] : null;
 }
 
-/** Parses a certificate that lockwarden has issued. */
+/** Parses one PEM certificate that lockwarden has just issued. Throws if that fails, which would be a bug. */
 export function readCertificate(pem: string): Certificate {
   const [certificate] = parsePemCertificates(pem);
   if (certificate == null) throw new Error('a certificate that was just issued cannot be read');
   return certificate;
 }
 
-/** Why OpenSSL refuses to serve a leaf, for example because its key is too short; null if it does not. */
+/**
+ * OpenSSL's error when it loads a serving certificate into a TLS context, for example for a key that is too short. Null if loading works.
+ */
 export function whyOpenSslRejectsLeaf(leaf: LeafCertificate): string | null {
   const cert = chainPemOfLeaf(leaf);
   const error = cached(`context ${cert} ${leaf.keyPem}`, () => {
@@ -130,14 +141,14 @@ export function whyOpenSslRejectsLeaf(leaf: LeafCertificate): string | null {
   return error?.message ?? null;
 }
 
-/** SHA-256, as 64 lower-case hexadecimal digits. */
+/** The SHA-256 fingerprint of a certificate, as 64 lower-case hexadecimal digits. */
 export function fingerprintOf(x509: X509Certificate): string {
   return x509.fingerprint256.replaceAll(':', '').toLowerCase();
 }
 
 const cache = new Map<string, unknown>();
 
-/** The result of `compute`, or its error. `input` is hashed, so that the cache holds no private key. */
+/** Memoizes the result or the error message of `compute`. The cache key is a hash of `input`, because `input` may contain a private key. */
 function cached<T>(input: string, compute: () => T): T | { readonly message: string } {
   const key = hash('sha256', input);
   if (!cache.has(key)) {

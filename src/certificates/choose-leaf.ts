@@ -1,8 +1,9 @@
 /**
- * Chooses the certificate that a replica serves: the one that its source offers, as soon as every webhook entry verifies it.
+ * Chooses the TLS certificate that a replica serves. The replica switches to the certificate in its Secret or folder as soon as the
+ * `caBundle` of every webhook trusts that certificate.
  *
- * INVARIANT: a replica never switches to a leaf that has expired or that no entry verifies. It uses one that only some entries verify only
- * if there is nothing better. A leaf is withdrawn shortly before it expires.
+ * INVARIANT: a replica never switches to a certificate that has expired or that no webhook's `caBundle` trusts. A certificate that only
+ * some webhooks trust is a last resort. A replica stops serving a certificate shortly before its expiry.
  */
 import { chainPemOfLeaf, pemOf, type CertificateWithKey, type LeafCertificate } from './certificate.ts';
 import type { ObservedTrustState } from './observed-bundle.ts';
@@ -10,17 +11,23 @@ import type { CertificateSourceContent } from './source.ts';
 import { fingerprintsOfVerifyingCas, whyLeafWouldBeRejected } from './verify.ts';
 
 export interface LeafTrustStatus {
-  /** Why calls through at least one webhook entry fail, or null. */
+  /**
+   * Why API servers would reject the serving certificate for at least one of lockwarden's webhooks; null if they accept it for all
+   * webhooks.
+   */
   readonly problem: string | null;
-  /** Whether calls through at least one webhook entry succeed. */
+  /** Whether API servers would accept the serving certificate for at least one of lockwarden's webhooks. */
   readonly works: boolean;
 }
 
 export interface ServingCertificateChoice extends LeafTrustStatus {
-  /** The best existing leaf; null: serve nothing. */
+  /** The best existing certificate for the replica to serve; null if the replica should serve no certificate. */
   readonly leaf: LeafCertificate | null;
   readonly why: string;
-  /** If set, the replica should issue a leaf for itself with this CA, and use `leaf` only if that fails. */
+  /**
+   * The CA with which the replica should issue a serving certificate for itself, because no existing certificate is good enough. Null if
+   * that is not needed or not possible. If issuing fails, the replica serves `leaf`.
+   */
   readonly issuer: CertificateWithKey | null;
 }
 
@@ -30,8 +37,8 @@ interface Candidate extends LeafTrustStatus {
 }
 
 /**
- * LIMIT: how long before its expiry a leaf is withdrawn. A replica knows the API server's time to within a second or so, and checks its
- * leaf once a second; another second is for a busy process.
+ * LIMIT: a replica stops serving a certificate this long before its expiry. One second each allows for the error in the estimate of the API
+ * server's time, the interval between checks, and a busy process.
  */
 const expiryMarginMs = 3_000;
 
@@ -53,11 +60,13 @@ export function chooseServingCertificate(
   const why = offer.problem ?? offered?.problem ?? 'the leaf in the Secret is near its end';
   if (served !== null && isGood(served)) return { ...served, why, issuer: null };
 
-  // INVARIANT: a new leaf must expire later than the existing ones, or it would be issued again and again.
+  // INVARIANT: a replica issues its own certificate only if that would expire later than the usable ones it has. Otherwise the replica
+  // would issue another one at every check.
   const usableMs = [offered, served].map((each) => (each?.problem === null ? each.leftMs : expiryMarginMs));
   const issuer = usableIssuer(offer, Math.max(...usableMs) + 1000, facts);
   if (offered?.works && isBetter(offered, served)) return { ...offered, why, issuer };
-  // Even if no entry verifies the served leaf, an API server with an older configuration may.
+  // Keep the current certificate even if no published `caBundle` trusts it: an API server with an older webhook configuration may still
+  // accept it.
   if (served !== null && served.leftMs > expiryMarginMs) return { ...served, why, issuer };
   return { leaf: null, problem: served?.problem ?? why, works: false, why, issuer };
 }
@@ -74,7 +83,10 @@ function assess(leaf: LeafCertificate, facts: ObservedTrustState): Candidate {
   return { leaf, leftMs: leaf.certificate.notAfterMs - facts.nowMs, problem, works: problems.includes(null) };
 }
 
-/** Prefers a leaf that all entries verify, then the one that expires later. */
+/**
+ * Whether the certificate in the Secret or folder is better than the one being served. A certificate that every webhook's `caBundle` trusts
+ * wins; in a tie, the later expiry wins.
+ */
 function isBetter(offered: Candidate, served: Candidate | null): boolean {
   if (!served?.works) return true;
   const isTie = (offered.problem === null) === (served.problem === null);
@@ -82,8 +94,9 @@ function isBetter(offered: Candidate, served: Candidate | null): boolean {
 }
 
 /**
- * Whether an API server that accepts `served` might not accept `offered` yet. It accepts both if it trusts a CA that both lead to.
- * Otherwise it needs the configuration that this replica already sees, and is given time to load it.
+ * Whether the replica must keep its current certificate, because some API server might not trust the new one yet. No wait is needed if
+ * every CA that verifies the current certificate also verifies the new one. Otherwise API servers get a fixed time to load the latest
+ * `caBundle`.
  */
 function mustWait(served: LeafCertificate, offered: LeafCertificate, facts: ObservedTrustState): boolean {
   const { bundles, bundleSinceMs, nowMs, lifetimes } = facts;
@@ -96,7 +109,10 @@ function mustWait(served: LeafCertificate, offered: LeafCertificate, facts: Obse
   });
 }
 
-/** The offer's CA, if a new leaf of it would last for `minimumMs` and every entry would verify it. */
+/**
+ * The CA with which a replica can issue its own serving certificate. Null unless lockwarden has the CA's key, the new certificate would be
+ * valid for `minimumMs`, and every webhook's `caBundle` would trust it.
+ */
 function usableIssuer(
   { issuer, leaf }: CertificateSourceContent,
   minimumMs: number,
@@ -106,7 +122,8 @@ function usableIssuer(
   if (!issuer?.certificate.isValidAt(nowMs)) return null;
   if (Math.min(lifetimes.leafValidityMs, issuer.certificate.notAfterMs - nowMs) < minimumMs) return null;
   const intermediates = leaf?.intermediates ?? [];
-  // An entry trusts the CA itself, or an earlier one that has cross-signed its key.
+  // A `caBundle` may contain the issuing CA itself, or only an earlier CA that has cross-signed the issuing CA's key. Try both kinds of
+  // chain.
   const chains = [issuer.certificate, ...intermediates]
     .filter(({ details }) => details.publicKey === issuer.certificate.details.publicKey)
     .map((each) => pemOf([each, ...intermediates]));

@@ -1,7 +1,8 @@
 /**
- * The parts of a certificate that node:crypto does not expose, and the flaws for which Go rejects one that OpenSSL accepts.
+ * Reads the certificate fields that node:crypto does not expose, and finds the flaws for which Go, and so the API server, rejects a
+ * certificate that OpenSSL accepts.
  *
- * SOURCE: parser.go and x509.go in https://github.com/golang/go/tree/go1.26.0/src/crypto/x509
+ * SOURCE: Go's rules are in parser.go and x509.go of https://github.com/golang/go/tree/go1.26.0/src/crypto/x509
  */
 import type { X509Certificate } from 'node:crypto';
 import { AsnConvert } from '@peculiar/asn1-schema';
@@ -9,31 +10,46 @@ import * as asn from '@peculiar/asn1-x509';
 import { altNamesAndConstraintsOf, type AltNamesAndConstraints } from './name-constraints.ts';
 
 export interface CertificateDetails {
-  /** Go compares names and keys byte for byte, so these three are their encodings. */
+  /** The subject, issuer and public key are kept as their raw bytes in hexadecimal, because Go compares them byte for byte. */
   readonly subject: string;
   readonly issuer: string;
   readonly publicKey: string;
-  /** Version 1 has no extensions, so only the bundle can say that such a certificate is a CA. */
+  /**
+   * Whether the certificate is X.509 version 3. A version 1 certificate has no extension that marks a CA, so it counts as a CA only if it
+   * is itself in the trusted bundle.
+   */
   readonly isVersion3: boolean;
-  /** How many intermediates may come below this certificate. */
+  /**
+   * The path length constraint of a CA certificate: how many intermediate CAs may be below it in a chain. Infinity if there is no
+   * constraint.
+   */
   readonly pathLength: number;
   readonly names: AltNamesAndConstraints;
-  /** Each flaw is a predicate, such as `has a negative serial number`. Null: there is none of that kind. */
+  /**
+   * The reasons why Go would reject the certificate, by kind of check. Each is a phrase for an error message, such as `has a negative
+   * serial number`, or null if that check passes.
+   */
   readonly flaws: Readonly<Record<'parsing' | 'extension' | 'signature' | 'asIssuer', string | null>>;
 }
 
 export const sha1SignatureMessage = 'is signed with SHA-1, which API servers reject';
 
-/** The encoded identifiers of P-224, P-256, P-384 and P-521. */
+/** The elliptic curves that Go supports, as DER-encoded OIDs: P-224, P-256, P-384 and P-521. */
 const namedCurves = ['06052b81040021', '06082a8648ce3d030107', '06052b81040022', '06052b81040023'];
 const ecKey = '1.2.840.10045.2.1';
-/** RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
+/** Matches the OIDs of signature algorithms that Go accepts: RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
 const goodSignature = /^1\.2\.840\.(113549\.1\.1\.1[123]|10045\.4\.3\.[234])$|^1\.3\.101\.112$/;
 const sha1Signatures = ['1.2.840.113549.1.1.5', '1.2.840.10045.4.1', '1.3.14.3.2.29'];
 const pssSignature = '1.2.840.113549.1.1.10';
-/** The encoded parameters of RSA-PSS name one of those hashes twice, and then a salt of its length. */
+/**
+ * Matches the DER-encoded RSA-PSS parameters that Go accepts: SHA-256, SHA-384 or SHA-512 for both the message and the mask, and a salt as
+ * long as that hash.
+ */
 const goodPss = /(03040201.*03040201.*020120|03040202.*03040202.*020130|03040203.*03040203.*020140)$/;
-/** The extensions that may be critical: key usages, names, constraints, revocation lists and policies. */
+/**
+ * The OIDs of the X.509 extensions that Go understands, and so accepts as critical: key usages, alternative names, constraints, revocation
+ * lists and policies.
+ */
 const mayBeCritical = [15, 17, 19, 30, 31, 32, 33, 36, 37, 54].map((number) => `2.5.29.${number}`);
 const mustNotBeCritical = [
   asn.id_ce_subjectKeyIdentifier,
@@ -41,7 +57,12 @@ const mustNotBeCritical = [
   asn.id_pe_authorityInfoAccess,
 ];
 
-/** Does not use @peculiar/x509, which commands would take long to load. @throws if the certificate cannot be parsed */
+/**
+ * Parses a certificate's ASN.1 for the fields that node:crypto does not expose. Avoids @peculiar/x509, whose load time would slow down CLI
+ * commands.
+ *
+ * @throws if the certificate cannot be parsed
+ */
 export function certificateDetailsOf(x509: X509Certificate): CertificateDetails {
   const { tbsCertificate: body } = AsnConvert.parse(x509.raw, asn.Certificate);
   const extension = <T>(id: string, type: new () => T): T | undefined => {

@@ -1,6 +1,6 @@
 /**
- * A certificate that somebody else issues and renews, in a Secret or a folder. Leaf and CA may change together, in one write, so the rule
- * for lockwarden's own CA applies: replicas serve the old leaf until API servers have had time to load the new CA.
+ * Reads a serving certificate that an external issuer such as cert-manager provides, from a Secret or a folder. The issuer may replace the
+ * certificate and its CA in one write. Replicas then keep serving the old certificate until API servers have had time to load the new CA.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,18 +22,22 @@ import {
 } from './source.ts';
 
 /**
- * LIMIT: a kubelet takes a minute or two to update a mounted Secret, so a few more seconds do not matter. Reading three small files takes a
- * millisecond. They are polled because a mount is updated by swapping a parent symlink, and file systems report that differently.
+ * LIMIT: a folder with certificate files is read this often. That takes a millisecond, and a few seconds of delay do not matter, because a
+ * kubelet takes a minute or two to update a mounted Secret. Polling is used because the kubelet swaps a parent symlink, which file systems
+ * report in different ways.
  */
 const pollMs = 2_000;
 
 interface Reporting {
   readonly logger: Logger;
-  /** Called once for each problem that keeps a certificate from being used. */
+  /** Called once for each new problem that makes the externally issued certificate unusable. */
   readonly onRejected?: () => void;
 }
 
-/** Watches a Secret through the API. A mounted one would change up to two minutes later. */
+/**
+ * Provides an externally issued certificate by watching its Secret through the API. A mounted Secret would show changes up to two minutes
+ * later.
+ */
 export function certificateSourceFromSecret(
   name: string,
   options: SecretWatchOptions & Reporting,
@@ -45,7 +49,7 @@ export function certificateSourceFromSecret(
     const files: ExternalCertificateFiles = {};
     for (const key of externalCertificateFileNames) {
       const value = secret.object.data?.[key] ?? '';
-      // cert-manager leaves a value empty if its issuer does not provide that part.
+      // Treat an empty value in the Secret as a missing file: cert-manager leaves a value empty if its issuer does not provide that part.
       if (value !== '' && value.length <= certificateFileLengthMax) files[key] = Buffer.from(value, 'base64');
     }
     return parseExternalCertificate(files, facts);
@@ -95,7 +99,10 @@ async function readFolder(path: string): Promise<ExternalCertificateFiles> {
   return files;
 }
 
-/** Keeps the last good leaf and CAs while the source has a problem, and logs each problem once. */
+/**
+ * Wraps a reader of external certificates. While the files are invalid, the wrapper returns the last valid certificate and CAs, and logs
+ * each problem once.
+ */
 function externalSource(
   watch: Pick<ServingCertificateSource, 'start' | 'stop'>,
   { logger, onRejected }: Reporting,

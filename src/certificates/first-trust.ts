@@ -1,21 +1,25 @@
 /**
- * Keeps a replica out of the Service until API servers have had the time to load its CA. A replica that runs serves its older leaf
- * meanwhile (choose-leaf.ts), but one that has just started has none.
+ * Keeps a newly started replica unready, and so out of the Service, until API servers have had time to load its CA from the `caBundle`. A
+ * running replica serves its previous certificate during such a wait (choose-leaf.ts), but a new replica has no previous certificate.
  */
 import type { WebhookConfiguration } from '../api-server/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 import { serverTimestampResolutionMs } from '../core/time.ts';
 
 /**
- * LIMIT: an API server usually loads a configuration within a second. The wait of a rotation is too long, because no other replica may run.
+ * LIMIT: a new replica stays unready for this long after the webhook configuration was written. An API server usually loads the change
+ * within a second. The longer wait of a CA rotation is not used, because no other replica may be serving.
  */
 const loadsMs = 3_000;
 
 export class StartupCaPropagationWait {
   readonly #clock: MonotonicClock;
-  /** The latest time at which the CA bundle may have changed, by the API server's clock. */
+  /** An upper bound on when the `caBundle` was last changed, from the managedFields timestamps of the webhook configuration. */
   #writtenMs = -Infinity;
-  /** When API servers can be assumed to have loaded the replica's CA. Null while the replica serves no certificate. */
+  /**
+   * The monotonic time from which API servers can be assumed to have loaded this replica's CA. Null while the replica serves no
+   * certificate.
+   */
   #trustedAt: number | null = null;
 
   constructor(clock: MonotonicClock) {
@@ -27,11 +31,15 @@ export class StartupCaPropagationWait {
       (each) => Date.parse(each.time ?? '') || Infinity,
     );
     const stampedMs = stamps.length === 0 ? Infinity : Math.max(...stamps) + serverTimestampResolutionMs;
-    // Without webhook entries no call comes, and the first entries bring their CA along.
+    // A configuration without webhooks needs no wait: API servers make no calls yet, and will load the first webhooks together with their
+    // `caBundle`.
     this.#writtenMs = (configuration?.webhooks ?? []).length === 0 ? -Infinity : stampedMs;
   }
 
-  /** Whether the replica must still wait. Later writes do not prolong that, or a fight over the configuration would keep it unready. */
+  /**
+   * Whether the replica must stay unready, because API servers may not have loaded its CA yet. Later writes of the webhook configuration do
+   * not extend the wait, or a controller that keeps rewriting the configuration would keep the replica unready.
+   */
   isAwaited(isServing: boolean, nowMs: number): boolean {
     const at = this.#clock.monotonicMs();
     if (isServing) this.#trustedAt ??= at + loadsMs - Math.max(0, nowMs - this.#writtenMs);

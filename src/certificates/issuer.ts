@@ -1,4 +1,7 @@
-/** Everything that generates keys. It runs on Node's thread pool, so a simulation has to know when it ends. */
+/**
+ * The operations that generate keys and sign certificates. They run on Node's thread pool, so tests with a virtual clock wrap this
+ * interface to learn when they finish.
+ */
 import { carryOutRotationStep } from './carry-out.ts';
 import { issueLeafWithIntermediates } from './leaf.ts';
 

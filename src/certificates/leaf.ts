@@ -1,4 +1,4 @@
-/** Issues the certificate that the webhook serves. */
+/** Issues the TLS serving certificate of lockwarden's webhook. */
 import 'reflect-metadata';
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
@@ -22,7 +22,10 @@ import type { ObservedTrustState } from './observed-bundle.ts';
 
 export type IssueOptions = Pick<ObservedTrustState, 'nowMs' | 'hosts' | 'lifetimes'>;
 
-/** A leaf of `authority` with the configured lifetime, and with those `intermediates` that have not expired. */
+/**
+ * Issues a serving certificate signed by the CA `authority`, with the configured lifetime. Its chain gets those `intermediates` that have
+ * not expired.
+ */
 export async function issueLeafWithIntermediates(
   authority: CertificateWithKey,
   intermediates: readonly Certificate[],
@@ -38,14 +41,19 @@ export async function issueLeafWithIntermediates(
   return { certificate: readCertificate(certPem), keyPem, intermediates: unexpired };
 }
 
-/** @throws LockwardenError `CertificateInvalid` if there is no host */
+/**
+ * Generates a key and a serving certificate for `hosts`, and returns both as PEM.
+ *
+ * @throws LockwardenError `CertificateInvalid` if `hosts` is empty
+ */
 export async function issueLeafPem(
   issuer: NamedKeyPair,
   hosts: readonly string[],
   validity: ValidityPeriod,
 ): Promise<{ readonly certPem: string; readonly keyPem: string }> {
   if (hosts.length === 0) throw new LockwardenError('CertificateInvalid', 'a certificate needs a host name');
-  // Hosts are matched against the alternative names only, and a common name over 64 characters would be invalid.
+  // The common name is a constant, not a host name: clients match hosts only against the subject alternative names, and a common name over
+  // 64 characters would be invalid.
   const subject = await generateNamedKeyPair('CN=lockwarden-webhook');
   const names = hosts.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }) as const);
   const { pem } = await signCertificate(subject, issuer, validity, [

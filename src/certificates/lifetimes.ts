@@ -1,15 +1,24 @@
-/** How long certificates are valid, and how long a rotation waits. Seconds are allowed, so that a test can see many rotations. */
+/**
+ * How long certificates are valid, and how long the steps of a CA rotation wait. Values as short as seconds are allowed, so that a test can
+ * run many rotations.
+ */
 import { formatTimeSpan } from '../core/span.ts';
 import type { ValidityPeriod } from './authority.ts';
 
 export interface Lifetimes {
   readonly caValidityMs: number;
   readonly leafValidityMs: number;
-  /** How long every webhook entry must have had a CA bundle before a leaf may depend on it. */
+  /**
+   * How long a new CA must have been in every webhook's `caBundle` before replicas serve a certificate that it signed. API servers load the
+   * change in this time.
+   */
   readonly publishDwellMs: number;
-  /** How long an old CA stays trusted after every replica was seen serving a leaf of the new one. */
+  /** How long a replaced CA stays in the `caBundle` after every replica was seen serving a certificate of the new CA. */
   readonly retireAfterMs: number;
-  /** If a leaf has less than this left because no leader has renewed it, each replica issues one for itself. */
+  /**
+   * If the shared serving certificate is this close to its expiry because no leader has renewed it, each replica issues a certificate for
+   * itself.
+   */
   readonly breakGlassMs: number;
 }
 
@@ -17,50 +26,65 @@ const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
 export const defaultLifetimes: Lifetimes = {
-  // LIMIT: a year, renewed in its ninth month: four months in which a cluster may be unable to write its configuration.
+  // LIMIT: a CA is valid for a year, and renewed in its ninth month. The rotation can then be blocked for four months, for example by an
+  // unwritable webhook configuration.
   caValidityMs: 365 * dayMs,
-  // LIMIT: a month, renewed in its last ten days. That outlasts a holiday, and limits the use of a stolen key.
+  // LIMIT: a serving certificate is valid for a month, which limits the use of a stolen key. It is renewed ten days before its expiry, so a
+  // failing renewal can go unnoticed over a holiday.
   leafValidityMs: 30 * dayMs,
-  // LIMIT: API servers get a changed configuration through a watch, within a second unless the watch is reconnecting.
+  // LIMIT: API servers get this long to load a new `caBundle`. Their watch delivers it within a second, unless the watch is reconnecting.
   publishDwellMs: 30_000,
   retireAfterMs: dayMs,
-  // LIMIT: by then no leader has been able to write for nine days, and a working day is left to investigate.
+  // LIMIT: replicas issue their own certificates one day before the shared one expires. By then the leader's renewal has failed for nine
+  // days, and a working day is left to investigate.
   breakGlassMs: dayMs,
 };
 
-/** Certificates are renewed when this part of their lifetime is left. */
+/** A certificate is renewed when this fraction of its lifetime is left. */
 const renewFraction = 1 / 3;
-/** LIMIT: only broken clocks have been seen hours off in a cluster. Comparable projects use 2 minutes to an hour. */
+/**
+ * LIMIT: new certificates are backdated by up to this much, for API servers whose clocks are behind. Only broken clocks have been seen
+ * hours off in a cluster. Comparable projects use 2 minutes to an hour.
+ */
 const backdateMs = hourMs;
 
-/** lockwarden cannot replace an external certificate, so there is no break-glass period. */
+/**
+ * The timing settings for an externally issued certificate. Replicas never issue an emergency certificate for themselves then, because
+ * lockwarden lacks the CA's key.
+ */
 export function lifetimesForExternalCertificate(publishDwellMs: number): Lifetimes {
   return { ...defaultLifetimes, publishDwellMs, breakGlassMs: 0 };
 }
 
-/** An error message if `lifetimes` is invalid; otherwise null. */
+/** Checks that the configured certificate lifetimes and rotation waits fit together. Returns an error message, or null if they do. */
 export function whyLifetimesAreInvalid(lifetimes: Lifetimes): string | null {
   const { caValidityMs, leafValidityMs, publishDwellMs, retireAfterMs, breakGlassMs } = lifetimes;
-  // LIMIT: fifty years keep every date within the four digits of a certificate's year.
+  // LIMIT: a CA's validity and its time as a retired CA are at most fifty years, which keeps every date within the four-digit year of
+  // X.509.
   if (Math.max(caValidityMs, retireAfterMs) > 50 * 365 * dayMs)
     return '--ca-validity and --retire-after must be at most 50 years';
-  // LIMIT: certificates count in whole seconds, so rounding would dominate a shorter lifetime.
+  // LIMIT: a serving certificate is valid for at least ten seconds. X.509 times are whole seconds, so rounding would distort a shorter
+  // lifetime.
   if (leafValidityMs < 10_000) return '--certificate-validity must be at least 10 seconds';
   if (caValidityMs < leafValidityMs) return '--ca-validity must not be shorter than --certificate-validity';
   if (caValidityMs * renewFraction <= 2 * publishDwellMs)
     return `the last third of --ca-validity must be longer than twice --publish-dwell (${formatTimeSpan(publishDwellMs)})`;
-  // INVARIANT: the leader's renewal and the wait for API servers both end before replicas issue their own certificates.
+  // INVARIANT: the leader has time to renew the serving certificate, and API servers to load a new CA, before replicas fall back to issuing
+  // their own certificates.
   if (leafValidityMs * renewFraction <= publishDwellMs + breakGlassMs)
     return `the last third of --certificate-validity must be longer than --publish-dwell (${formatTimeSpan(publishDwellMs)}) plus a reserve of ${formatTimeSpan(breakGlassMs)}`;
   return null;
 }
 
-/** The validity of a new certificate. It is backdated for API servers whose clocks are behind. */
+/** The validity period for a certificate issued now. Its start is backdated, for API servers whose clocks are behind. */
 export function backdatedValidityPeriod(nowMs: number, lifetimeMs: number): ValidityPeriod {
   return { notBeforeMs: nowMs - Math.min(backdateMs, lifetimeMs / 2), notAfterMs: nowMs + lifetimeMs };
 }
 
-/** When a certificate is due for renewal. Its lifetime is capped at the configured one, because it is backdated. */
+/**
+ * The Unix time in milliseconds at which a certificate is due for renewal: when a third of its lifetime is left. The lifetime is capped at
+ * the configured `lifetimeMs`, so that backdating does not count.
+ */
 export function certificateRenewalDueAtMs(
   { notBeforeMs, notAfterMs }: ValidityPeriod,
   lifetimeMs: number,

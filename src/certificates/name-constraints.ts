@@ -1,8 +1,8 @@
 /**
- * Name constraints: the names that a CA may certify. Many companies limit their CAs to their own domains.
+ * Checks X.509 name constraints, which limit the names that a CA may certify. Many companies limit their CAs to their own domains.
  *
- * The rules are those of Go's verifier: the constraints hold for every name in every certificate below the CA, not only for the name
- * that is called. SOURCE: https://github.com/golang/go/blob/master/src/crypto/x509/constraints.go
+ * As in Go's verifier, a CA's constraints apply to every name in every certificate below the CA, not only to the host that is called.
+ * SOURCE: https://github.com/golang/go/blob/master/src/crypto/x509/constraints.go
  */
 import { BlockList, isIPv6 } from 'node:net';
 import type { GeneralName, GeneralSubtree, NameConstraints } from '@peculiar/asn1-x509';
@@ -12,11 +12,11 @@ interface Name {
   readonly value: string;
 }
 
-/** A certificate's own names, and its constraints on the certificates below it. */
+/** A certificate's subject alternative names, and the names that its name constraints permit or exclude for the certificates below it. */
 export interface AltNamesAndConstraints extends Readonly<
   Record<'own' | 'permitted' | 'excluded', readonly Name[]>
 > {
-  /** Whether the certificate constrains a kind of name that Go does not check, such as directory names. */
+  /** Whether the certificate has a name constraint on a kind of name that Go's verifier does not check, such as directory names. */
   readonly hasOtherConstraints: boolean;
 }
 
@@ -41,7 +41,7 @@ function checkedName(name: GeneralName): readonly Name[] {
   );
 }
 
-/** The first of `names` that an issuer's constraints forbid, or null. */
+/** The first of `names` that violates the name constraints of a CA; null if the constraints allow all names. */
 export function firstNameViolatingConstraints(
   { permitted, excluded }: AltNamesAndConstraints,
   names: readonly Name[],
@@ -56,7 +56,7 @@ export function firstNameViolatingConstraints(
   return names.find(isForbidden)?.value ?? null;
 }
 
-/** A wildcard is forbidden if it could stand for an excluded name. */
+/** Whether a wildcard DNS name could match a name that a CA's constraints exclude. Such a wildcard is forbidden too. */
 function mayMatch(name: Name, { type, value }: Name): boolean {
   return type === 'dns' && name.value.toLowerCase() === value.toLowerCase().replace(/^[^.]*\./, '*.');
 }
@@ -69,11 +69,11 @@ function contains(subtree: Name, name: Name): boolean {
   const named =
     name.type === 'uri' ? (URL.parse(name.value)?.hostname ?? '') : name.value.replace(/^.*@/, '');
   const host = named.toLowerCase();
-  // With a leading dot, only names below the domain are meant.
+  // A name constraint with a leading dot matches only subdomains. Without the dot, it also matches the domain itself.
   return domain === '' || host === domain || host.endsWith(domain.startsWith('.') ? domain : `.${domain}`);
 }
 
-/** `network`: address and prefix length, such as `10.0.0.0/8`. */
+/** Whether an IP address is inside a network given in CIDR notation, such as `10.0.0.0/8`. */
 function isInNetwork(address: string, network: string): boolean {
   const [base = '', prefix] = network.split('/');
   const family = (ip: string): 'ipv4' | 'ipv6' => (isIPv6(ip) ? 'ipv6' : 'ipv4');

@@ -1,4 +1,7 @@
-/** The CAs that one replica needs in the bundle. Replicas may have different sources, so each tells the leader what it needs. */
+/**
+ * Computes the CAs that one replica needs in the webhooks' `caBundle`. Replicas may get their certificates from different sources, so each
+ * replica reports its CAs to the leader, which writes the bundle.
+ */
 import { splitBundle } from './bundle.ts';
 import { chainPemOfLeaf, type Certificate, type LeafCertificate } from './certificate.ts';
 import type { ObservedTrustState } from './observed-bundle.ts';
@@ -6,8 +9,8 @@ import type { CertificateSourceContent } from './source.ts';
 import { fingerprintsOfVerifyingCas } from './verify.ts';
 
 /**
- * The CAs that a source needs in the bundle: all of lockwarden's own, or those of an external `ca.crt` that verify the leaf, since it may
- * hold hundreds.
+ * The CAs that must be in the `caBundle` for a replica's certificate source. With lockwarden's own CA, these are all CAs in the Secret. An
+ * external `ca.crt` may hold hundreds of CAs, so only those that verify the serving certificate count.
  */
 export function authoritiesRequiredBySource(
   { leaf, caPem, issuer }: CertificateSourceContent,
@@ -18,7 +21,10 @@ export function authoritiesRequiredBySource(
   return splitBundle(caPem).filter(({ fingerprint }) => anchors.includes(fingerprint));
 }
 
-/** The fingerprints of the CAs for the offered leaf, and for an older leaf that is still served. */
+/**
+ * The fingerprints of the CAs that a replica needs in the `caBundle`: for the latest certificate of its source, and for an older
+ * certificate that it still serves.
+ */
 export function caFingerprintsNeededByReplica(
   offer: CertificateSourceContent,
   served: LeafCertificate | null,

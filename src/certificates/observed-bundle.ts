@@ -1,29 +1,38 @@
 /**
- * A replica's view of the cluster, above all the published CA bundles and their age. No API server reports which webhook configuration
- * it uses, so a rotation waits for some time after each change.
+ * Tracks the cluster state that certificate decisions need, above all each webhook's `caBundle` and how long it has been unchanged. API
+ * servers do not report which webhook configuration they have loaded, so a CA rotation waits a fixed time after each change.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Webhook, WebhookConfiguration } from '../api-server/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 import type { Lifetimes } from './lifetimes.ts';
 
-/** The input of every decision about certificates, besides the certificates themselves. */
+/**
+ * The cluster state that decisions about certificates depend on: the time, the published CA bundles, the replicas, the host names and the
+ * configured lifetimes.
+ */
 export interface ObservedTrustState {
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: number;
-  /** The `caBundle` of each webhook entry, in PEM. Without entries, no call can come. */
+  /**
+   * The `caBundle` of each webhook in lockwarden's ValidatingWebhookConfiguration, in PEM. Empty if there are no webhooks, so that API
+   * servers make no calls.
+   */
   readonly bundles: readonly string[];
-  /** Since when this replica has seen exactly these bundles. */
+  /** The time since which this replica has seen no change of any webhook's `caBundle`, in Unix milliseconds. */
   readonly bundleSinceMs: number;
-  /** The live replicas, each with the fingerprints of the leaf that it serves and of the CAs that it needs. */
+  /** The live replicas, each with the fingerprints of the certificate that it serves and of the CAs that it needs in the `caBundle`. */
   readonly replicas: readonly {
     readonly name: string;
     readonly servesLeaf: string | null;
     readonly needs?: readonly string[] | undefined;
   }[];
-  /** The replicas that have stopped reporting without announcing a shutdown. They may be dead, or only cut off. */
+  /**
+   * The replicas that have stopped publishing their status without announcing a shutdown. They may be dead, or only cut off from the API
+   * server.
+   */
   readonly unheard?: ObservedTrustState['replicas'];
-  /** The DNS names and IP addresses that API servers call. */
+  /** The DNS names and IP addresses at which API servers call the webhook. The serving certificate must name them all. */
   readonly hosts: readonly string[];
   readonly lifetimes: Lifetimes;
 }
@@ -47,26 +56,33 @@ export class TrustStateObserver {
     return this.#observed?.bundles ?? [];
   }
 
-  /** Records the current webhook configuration; null: it does not exist. */
+  /**
+   * Records the CA bundles of the latest ValidatingWebhookConfiguration, and the time if they have changed. Pass null if the configuration
+   * does not exist.
+   */
   observe(configuration: WebhookConfiguration | null): void {
     const bundles = caBundlesInConfiguration(configuration) ?? [];
     if (isDeepStrictEqual(bundles, this.#observed?.bundles)) return;
     this.#observed = { bundles, at: this.#options.clock.monotonicMs() };
   }
 
-  /** The present facts. Null until the webhook configuration and the API server's time are known. */
+  /**
+   * A snapshot of the published CA bundles, the replicas and the time. Null until the webhook configuration and the API server's time are
+   * known.
+   */
   facts(): ObservedTrustState | null {
     const { clock, replicas, unheard, hosts, lifetimes } = this.#options;
     const nowMs = this.#options.nowMs();
     if (nowMs === null || this.#observed === null) return null;
-    // The age is monotonic, so that a clock that is set back does not extend the wait.
+    // Measure the age of the `caBundle` with the monotonic clock, so that setting a clock back does not extend a rotation's wait for API
+    // servers.
     const bundleSinceMs = nowMs - (clock.monotonicMs() - this.#observed.at);
     const roster = { replicas: replicas(), unheard: unheard?.() ?? [] };
     return { nowMs, bundles: this.bundles, bundleSinceMs, ...roster, hosts, lifetimes };
   }
 }
 
-/** The bundles of a configuration's entries; null if it has none. */
+/** The `caBundle` of each webhook in a ValidatingWebhookConfiguration, in PEM. Null if the configuration is missing or has no webhooks. */
 export function caBundlesInConfiguration(
   configuration: WebhookConfiguration | null,
 ): readonly string[] | null {

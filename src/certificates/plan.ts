@@ -1,8 +1,14 @@
 /**
- * The next step of a rotation, derived from what is stored and observed now. Nothing is remembered, so a new leader gets the same result.
+ * Plans the next step of a certificate rotation from the CA Secret and the observed cluster alone. The planner keeps no state, so a new
+ * leader continues where the previous one stopped.
  *
- * The steps are: `prepare` the next CA in the Secret; `publish` it in every webhook entry, and wait; `switch` to it, with a new leaf;
- * `confirm` that every live replica serves that leaf; `retire` the old CA from the Secret; `narrow` the entries to the remaining CAs.
+ * A CA rotation has these steps:
+ * - `prepare`: store the next CA in the Secret.
+ * - `publish`: add the next CA to every webhook's `caBundle`, and wait for API servers to load it.
+ * - `switch`: make the next CA the current one, and issue a new serving certificate.
+ * - `confirm`: record that every live replica serves the new certificate.
+ * - `retire`: remove the old CA from the Secret.
+ * - `narrow`: remove the old CA from every `caBundle`.
  */
 import {
   caBundleOfSecretState,
@@ -22,7 +28,7 @@ import { certificateRenewalDueAtMs } from './lifetimes.ts';
 import type { ObservedTrustState } from './observed-bundle.ts';
 import { hostsMissingFromCertificate } from './verify.ts';
 
-/** The phases of a rotation, and what each means. */
+/** The phases of a CA rotation, each with an explanation for users. */
 export const rotationPhases = {
   Missing: 'there is no authority',
   Broken: 'the Secret cannot be used',
@@ -36,7 +42,7 @@ export const rotationPhases = {
 
 export type RotationPhase = keyof typeof rotationPhases;
 
-/** A rotation that a user has requested. Each token is handled once. */
+/** A user's request to rotate the serving certificate or the CA. The token identifies the request, so that it is carried out only once. */
 export interface RotationRequest {
   readonly what: 'leaf' | 'authority';
   readonly token: string;
@@ -47,20 +53,28 @@ export interface RotationPlanInput extends ObservedTrustState {
   readonly request: RotationRequest | null;
 }
 
-/** A write of the Secret. `carryOutRotationStep` turns it into the state to write. */
+/** A rotation step that is due and writes the CA Secret. `carryOutRotationStep` computes the new content of the Secret from it. */
 export interface CaSecretWriteAction {
   readonly writes: 'secret';
   readonly kind: 'create' | 'replaceBroken' | 'prepare' | 'switch' | 'renewLeaf' | 'confirm' | 'retire';
   readonly why: string;
-  /** The request that this step fulfils. It is stored in the same write. */
+  /**
+   * The token of the manual rotation request that this step fulfils, if any. The same write stores the token, to mark the request as done.
+   */
   readonly token?: string | null;
-  /** For `create` and `replaceBroken`: whether to use the new CA without publishing it first. */
+  /**
+   * For a step that creates the first CA or replaces a broken Secret: whether the new CA signs the serving certificate at once, without
+   * first being published in the `caBundle`.
+   */
   readonly serveAtOnce?: boolean;
-  /** For `retire`: the retired CAs that stay. Default: none. */
+  /** For a step that removes replaced CAs from the Secret: the replaced CAs to keep. By default, all are removed. */
   readonly keep?: CaSecretState['retired'];
 }
 
-/** A write of the webhook configuration. The plan only reports it; `WebhookWriter` carries it out. */
+/**
+ * A rotation step that changes the webhooks' `caBundle`. The plan includes the step only for reporting; `WebhookConfigurationWriter` does
+ * the write.
+ */
 interface BundleAction {
   readonly writes: 'bundle';
   readonly kind: 'publish' | 'narrow';
@@ -72,22 +86,28 @@ export type RotationAction = CaSecretWriteAction | BundleAction;
 
 export interface PendingRotationStep {
   readonly what: string;
-  /** When the step is due; null if it waits for a condition. */
+  /** When the pending rotation step becomes due, in Unix milliseconds; null if the step waits for a condition and not for a time. */
   readonly atMs: number | null;
   readonly why: string;
 }
 
 export interface RotationPlan {
   readonly phase: RotationPhase;
-  /** The steps that are due now: at most one write of each object. Neither has to wait for the other. */
+  /** The rotation steps that are due: at most one write of the CA Secret and one of the webhook configuration, in any order. */
   readonly actions: readonly RotationAction[];
   readonly next: PendingRotationStep;
 }
 
-/** An action that is due now, or when it will be due. Null if the step does not apply. */
+/**
+ * The result of planning one kind of rotation step: a write that is due, a description of what the step waits for, or null if the step does
+ * not apply.
+ */
 type RotationStep = CaSecretWriteAction | PendingRotationStep | null;
 
-/** In order of priority: steps that protect callers now come before those that prepare for later. */
+/**
+ * The planners of the rotation steps, in order of priority. Steps that keep webhook calls working come before steps that prepare or clean
+ * up.
+ */
 const allSteps = [switchStep, renewStep, prepareStep, confirmStep, retireStep, narrowStep];
 
 export function planRotation(facts: RotationPlanInput): RotationPlan {
@@ -119,7 +139,10 @@ export function rotationPhaseOf(
   return retired.length > 0 || otherPublishedAuthorities(caPem, facts).length > 0 ? 'Confirmed' : 'Stable';
 }
 
-/** The wait to show in the status: a running rotation, then a step that waits for a condition (an operator can help), then the earliest. */
+/**
+ * Picks the pending rotation step to show in the status. A step of a running CA rotation comes first, then a step that waits for a
+ * condition (an operator may be able to help), then the step that is due soonest.
+ */
 function waitToReport(waits: readonly PendingRotationStep[]): PendingRotationStep {
   const running = waits.find(({ what }) => what === 'switch' || what === 'confirm');
   const [earliest] = waits.toSorted((one, other) => (one.atMs ?? 0) - (other.atMs ?? 0));
@@ -146,7 +169,8 @@ function createStep(facts: RotationPlanInput): CaSecretWriteAction {
     authority.kind === 'broken'
       ? due('replaceBroken', `the authority cannot be used: ${authority.why}`, request?.token)
       : due('create', 'there is no authority yet', request?.token);
-  // INVARIANT: replicas that still serve a leaf of the lost CA continue until API servers trust the new one.
+  // INVARIANT: if the CA Secret was lost while replicas still serve certificates of its CA, they keep those certificates until API servers
+  // trust the new CA.
   const isServing = replicas.some(({ servesLeaf }) => servesLeaf !== null);
   return { ...action, serveAtOnce: !isServing || otherPublishedAuthorities('', facts).length === 0 };
 }
@@ -166,7 +190,7 @@ function switchStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
   )
     return waiting('switch', atMs, 'API servers are given time to hear of the next authority');
   const why = skipReason ?? 'every webhook entry has trusted the next authority for long enough';
-  // A switch issues a new leaf too, so it fulfils a request for one.
+  // Switching to the next CA also issues a new serving certificate, so it fulfils a user's pending request for a new certificate.
   return due('switch', why, pendingToken('leaf', state, facts));
 }
 
@@ -193,7 +217,8 @@ function renewStep(state: CaSecretState, facts: RotationPlanInput): RotationStep
   if (missing.length > 0) return due('renewLeaf', `the leaf does not name ${missing.join(', ')}`);
   const atMs = certificateRenewalDueAtMs(leaf, lifetimes.leafValidityMs);
   if (nowMs < atMs) return waiting('renewLeaf', atMs, 'the leaf is renewed before it comes near its end');
-  // INVARIANT: a leaf that expires with its CA gains nothing by renewal, and would be renewed for ever.
+  // INVARIANT: do not renew a serving certificate that already expires together with its CA. The new certificate would expire no later, and
+  // be renewed again in an endless loop.
   if (Math.min(nowMs + lifetimes.leafValidityMs, current.notAfterMs) < leaf.notAfterMs + 1000) return null;
   return due('renewLeaf', leaf.isExpiredAt(nowMs) ? 'the leaf has expired' : 'the leaf is near its end');
 }
@@ -221,8 +246,9 @@ function confirmStep(state: CaSecretState, facts: RotationPlanInput): RotationSt
 }
 
 /**
- * A CA that was lost with the Secret is dropped right after `confirm`, while a retired one stays trusted. So this step waits for a replica
- * that may only be cut off, and would come back with a leaf of the lost CA.
+ * Delays the completion of a rotation for replicas that have gone silent, if the previous CA was lost with its Secret. Unlike a retired CA,
+ * a lost CA leaves the `caBundle` right after the `confirm` step. A replica that was only cut off would then return with a certificate that
+ * API servers reject.
  */
 function waitForUnheard(state: CaSecretState, facts: ObservedTrustState): PendingRotationStep | null {
   const { unheard = [], bundleSinceMs, nowMs, lifetimes } = facts;
@@ -262,19 +288,25 @@ function retireStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
   return waiting('retire', Math.min(atMs, ...retired.map(({ certificate }) => certificate.notAfterMs)), why);
 }
 
-/** Waits while entries trust extra CAs that a replica may still need. Afterwards `bundleAction` removes them. */
+/**
+ * Reports that the removal of old CAs from the `caBundle` is waiting for replicas that may still need them. `bundleAction` plans the
+ * removal itself.
+ */
 function narrowStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
   const extra = otherPublishedAuthorities(caBundleOfSecretState(state, facts.nowMs), facts);
   return extra.length === 0 ? null : waitForReplicas('narrow', state, facts);
 }
 
-/** Which replicas a step still waits for. Null once every live replica serves the leaf in the Secret. */
+/**
+ * Describes a rotation step's wait for the replicas that do not yet serve the certificate in the CA Secret. Null once every live replica
+ * serves that certificate.
+ */
 function waitForReplicas(
   what: RotationAction['kind'],
   state: CaSecretState,
   facts: ObservedTrustState,
 ): PendingRotationStep | null {
-  // INVARIANT: an empty list of replicas does not count as confirmation by all.
+  // INVARIANT: if no live replica is known, the rotation waits. An empty list does not prove that all replicas serve the new certificate.
   if (facts.replicas.length === 0) return waiting(what, null, 'no live replica was seen yet');
   const names = replicasNotServingLeaf(state.leaf, facts.replicas);
   if (names.length === 0) return null;

@@ -1,6 +1,6 @@
 /**
- * Parses the Secret, and checks everything: people edit Secrets, restore them from backups and copy them between clusters. Whatever is
- * wrong, the leader reports it and creates a new CA.
+ * Parses and fully validates lockwarden's CA Secret, because people edit Secrets, restore them from backups and copy them between clusters.
+ * If the Secret is invalid in any way, the leader reports why and creates a new CA.
  */
 import { createPrivateKey } from 'node:crypto';
 import { isObject, parseJson, textAt, type JsonObject } from '../core/locks/json.ts';
@@ -18,20 +18,31 @@ import {
   type LeafCertificate,
 } from './certificate.ts';
 
-/** LIMIT: a chain with a cross-signature for each retired CA takes 8 KB. */
+/**
+ * LIMIT: a value in the CA Secret may be at most this many bytes. The longest real value, a chain with a cross-signature for each retired
+ * CA, takes 8 KB.
+ */
 const valueMax = 64 * 1024;
-/** LIMIT: as long as a Kubernetes name. */
+/** LIMIT: the cluster ID and the rotation token in the CA Secret may be as long as a Kubernetes object name. */
 const nameMax = 253;
-/** LIMIT: API servers that share an etcd are within seconds of each other; a time further ahead cannot come from them. */
+/**
+ * LIMIT: the CA Secret is invalid if a timestamp in it lies further than this in the future. The clocks of API servers that share an etcd
+ * differ only by seconds.
+ */
 const aheadMaxMs = 5 * 60_000;
-/** The limit for requested rotations, plus two scheduled ones. */
+/**
+ * The most retired CAs or intermediates that a valid CA Secret holds: the limit for manually requested rotations, plus two for scheduled
+ * rotations.
+ */
 const listMax = retiredAuthoritiesMax + 2;
 const keyPattern = /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]+-----END [A-Z ]*PRIVATE KEY-----/;
 
 /**
- * Reads the `data` of the Secret. Without any of lockwarden's keys it counts as missing: somebody created it for us to fill. Never throws.
+ * Parses the `data` of the CA Secret, and never throws. A Secret with none of lockwarden's data keys counts as missing, because somebody
+ * created it for lockwarden to fill.
  *
- * @param cluster this cluster, if known. Another cluster's Secret is broken, because whoever has its keys there must not be trusted here
+ * @param cluster the ID of this cluster, if known. A Secret made for another cluster counts as broken, because whoever can read its private
+ * keys there must not be trusted here.
  */
 export function parseCaSecret(
   data: JsonObject,
@@ -88,7 +99,7 @@ class SecretReader {
     const certificate = this.#certificate(`${name}.crt`);
     check(certificate.x509.ca, `${name}.crt`, 'is not an authority');
     const keyPem = this.#key(name, certificate);
-    // OpenSSL accepts other keys too, but `loadAuthority` does not.
+    // Require a P-256 key in PKCS #8 for the CA. OpenSSL parses other keys too, but lockwarden's signing code cannot load them.
     const isP256 = createPrivateKey(keyPem).asymmetricKeyDetails?.namedCurve === 'prime256v1';
     const isPkcs8 = keyPem.includes('-----BEGIN PRIVATE KEY-----');
     check(isP256 && isPkcs8, `${name}.key`, 'is not a P-256 key in PKCS #8');

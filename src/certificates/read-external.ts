@@ -9,13 +9,16 @@ import { untrustedCertificateMessage, whyLeafWouldBeRejected, type HandshakeHost
 
 export const externalCertificateFileNames = ['tls.crt', 'tls.key', 'ca.crt'] as const;
 
-/** The files that exist, in PEM or DER. */
+/** The contents of `tls.crt`, `tls.key` and `ca.crt` of an external certificate, in PEM or DER. A missing file has no property. */
 export type ExternalCertificateFiles = Partial<Record<(typeof externalCertificateFileNames)[number], Buffer>>;
 
-/** LIMIT: chains and bundles take a few kilobytes, those of public CAs included. */
+/** LIMIT: a certificate, key or CA file longer than this is rejected. Chains and bundles take a few kilobytes, even those of public CAs. */
 export const certificateFileLengthMax = 256 * 1024;
 
-/** Checks that the files belong together, name the hosts, and are valid now. */
+/**
+ * Parses an external certificate, and checks that its key, chain and CA belong together, cover the webhook's host names, and are currently
+ * valid.
+ */
 export function parseExternalCertificate(
   files: ExternalCertificateFiles,
   handshake: HandshakeHostsAndTime,
@@ -35,12 +38,12 @@ export function parseExternalCertificate(
     );
   const problemOfKey = keyProblem(keyPem);
   if (problemOfKey !== null) return unusableCertificateSource(`\`tls.key\` ${problemOfKey}`);
-  // People put the certificates of a chain in any order. The key identifies the leaf.
+  // Find the serving certificate by its private key, because people put the certificates of a chain in any order.
   const certificate = chain.find((each) => each.hasKey(keyPem));
   if (certificate === undefined) return unusableCertificateSource('`tls.key` is not the key of `tls.crt`');
   const leaf = { certificate, keyPem, intermediates: chain.filter((each) => each !== certificate) };
 
-  // API servers skip what they cannot parse in a bundle.
+  // Skip unparsable certificates in `ca.crt` instead of rejecting the file, as API servers do with a `caBundle`.
   const authorities = splitBundle(ca);
   if (authorities.length === 0)
     return unusableCertificateSource(
@@ -64,9 +67,11 @@ function missingFiles(files: ExternalCertificateFiles): string {
     : `${list} missing`;
 }
 
-/** Converts PEM or DER to PEM text. Other content is returned unchanged, and is rejected when it is parsed. */
+/**
+ * Converts a certificate or key file in PEM or DER to PEM text. Other content is returned unchanged, so that the parser rejects it later.
+ */
 function toPem(bytes: Buffer): string {
-  // DER begins with a sequence, which is a `0` in text.
+  // A DER file begins with the byte 0x30, the tag of an ASN.1 SEQUENCE, which is the character `0` in text.
   const types = bytes[0] === 0x30 ? (['x509', 'pkcs8', 'pkcs1', 'sec1'] as const) : (['text'] as const);
   for (const type of types) {
     try {
@@ -85,7 +90,7 @@ function toPem(bytes: Buffer): string {
 
 function keyProblem(keyPem: string): string | null {
   if (keyPem.trim() === '') return 'is empty';
-  // Older tools write `Proc-Type: 4,ENCRYPTED` below the label.
+  // Older tools mark an encrypted key with the header `Proc-Type: 4,ENCRYPTED`, instead of the PEM label `ENCRYPTED PRIVATE KEY`.
   if (/^(-----BEGIN ENCRYPTED|Proc-Type:.*ENCRYPTED)/m.test(keyPem))
     return 'is encrypted, and lockwarden has no passphrase: decrypt it, for example with `openssl pkey`';
   try {
@@ -96,7 +101,10 @@ function keyProblem(keyPem: string): string | null {
   }
 }
 
-/** A hint in parentheses about what a file holds instead of `wanted`; empty if unknown. */
+/**
+ * A suffix for an error message that says what a file contains instead of the `wanted` kind of PEM block. Empty if the content is not
+ * recognised.
+ */
 function hint(wanted: string, text: string): string {
   const labels = [...text.matchAll(/^-----BEGIN ([A-Z0-9 ]{1,40})-----/gm)].map(([, label]) => label ?? '');
   if (labels.some((label) => label.endsWith(wanted))) return '';

@@ -18,9 +18,15 @@ import { parseCaSecret } from './read-authority.ts';
 import type { CertificateSourceContent, ServingCertificateSource } from './source.ts';
 
 export const authoritySecretName = 'lockwarden-certs';
-/** Requests a rotation: `leaf:TOKEN` or `authority:TOKEN`, with a new token for each request. */
+/**
+ * The annotation on the CA Secret with which users request a rotation. Its value is `leaf:TOKEN` for the serving certificate or
+ * `authority:TOKEN` for the CA, with a new token for each request.
+ */
 export const rotateAnnotation = 'lockwarden.dev/rotate';
-/** The `leaseTransitions` of the election's Lease in the writer's term. Replicas of version 0.1 check it. */
+/**
+ * The annotation on the CA Secret that records the `leaseTransitions` of the leader that wrote it last. Replicas of lockwarden 0.1 check
+ * this number as a fencing token.
+ */
 const fenceAnnotation = 'lockwarden.dev/fence';
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'authority' };
 
@@ -37,10 +43,13 @@ interface StoreOptions extends SecretWatchOptions {
 
 export class CaSecretStore implements ServingCertificateSource {
   readonly #options: StoreOptions;
-  /** The watch of the Secret. Null in a standalone process, which keeps the Secret in memory. */
+  /** The watch of the CA Secret. Null if lockwarden runs standalone, in which case the Secret exists only in memory. */
   readonly #observed: SingleObjectWatch<Secret> | null;
   #inMemory: Secret | null = null;
-  /** The Secret is read several times a second, and parsing its keys is costly. */
+  /**
+   * Caches the last valid parse result of the CA Secret, because the Secret is consulted several times a second and parsing its keys is
+   * costly.
+   */
   #lastValid: {
     readonly secret: Secret | null | undefined;
     readonly cluster: string | null;
@@ -57,7 +66,7 @@ export class CaSecretStore implements ServingCertificateSource {
     return this.#options.identity.cluster;
   }
 
-  /** The Secret as it was last seen or written. Null: it does not exist; undefined: not known yet. */
+  /** The CA Secret as this replica last saw or wrote it. Null if the Secret does not exist; undefined until it has been read. */
   get secret(): Secret | null | undefined {
     if (this.#observed === null) return this.#inMemory;
     return this.#observed.known ? this.#observed.object : undefined;
@@ -71,7 +80,11 @@ export class CaSecretStore implements ServingCertificateSource {
     await this.#observed?.stop();
   }
 
-  /** Reads the Secret without the watch's delay. @throws KubeError */
+  /**
+   * Reads the CA Secret directly from the API server, because the watch may lag.
+   *
+   * @throws KubeError if the request fails
+   */
   async refresh(): Promise<void> {
     await this.#observed?.refresh();
   }
@@ -79,7 +92,8 @@ export class CaSecretStore implements ServingCertificateSource {
   authority(nowMs: number): CaSecretReadResult {
     const { secret, cluster } = this;
     const last = this.#lastValid;
-    // A valid Secret stays valid as time goes on.
+    // Reuse the cached parse result while the Secret is unchanged. The passing of time cannot make a valid Secret invalid, because an
+    // expired CA is not a parse error.
     if (last !== null && last.secret === secret && last.cluster === cluster && last.nowMs <= nowMs)
       return last.reading;
     const reading = parseCaSecret(secret?.data ?? {}, nowMs, cluster);
@@ -91,7 +105,11 @@ export class CaSecretStore implements ServingCertificateSource {
     return this.secret === undefined ? null : certificatesInCaSecret(this.authority(nowMs), nowMs);
   }
 
-  /** Replaces `before` while leadership is certain. @throws KubeError `conflict` or `already-exists` after a concurrent write */
+  /**
+   * Writes the CA Secret, provided that this replica is certainly still the leader and the stored Secret still has the version `before`.
+   *
+   * @throws KubeError `conflict` or `already-exists` after a concurrent write
+   */
   async write(state: CaSecretState, before: Secret | null, term: SecretWriterLeadership): Promise<void> {
     const body = secretFor(state, before, term.fence);
     term.guard();
@@ -114,7 +132,8 @@ function secretFor(state: CaSecretState, before: Secret | null, fence: number): 
   return {
     apiVersion: 'v1',
     kind: 'Secret',
-    // Not `kubernetes.io/tls`, which requires a leaf from the start. An existing Secret keeps its type, which is immutable.
+    // The CA Secret is not of type `kubernetes.io/tls`, which requires a serving certificate from the first write on. An existing Secret
+    // keeps its type, which is immutable.
     type: 'Opaque',
     ...before,
     data: encodeCaSecretData(state, before?.data),
@@ -127,7 +146,10 @@ function secretFor(state: CaSecretState, before: Secret | null, fence: number): 
   };
 }
 
-/** The fence annotation of a Secret; -1 if there is none. */
+/**
+ * The `leaseTransitions` that the last writer recorded in the CA Secret's annotation `lockwarden.dev/fence`; -1 if the annotation is
+ * missing or invalid.
+ */
 export function leaseTransitionsAnnotatedOn(secret: Secret | null): number {
   const text = asText(secret?.metadata?.annotations?.[fenceAnnotation]);
   return /^\d{1,15}$/.test(text) ? Number(text) : -1;

@@ -1,6 +1,6 @@
 /**
- * The certificate that this replica serves. It is chosen again whenever the source, the webhook configuration or the time may have changed
- * the result, and replaced without dropping a connection.
+ * Keeps this replica's TLS serving certificate up to date. The certificate is chosen again whenever its source or the webhook configuration
+ * changes, and as time passes. Replacing the certificate drops no connection.
  */
 import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
@@ -14,7 +14,11 @@ import type { CertificateSourceContent, ServingCertificateSource } from './sourc
 import { firstToExpireInChain } from './verify.ts';
 
 export interface CertificateServer {
-  /** Serves this certificate from the next handshake on. @throws if it cannot be served */
+  /**
+   * Makes the TLS server use this certificate from the next handshake on.
+   *
+   * @throws if the server cannot load the certificate
+   */
   reload(certificate: { readonly certPem: string; readonly keyPem: string }): void;
   withhold(): void;
 }
@@ -37,10 +41,16 @@ interface ServingCertificateOptions {
   readonly sleep: Sleep;
 }
 
-/** LIMIT: a certificate is withdrawn three seconds before it expires, so checks must be more frequent than that. */
+/**
+ * LIMIT: the serving certificate is checked this often. The interval must be shorter than three seconds, because a replica stops serving a
+ * certificate that long before its expiry.
+ */
 const tickMs = 1_000;
 
-/** After `stop`, the last certificate stays in use. */
+/**
+ * The control loop that loads the best available certificate into this replica's TLS servers. After the loop stops, the servers keep the
+ * last certificate.
+ */
 export class ServingCertificate extends Loop {
   readonly #options: ServingCertificateOptions;
   #served: LeafCertificate | null = null;
@@ -64,15 +74,17 @@ export class ServingCertificate extends Loop {
     return this.#served?.certificate ?? null;
   }
 
-  /** The bundle that every webhook entry should have; null if that is unknown. */
+  /** The `caBundle` that this replica, as leader, should write to every webhook; null if the right bundle is unknown. */
   caBundle(): string | null {
     const { source, view, isStandalone } = this.#options;
     const facts = view.facts();
     const offer = facts && source.read(facts);
     const bundle = facts && offer && bundleToPublish(offer, facts);
-    // If a standalone process finds a published bundle, another process has left it.
+    // A standalone lockwarden keeps its CA in memory, so it never falls back to the published `caBundle`, which another process must have
+    // left.
     if (bundle !== null || isStandalone) return bundle;
-    // A leader without a usable source still applies policies. But if the entries differ, any of them could be a manual edit.
+    // A leader without a usable CA must still update the webhook configuration for policies, so it reuses the published `caBundle`. If the
+    // webhooks have different bundles, it reuses none, because any of them could be a manual edit.
     const [published = null, ...others] = new Set(view.bundles);
     return others.length > 0 ? null : published;
   }
@@ -122,7 +134,7 @@ export class ServingCertificate extends Loop {
     onReload();
   }
 
-  /** Logs a problem when it appears, and not each second. */
+  /** Logs a problem with the serving certificate only when the problem is new, and not at each check. */
   #logProblem(reason: string): void {
     const { logger } = this.#options;
     if (reason !== '' && reason !== this.#lastProblem) {

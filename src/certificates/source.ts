@@ -1,25 +1,36 @@
-/** The source of the serving certificate: lockwarden's own CA (`secret-store.ts`), or an external issuer (`external-source.ts`). */
+/**
+ * The interface through which a replica gets its serving certificate: from lockwarden's own CA (`secret-store.ts`), or from an external
+ * issuer (`external-source.ts`).
+ */
 import type { CertificateWithKey, LeafCertificate } from './certificate.ts';
 import type { ObservedTrustState } from './observed-bundle.ts';
 
 export interface ServingCertificateSource {
-  /** Starts watching. The API server need not be reachable yet. */
+  /** Starts watching the Secret or folder that holds the certificate. The API server need not be reachable yet. */
   start(): void;
   stop(): Promise<void>;
-  /** The source's present leaf and CAs. Null if nothing has been read yet. */
+  /** The serving certificate and CAs that the Secret or folder currently holds. Null until the first read has finished. */
   read(facts: ObservedTrustState): CertificateSourceContent | null;
 }
 
-/** The current content of a source. */
+/**
+ * The serving certificate and CAs that a certificate source (a Secret or a folder) currently provides, or the reason why they are unusable.
+ */
 export interface CertificateSourceContent {
   readonly leaf: LeafCertificate | null;
-  /** Why the source has no usable leaf. An external source then offers its last good leaf and CAs, if it has had any. */
+  /**
+   * Why the Secret or folder holds no usable serving certificate. For an external certificate, the other fields then hold the last valid
+   * certificate and CAs, if there were any.
+   */
   readonly problem?: string;
   /** The CAs that API servers must trust, in PEM; empty if there are none. */
   readonly caPem: string;
-  /** The CA of the leaf, if lockwarden has its key. */
+  /**
+   * The CA that signed the serving certificate, with its private key. Absent for an external certificate, whose CA key lockwarden does not
+   * have.
+   */
   readonly issuer?: CertificateWithKey;
-  /** Whether the leader has yet to confirm that all replicas have switched to this CA. */
+  /** True during a CA rotation, until the leader has recorded that all replicas serve a certificate of the new CA. */
   readonly isUnconfirmed?: boolean;
 }
 

@@ -1,8 +1,9 @@
 /**
- * Whether an API server would accept a certificate in a handshake, and until when.
+ * Predicts whether an API server would accept a serving certificate in a TLS handshake, and until when.
  *
- * The rules are those of Go's crypto/x509 and crypto/tls, and a test compares the two. One path from the leaf to any certificate in the
- * bundle must be without a problem. LIMIT: a CA's demand for an explicit certificate policy is not checked.
+ * The rules are those of Go's crypto/x509 and crypto/tls, and a test compares this code with Go. At least one chain from the serving
+ * certificate to a certificate in the `caBundle` must be valid.
+ * LIMIT: a CA's `requireExplicitPolicy` constraint is not checked.
  */
 import { isIP } from 'node:net';
 import { splitBundle } from './bundle.ts';
@@ -20,21 +21,27 @@ import type { ObservedTrustState } from './observed-bundle.ts';
 
 export type HandshakeHostsAndTime = Pick<ObservedTrustState, 'hosts' | 'nowMs'>;
 
-/** A leaf, and then the issuer of each certificate. */
+/** A certification path: the serving certificate first, and each certificate followed by its issuer. */
 type Path = readonly [Certificate, ...Certificate[]];
 
 export const untrustedCertificateMessage =
   'no authority that the webhook configuration trusts vouches for the certificate';
 
-/** LIMIT: Go gives up after so many signatures. */
+/** LIMIT: the search for a certificate chain gives up after this many signature checks, as Go's verifier does. */
 const signaturesMax = 100;
-/** LIMIT: Go rejects shorter RSA keys everywhere, and longer ones if a server sends them. */
+/**
+ * LIMIT: the RSA key sizes that Go accepts. Go rejects a shorter key anywhere in a chain, and a longer key in a certificate that the server
+ * sends.
+ */
 const [rsaBitsMin, rsaBitsMax] = [1024, 8192];
 const unusableKey = 'has a key of a type or size that API servers reject';
 const serverAuth = '1.3.6.1.5.5.7.3.1';
 const anyUsage = '2.5.29.37.0';
 
-/** Why a client that trusts `bundle` would reject `leaf`, or null. Without a bundle, only the leaf itself is checked. */
+/**
+ * Why an API server that trusts the CAs in `bundle` would reject a serving certificate; null if it would accept the certificate. If
+ * `bundle` is null, the chain to a CA is not checked.
+ */
 export function whyLeafWouldBeRejected(
   leaf: LeafCertificate,
   bundle: string | null,
@@ -55,12 +62,15 @@ export function whyLeafWouldBeRejected(
   return rejection === null ? null : `it cannot be served: ${rejection}`;
 }
 
-/** The certificate whose expiry ends the use of `leaf`: the leaf itself, or a CA that it depends on. */
+/**
+ * The certificate that expires first in the best chain from the serving certificate to `bundle`: the serving certificate itself, or one of
+ * its CAs.
+ */
 export function firstToExpireInChain(leaf: LeafCertificate, bundle: string, nowMs: number): Certificate {
   return earliestOf(bestPath(leaf, bundle, nowMs) ?? [leaf.certificate]);
 }
 
-/** The fingerprints of the CAs in `bundle` that verify the first certificate of `chainPem`. */
+/** The fingerprints of the CAs in `bundle` to which a valid chain leads from the first certificate of `chainPem`. */
 export function fingerprintsOfVerifyingCas(
   chainPem: string,
   bundle: string,
@@ -70,7 +80,10 @@ export function fingerprintsOfVerifyingCas(
   return [...new Set(paths.flatMap((path) => path.at(-1)?.fingerprint ?? []))];
 }
 
-/** Only alternative names count, and a wildcard stands for the whole first label. */
+/**
+ * The `hosts` that a certificate is not valid for. As in Go, only subject alternative names count, and a wildcard matches exactly the first
+ * label.
+ */
 export function hostsMissingFromCertificate(
   { x509, details }: Certificate,
   hosts: readonly string[],
@@ -83,7 +96,10 @@ export function hostsMissingFromCertificate(
   });
 }
 
-/** The path that works for longest. If none works, the one that would last longest explains why. */
+/**
+ * The valid chain from a serving certificate to `bundle` that expires last. If no chain is valid, returns the invalid chain that expires
+ * last, so that the caller can report its problem.
+ */
 function bestPath(leaf: LeafCertificate, bundle: string, nowMs: number): Path | undefined {
   const endMs = (path: Path): number => earliestOf(path).notAfterMs;
   const paths = pathsOf(chainPemOfLeaf(leaf), bundle).toSorted((one, other) => endMs(other) - endMs(one));
@@ -94,7 +110,10 @@ function earliestOf(path: Path): Certificate {
   return path.reduce((earliest, each) => (each.notAfterMs < earliest.notAfterMs ? each : earliest));
 }
 
-/** Every path of signatures from the first certificate of `chainPem` into `bundle`, valid or not. */
+/**
+ * Every chain of signatures from the first certificate of `chainPem` to a certificate in `bundle`, including chains that are expired or
+ * otherwise invalid.
+ */
 function pathsOf(chainPem: string, bundle: string): readonly Path[] {
   const [leaf, ...intermediates] = parseCertificateChain(chainPem) ?? [];
   if (leaf === undefined) return [];
@@ -121,17 +140,22 @@ function isSameEntity({ details: one, x509 }: Certificate, other: Certificate): 
   return one.subject === subject && one.publicKey === publicKey && hasSameNames;
 }
 
-/** A client parses every certificate that it is sent, even one that it does not need. */
+/**
+ * Why a TLS handshake with Go's client would fail even before the chain is verified, or null. The client parses every certificate that the
+ * server sends, including unneeded ones.
+ */
 function handshakeProblem({ certificate: leaf, intermediates }: LeafCertificate): string | null {
   for (const each of [leaf, ...intermediates]) {
     const isTooLong = (each.key.modulusLength ?? 0) > rsaBitsMax;
     const flaw = isTooLong ? `has an RSA key of more than ${rsaBitsMax} bits` : each.details.flaws.parsing;
     if (flaw !== null) return `${describeCertificate(each, leaf)} ${flaw}`;
   }
-  // Even a self-signed leaf is sent only if the client announces its kind of signature. Go announces SHA-1 too.
+  // A TLS server sends its certificate, even a self-signed one, only if the client advertises the certificate's signature algorithm. Go
+  // advertises SHA-1, so SHA-1 does not fail at this stage.
   const { signature } = leaf.details.flaws;
   if (signature !== null && signature !== sha1SignatureMessage) return `the certificate ${signature}`;
-  // Go verifies the signature of a certificate with P-224, but not that of a handshake.
+  // Go accepts a P-224 key for certificate signatures, but not for the signature of a TLS handshake, so the serving certificate cannot have
+  // such a key.
   return leaf.key.namedCurve === 'secp224r1' ? `the certificate ${unusableKey}` : null;
 }
 
@@ -140,7 +164,7 @@ function pathProblem(path: Path, nowMs: number): string | null {
     const isAnchor = index === path.length - 1;
     const flaw =
       flawAt(each, nowMs) ??
-      // Nobody checks the signature of a certificate that is trusted.
+      // The signature algorithm of the chain's root does not matter, because a verifier trusts the root without checking its signature.
       (isAnchor ? null : each.details.flaws.signature) ??
       (index === 0 ? null : flawAsIssuer(each, index - 1, isAnchor));
     if (flaw !== null) return `${describeCertificate(each, path[0])} ${flaw}`;
@@ -151,7 +175,7 @@ function pathProblem(path: Path, nowMs: number): string | null {
   return null;
 }
 
-/** The flaw that makes a certificate unusable anywhere in a chain; null if it has none. */
+/** Why a certificate is unusable at any position in a chain, for example because it has expired or has a weak key; null if it is usable. */
 function flawAt({ x509, key, details, notBeforeMs, notAfterMs }: Certificate, nowMs: number): string | null {
   const flaw = details.flaws.parsing ?? details.flaws.extension;
   if (flaw !== null) return flaw;
@@ -159,7 +183,7 @@ function flawAt({ x509, key, details, notBeforeMs, notAfterMs }: Certificate, no
     return unusableKey;
   if (nowMs < notBeforeMs) return `is valid only from ${instant(notBeforeMs)}`;
   if (nowMs >= notAfterMs) return `expired at ${instant(notAfterMs)}`;
-  // Despite its type, `keyUsage` is null if the certificate has no extended key usage.
+  // Node's `keyUsage` is null if the certificate has no extended key usage, although the declared type does not allow null.
   const usages = (x509.keyUsage as readonly string[] | null | undefined) ?? [anyUsage];
   return usages.includes(serverAuth) || usages.includes(anyUsage) ? null : 'may not be used by servers';
 }
@@ -172,9 +196,10 @@ function flawAsIssuer({ details }: Certificate, intermediatesBelow: number, isAn
     : details.flaws.asIssuer;
 }
 
-/** `the certificate` for the leaf, and otherwise the name of the CA. */
+/** Names a member of a chain for an error message: "the certificate" for the serving certificate, and a CA by its common name. */
 export function describeCertificate(certificate: Certificate, leaf: Certificate): string {
-  // LIMIT: a common name has at most 64 characters, and a subject without one may be very long.
+  // LIMIT: the CA's name is cut to 64 characters, the maximum of a common name. A CA without a common name is shown by its subject, which
+  // may be very long.
   return certificate === leaf
     ? 'the certificate'
     : `the authority \`${commonNameOf(certificate).slice(0, 64)}\``;

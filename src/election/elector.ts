@@ -60,18 +60,18 @@ export { NotLeading, type ElectedTerm, type LiveTerm, type Term } from './term.t
 export { ElectionHealth } from './health.ts';
 export type { ElectionEnd, ElectionEvent, ElectionMetrics, ElectorOptions } from './options.ts';
 
-/** An event before its time and random number are added. */
+/** An event for the election's state machine, before the elector adds the current time and a random number to it. */
 type UntimedEvent = StateMachineEvent extends infer E
   ? E extends StateMachineEvent
     ? Omit<E, 'at' | 'random'>
     : never
   : never;
-/** The result of a successful request. */
+/** The result of a successful read or write of the Lease, in the form of an event for the state machine. */
 type Answered =
   | { readonly type: 'read'; readonly stored: StoredLease | null }
   | { readonly type: 'written'; readonly stored: StoredLease };
 
-/** One candidate in one election. It runs only once, as in client-go. Create a new one to run again. */
+/** One candidate in one leader election. As in client-go, an elector runs only once; create a new elector to take part again. */
 export class Elector {
   /** The election's name, for metrics and health checks. */
   readonly name: string;
@@ -89,16 +89,22 @@ export class Elector {
   #isBroken = false;
   #end: ElectionEnd | null = null;
   #term: { readonly controller: AbortController; readonly work: Promise<void> } | null = null;
-  /** Wakes the callers of `whenCertain`. */
+  /**
+   * A promise that resolves after the next step of the state machine, to wake code that waits in `term.whenCertain()` for leadership to be
+   * guaranteed.
+   */
   #nextStep = Promise.withResolvers<undefined>();
   #request = new AbortController();
   #wake = new AbortController();
 
-  /** @throws LockwardenError `UsageInvalid` */
+  /**
+   * @throws LockwardenError `UsageInvalid` if the durations do not fit together, or if the lock, its identity or a required callback is
+   * missing
+   */
   constructor(options: ElectorOptions) {
     const timing = { ...defaultElectionTiming, ...explicitElectionDurations(options) };
     checkTiming(timing);
-    // Checked at run time too, for JavaScript callers.
+    // Check the required options at run time too, because JavaScript callers have no type checker.
     requireValidUsage(typeof options.onStartedLeading === 'function', 'onStartedLeading must be a function');
     requireValidUsage(typeof options.onStoppedLeading === 'function', 'onStoppedLeading must be a function');
     requireValidUsage((options.lock as unknown) != null, 'the elector needs a lock');
@@ -118,21 +124,28 @@ export class Elector {
     this.#port(() => this.#options.metrics?.leaderOff(this.name));
   }
 
-  /** Whether this process is certainly the leader now. Await `term.whenCertain()` before acting as leader. */
+  /**
+   * Whether this process is the leader, and its last renewal is recent enough to guarantee that. Before acting as leader, await
+   * `term.whenCertain()` instead of reading this property.
+   */
   get isLeader(): boolean {
     return this.#certainMs() > 0;
   }
 
-  /** Who led when the Lease was last seen; null: nobody, or not known yet. For information only. */
+  /**
+   * The holder of the Lease when this elector last saw it; null if there was no holder, or the Lease has not been read yet. The value may
+   * be stale, so use it only for display.
+   */
   get leader(): string | null {
     const holder = this.#state.observed?.stored.record.holder ?? '';
     return holder === '' ? null : holder;
   }
 
   /**
-   * Health check. Returns an error if something hangs, so that the process should be restarted: it holds the lease but has not renewed it
-   * for the lease duration plus `toleranceMs`, or it was replaced and its work has outlasted its lease. The second case has no tolerance,
-   * because another leader is working. Returns null otherwise, also for a standby.
+   * The elector's liveness check. Returns null if healthy, also for a standby, and an error if the process should be restarted:
+   * - The process holds the Lease, but has not renewed it for the lease duration plus `toleranceMs`.
+   * - Another leader has taken over, and this process's leader work still runs after its own lease has expired. No tolerance applies,
+   *   because two leaders are working.
    */
   check(toleranceMs: number): Error | null {
     const now = this.#now();
@@ -150,10 +163,10 @@ export class Elector {
   }
 
   /**
-   * Takes part in the election until `signal` aborts, the lease is lost, or a callback throws. Resolves to the reason, after the leader's
-   * work has finished and the lease has been released.
+   * Takes part in the election until `signal` aborts, the lease is lost, or a callback throws. Resolves to which of the three happened,
+   * after the leader's work has finished and the Lease has been released.
    *
-   * @throws LockwardenError `UsageInvalid` when it has run before
+   * @throws LockwardenError `UsageInvalid` if this elector has run before
    */
   async run(signal: AbortSignal): Promise<ElectionEnd> {
     requireValidUsage(!this.#isRunning, 'an elector runs once; make another to stand again');
@@ -179,7 +192,8 @@ export class Elector {
   }
 
   #now(): MonotonicAndWallTime {
-    // In this order, a pause between the two reads makes leadership look shorter, never longer.
+    // Read the monotonic clock before the wall clock. A pause of the process between the two reads then makes the remaining leadership look
+    // shorter, never longer.
     const monotonicMs = this.#clock.monotonicMs();
     return { monotonicMs, wallMs: this.#clock.wallMs() };
   }
@@ -193,7 +207,10 @@ export class Elector {
     this.#happen({ type: 'stopped' });
   }
 
-  /** Feeds an event to the state machine. Injected code may call back in here, so nested events are queued. */
+  /**
+   * Feeds an event to the election's state machine, and performs the resulting effects. An effect may run user code that causes another
+   * event, so such nested events are queued.
+   */
   #happen(what: UntimedEvent): void {
     if (this.#isBroken) return;
     try {
@@ -207,8 +224,8 @@ export class Elector {
         for (const effect of effects) this.#perform(effect);
       }
       this.#isHandling = false;
-      // A `doubted` event comes from a caller of `whenCertain`.
-      // If it woke the other callers, two of them would wake each other for ever.
+      // Wake the callers that wait in `term.whenCertain()`, unless one of them caused this event by asking for an early renewal. Otherwise
+      // two waiting callers would wake each other in an endless loop.
       if (what.type !== 'doubted') this.#wakeWaiters();
     } catch (error) {
       this.#break(error);
@@ -220,7 +237,10 @@ export class Elector {
     this.#nextStep = Promise.withResolvers();
   }
 
-  /** Handles an exception from the clock, the log or a bug. The state may be wrong, so the lease is left to expire. */
+  /**
+   * Ends the election after an unexpected exception from the clock, the logger or a bug. The elector's state may be wrong, so the Lease is
+   * not released, but left to expire.
+   */
   #break(error: unknown): void {
     if (this.#isBroken) return;
     this.#isBroken = true;
@@ -340,7 +360,7 @@ export class Elector {
     void this.#windUp().then(() => this.#happen({ type: 'concluded' }));
   }
 
-  /** Waits for the leader's work to finish, then calls `onStoppedLeading`. */
+  /** Waits until the leader's work in `onStartedLeading` has finished, then calls `onStoppedLeading`. */
   async #windUp(): Promise<void> {
     this.#isEnding = true;
     await this.#term?.work;
@@ -348,8 +368,10 @@ export class Elector {
   }
 
   /**
-   * Runs a user callback asynchronously, never inside a step of the state machine. The promise never rejects.
-   * `signal` is that of the term, if the callback is the leader's work.
+   * Runs a user's callback asynchronously, never inside a step of the state machine. If the callback throws, the elector reports the error
+   * and stops; the returned promise never rejects.
+   *
+   * @param signal for `onStartedLeading`, the signal that aborts when leadership ends. An error caused by that abort is ignored.
    */
   #call(callback: () => unknown, signal?: AbortSignal): Promise<void> {
     const called = Promise.resolve()
@@ -367,7 +389,10 @@ export class Elector {
     return called;
   }
 
-  /** Calls a dependency such as metrics. Its errors are reported, but do not end leadership. */
+  /**
+   * Calls an auxiliary dependency, such as the metrics or the Event recorder. An error of the call is reported, but does not end
+   * leadership.
+   */
   #port(call: () => unknown): void {
     void new Promise((resolve) => resolve(call())).catch((error: unknown) => this.#tell(error));
   }
@@ -382,7 +407,7 @@ export class Elector {
           'election callback failed',
         );
     } catch {
-      // The error callback itself threw, so the error cannot be reported.
+      // The user's `onError` callback or the logger has itself thrown, so there is no way left to report the error.
     }
   }
 

@@ -1,17 +1,20 @@
-/** Health of an election that may not have begun, in the manner of client-go's HealthzAdaptor. */
+/** A liveness check for leader election that can be registered before the elector exists, like client-go's HealthzAdaptor. */
 
-/** Anything with a health check, such as an Elector. */
+/** An object with a liveness check, such as an Elector. The check returns an error if the object is unhealthy, and otherwise null. */
 export interface HealthCheckable {
   check(toleranceMs: number): Error | null;
 }
 
-/** Can be created before the elector, so that a health endpoint can call it at any time. */
+/**
+ * Forwards a health endpoint's check to an elector. Reports healthy until an elector is attached with `watch`, so the endpoint can be set
+ * up first.
+ */
 export class ElectionHealth {
   readonly name = 'leaderElection';
   readonly #toleranceMs: number;
   #elector: HealthCheckable | null = null;
 
-  /** `toleranceMs`: how much longer than its lease a leader may go without a renewal. */
+  /** @param toleranceMs how long after the expiry of its lease a leader that has not renewed still counts as healthy */
   constructor(toleranceMs: number) {
     this.#toleranceMs = toleranceMs;
   }
@@ -20,7 +23,7 @@ export class ElectionHealth {
     this.#elector = elector;
   }
 
-  /** Returns an error that says why the process should be restarted, or null if it is healthy. */
+  /** Returns an error that says why the process should be restarted; null if the elector is healthy, or if no elector is attached yet. */
   check(): Error | null {
     return this.#elector?.check(this.#toleranceMs) ?? null;
   }

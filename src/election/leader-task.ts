@@ -1,15 +1,18 @@
-/** Work that only the leader does. */
+/** The interface and helpers for background tasks that run only while this process is the leader. */
 import type { Term } from './term.ts';
 
-/** A task of the leader. The same object is run again for each term. */
+/** A background task that runs only on the leader. The same object is run again each time this process becomes the leader. */
 export interface LeaderTask {
-  /** Works until the term ends. Never rejects. */
+  /** Runs the task until this process's leadership ends. The promise never rejects. */
   run(term: Term): Promise<void>;
-  /** Tells the task that something has changed, so that it checks now. */
+  /** Tells the leader's task that its inputs have changed, so that it reconciles at once instead of at its next interval. */
   wake(): void;
 }
 
-/** Write options that allow a write only while leadership is certain, and limit its timeout to the time left. */
+/**
+ * Options for API writes that only the leader may make. A write is sent only while leadership is guaranteed, and times out when that
+ * guarantee ends.
+ */
 export function leaderOnlyWriteOptions(term: Term): {
   readonly signal: AbortSignal;
   readonly writeTimeoutMs: () => number;

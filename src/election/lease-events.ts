@@ -1,4 +1,4 @@
-/** Events on the Lease of an election, which `kubectl describe lease` shows. */
+/** Records Kubernetes Events about leader changes on the election's Lease, where `kubectl describe lease` shows them. */
 import { hostname } from 'node:os';
 import type { KubeConnectionConfig } from '../api-server/client.ts';
 import type { EventsApiEvent } from '../api-server/objects.ts';
@@ -8,14 +8,17 @@ import { formatMicroTime } from '../core/locks/recorded-time.ts';
 import { responseBodyOf, leaseClientOf, type LeaseClient } from './lease-lock.ts';
 import type { ElectionEvent } from './options.ts';
 
-/** The API server's limits for a reporting instance and a note. SOURCE: pkg/apis/core/validation/events.go of Kubernetes */
+/**
+ * The API server's length limits for an Event's `reportingInstance` and `note`.
+ * SOURCE: pkg/apis/core/validation/events.go of Kubernetes
+ */
 const instanceLengthMax = 128;
 const noteLengthMax = 1024;
 const timeoutMs = 5_000;
 
 /**
- * Returns a function for an elector's `recordEvent`.
- * It needs the permission to create `events` of `events.k8s.io` in the namespace of the Lease.
+ * Returns a function that creates Kubernetes Events, for the elector's option `recordEvent`. The client needs the permission to create
+ * `events` of `events.k8s.io` in the namespace of the Lease.
  */
 export function leaseEvents(
   api: KubeConnectionConfig | LeaseClient,

@@ -1,8 +1,8 @@
 /**
- * The lock of an election: one Lease, read and written as raw JSON.
+ * Reads and writes the Lease of an election as raw JSON, like client-go's LeaseLock.
  *
- * The lock is stateless, so a failed write is never mistaken for the stored state. Each update is based on the Lease that was read. It
- * keeps unknown fields (`strategy`, `preferredHolder`, future ones) and includes the resource version, so it is a compare-and-swap.
+ * The lock caches nothing, so a failed write is never mistaken for the stored state. Each update is based on the Lease that was read: it
+ * keeps unknown fields (`strategy`, `preferredHolder`, future ones), and includes the resource version, which makes it a compare-and-swap.
  */
 import { createKubeClient, type KubeConnectionConfig, type KubeRequest } from '../api-server/client.ts';
 import { kubeErrorFromStatus, KubeError } from '../api-server/errors.ts';
@@ -20,35 +20,39 @@ import {
 } from './record.ts';
 import { requireValidUsage } from './timing.ts';
 
-/** The timeout and abort signal of a request. */
+/** The timeout and abort signal of one request for the Lease. */
 export interface Patience {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
-/** Another client wrote first, so this write was not stored. */
+/** The error for a write to the Lease that was not stored, because another client wrote first (HTTP 409). */
 export class LeaseConflict extends Error {
   override readonly name = 'LeaseConflict';
 }
 
-/** The storage of an election. If a write rejects with anything but a LeaseConflict, it may or may not have been stored. */
+/**
+ * The elector's interface to its Lease, like client-go's resourcelock.Interface. If a write fails with an error other than LeaseConflict,
+ * the write may or may not have been stored.
+ */
 export interface ElectionLock {
   /** This candidate's identity. It must be unique among candidates, and ideally per process: `<pod name>_<uuid>`. */
   readonly identity: string;
   readonly namespace: string;
   readonly name: string;
-  /** Resolves to null if the Lease does not exist. */
+  /** Reads the Lease. Resolves to null if the Lease does not exist. */
   read(patience: Patience): Promise<StoredLease | null>;
   create(record: LeaseRecord, patience: Patience): Promise<StoredLease>;
-  /** Writes `record` if `stored` is still the current version. */
+  /** Updates the Lease with `record`. Rejects with LeaseConflict if the Lease has changed since `stored` was read. */
   replace(stored: StoredLease, record: LeaseRecord, patience: Patience): Promise<StoredLease>;
-  /** Closes the connections that the lock itself opened. */
+  /** Closes the connections to the API server that the lock itself has opened. A client that the caller has passed in stays open. */
   close(): void;
 }
 
 /**
- * The client that a lock needs. If the API server rejects a request, it either resolves to the body of that answer, or rejects with an
- * error that has the HTTP status in `status`, `statusCode` or `code`, itself or in its `response`.
+ * The minimal HTTP client with which the elector can reach the API server. For an error response, `request` may resolve to the response's
+ * Status body. It may also reject with an error that has the HTTP status in `status`, `statusCode` or `code`, either directly or under
+ * `response`.
  */
 export interface LeaseClient {
   request(request: KubeRequest): Promise<{ readonly body: unknown }>;
@@ -56,27 +60,30 @@ export interface LeaseClient {
 
 export interface LeaseLockOptions {
   /**
-   * How to reach the API server. A KubeConfig of client-node gets connections of its own, so that no other traffic of
-   * the process can starve renewals. A client is used as it is, and stays open.
+   * A KubeConfig of @kubernetes/client-node, or an existing client, for reaching the API server. With a KubeConfig, the lock opens its own
+   * connections, so that other traffic of the process cannot starve renewals. An existing client is used as it is, and is not closed.
    */
   readonly api: KubeConnectionConfig | LeaseClient;
   readonly namespace: string;
   readonly name: string;
   /** This candidate's identity, which must be unique for each process. */
   readonly identity: string;
-  /** Labels to set on every write. Other labels are kept. */
+  /** Labels to set on the Lease with every write. The Lease's other labels are kept. */
   readonly labels?: Readonly<Record<string, string>>;
-  /** The User-Agent header, if `api` is a KubeConfig. Default: `leader-election`. */
+  /** The User-Agent header of the Lease requests, used only if `api` is a KubeConfig. Default: `leader-election`. */
   readonly userAgent?: string;
 }
 
-/** In a pod, the namespace is by default that of the pod, and the identity `<pod name>_<uuid>`. */
+/**
+ * The options of a Lease lock, with namespace and identity optional. Inside a pod, they default to the pod's namespace and to `<pod
+ * name>_<uuid>`.
+ */
 export type LeaseLockInPod = Omit<LeaseLockOptions, 'namespace' | 'identity'> & Partial<LeaseLockOptions>;
 
 /**
- * The lock on a Lease.
+ * Creates the lock through which an elector reads and writes its Lease.
  *
- * @throws LockwardenError `UsageInvalid` when namespace, name or identity is missing
+ * @throws LockwardenError `UsageInvalid` if the namespace, name or identity is missing
  */
 export function leaseLock(options: LeaseLockInPod): ElectionLock {
   const pod = inPodNamespaceAndIdentity();
@@ -106,7 +113,8 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
     name,
     read: async (patience) => {
       try {
-        // Without a resource version, this reads from etcd. With `0` it would read from a cache, which may be stale.
+        // The GET has no resourceVersion, so that the API server reads the Lease from etcd. With `resourceVersion=0` it would answer from
+        // its cache, which may be stale.
         return await send({ method: 'GET', path, ...patience });
       } catch (error) {
         if (statusOf(error) === 404) return null;
@@ -125,7 +133,7 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
     },
     replace: ({ object }, record, patience) => {
       const metadata = labelled(object.metadata ?? {});
-      // Without a resource version, the API server would overwrite the Lease unconditionally.
+      // Never send an update without a resource version, because the API server would then overwrite the Lease unconditionally.
       if ((metadata.resourceVersion ?? '') === '') throw notALease();
       const body = { ...object, metadata, spec: { ...object.spec, ...leaseSpecFromRecord(record) } };
       return send({ method: 'PUT', path, body, ...patience });
@@ -134,7 +142,10 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
   };
 }
 
-/** The client for a lock. A kubeconfig gets connections of its own, which `close` ends. A client is used as it is. */
+/**
+ * Returns the API client for Lease requests, and a function that closes it. For a kubeconfig, a new client is created. An existing client
+ * is returned as it is, and `close` leaves it open.
+ */
 export function leaseClientOf(
   api: KubeConnectionConfig | LeaseClient,
   userAgent: string,
@@ -148,8 +159,8 @@ export function leaseClientOf(
 }
 
 /**
- * Resolves to the body of a response.
- * It throws for an error status even if the client does not, as one that is built on `fetch`.
+ * Sends an API request, and resolves to the response body. Throws if the body is an error Status, because some clients, such as those built
+ * on `fetch`, do not throw for HTTP errors.
  */
 export async function responseBodyOf(client: LeaseClient, request: KubeRequest): Promise<unknown> {
   const { body } = await client.request(request);
@@ -159,7 +170,10 @@ export async function responseBodyOf(client: LeaseClient, request: KubeRequest):
   return body;
 }
 
-/** The HTTP status in an error of lockwarden, client-node, axios, got or ky. These may be getters, so `at` would miss them. */
+/**
+ * Finds the HTTP status in an error thrown by lockwarden's client, client-node, axios, got or ky. The properties are read directly, because
+ * they may be getters, which the JSON helper `jsonValueAt` would miss.
+ */
 function statusOf(error: unknown): number | undefined {
   if (error instanceof KubeError) return error.status ?? statusByKind[error.kind];
   const sources = isObject(error) ? [error, error['response']].filter(isObject) : [];

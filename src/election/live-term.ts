@@ -1,15 +1,15 @@
-/** Builds the handle of a term from the state of its elector. */
+/** Builds the `term` object that `onStartedLeading` receives, with which the leader's work checks that it is still the leader. */
 import { NotLeading, type ElectedTerm, type LiveTerm } from './term.ts';
 import { requireValidUsage, type StateMachineConfig } from './timing.ts';
 
 interface Election {
   readonly name: string;
   readonly rules: StateMachineConfig;
-  /** For how long leadership is certain from now. */
+  /** Returns for how many more milliseconds this process is guaranteed to be the leader; 0 if leadership is not guaranteed. */
   readonly certainMs: () => number;
-  /** Asks for a renewal now, instead of waiting for the timer. */
+  /** Asks the elector to renew the Lease at once, instead of waiting for the retry period. */
   readonly doubt: () => void;
-  /** Resolves after the next step of the election, and when the term ends. */
+  /** Resolves after the election's state machine has handled its next event, or when leadership ends. */
   readonly nextStep: () => Promise<unknown>;
 }
 
@@ -30,7 +30,8 @@ export function createLeadershipTermHandle(
     guard: (needMs = rules.requestTimeoutMs) => {
       if (!isCertain(needMs)) throw new NotLeading(name, signal.aborted ? 'over' : 'uncertain');
     },
-    // The default is capped, because a very short lease is never certain for a whole request timeout.
+    // By default, wait until leadership is guaranteed for one request timeout. The default is capped at half of the time that a renewal
+    // guarantees, or the wait would never end with a very short lease.
     whenCertain: async (needMs = Math.min(rules.requestTimeoutMs, rules.certainMs / 2)) => {
       requireValidUsage(
         needMs < rules.certainMs,
@@ -44,7 +45,10 @@ export function createLeadershipTermHandle(
   };
 }
 
-/** Whether work has thrown `error` only because its term has ended. Node's timers and streams wrap the signal's reason; other libraries drop it. */
+/**
+ * Whether the leader's work has thrown `error` only because leadership ended and aborted `signal`. Any AbortError counts, because Node's
+ * timers and streams wrap the signal's reason, and other libraries drop it.
+ */
 export function isErrorFromLeadershipEnd(error: unknown, signal: AbortSignal): boolean {
   if (!signal.aborted || !(error instanceof Error)) return false;
   return error instanceof NotLeading || error.name === 'AbortError' || error.cause === signal.reason;

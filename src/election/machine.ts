@@ -1,8 +1,8 @@
 /**
- * Leader election as a pure state machine: (state, event) to (next state, effects).
+ * Leader election as a pure state machine, which maps a state and an event to the next state and a list of effects.
  *
- * Times and random numbers arrive with the events; there is no clock, timer or request here. So tests can describe an election step by step
- * in a table, and simulate thousands of elections in a second.
+ * The state machine has no clock, timer or API client: times and random numbers arrive with the events. Tests can therefore describe an
+ * election step by step in a table, and simulate thousands of elections in a second.
  */
 import type { MonotonicMs } from '../core/time.ts';
 import { formatMicroTime } from '../core/locks/recorded-time.ts';
@@ -27,7 +27,10 @@ export interface NextStateAndEffects {
   readonly effects: readonly StateMachineEffect[];
 }
 
-/** One step of the election. It accepts any event in any state. */
+/**
+ * Applies one event to the election's state, and returns the next state and the effects for the elector to perform. Any event is accepted
+ * in any state.
+ */
 export function stepElection(
   rules: StateMachineConfig,
   before: ElectionState,
@@ -60,7 +63,7 @@ function handleEvent(
     case 'read':
     case 'written':
     case 'failed':
-      // Ignore a late answer to a cancelled request.
+      // Ignore a response that does not belong to the Lease request in flight: it is a late response to a cancelled request.
       return state.request?.id === event.id
         ? answer(rules, state, state.request, event)
         : { state, effects: [] };
@@ -102,8 +105,8 @@ function renewEarly(
 ): NextStateAndEffects {
   const { phase, request } = state;
   const mayAct = phase.name === 'leading' && !phase.closing;
-  // An early renewal is not repeated until a renewal succeeds in time, so that a wall clock that keeps jumping causes
-  // no flood of requests.
+  // After one early renewal, allow no other until a renewal has restored the guarantee of leadership. Otherwise a wall clock that keeps
+  // jumping would cause a flood of requests.
   if (!mayAct || phase.hurried || request !== null || guaranteedLeadershipLeftMs(rules, state, at) > 0) {
     return { state, effects: [] };
   }
@@ -124,7 +127,10 @@ function conclude(
   return { state: next, effects: [...cancel, ...effects] };
 }
 
-/** One attempt to acquire or renew. Writes directly if the last seen Lease is ours and live; otherwise reads first. */
+/**
+ * Starts one attempt to acquire or renew the Lease. If this candidate held the Lease when it last saw it, and the lease has not expired,
+ * the attempt writes directly. Otherwise it reads the Lease first.
+ */
 function attempt(
   rules: StateMachineConfig,
   state: ElectionState,
@@ -154,7 +160,10 @@ interface Replacement {
   readonly fast: boolean;
 }
 
-/** Renews the Lease if it is ours, and otherwise takes it. */
+/**
+ * Sends an update that makes this candidate the Lease's holder: a renewal if it is the holder already, and otherwise a takeover that
+ * increments `leaseTransitions`.
+ */
 function replace(
   rules: StateMachineConfig,
   state: ElectionState,
@@ -170,7 +179,10 @@ function replace(
   return { state: next, effects: [...slow, { type: 'replace', id, timeoutMs, record, stored }] };
 }
 
-/** Creates a missing Lease. A known `leaseTransitions` is continued, because the leader's work receives it as `term.fence`. */
+/**
+ * Sends a request to create the missing Lease. If this candidate saw the Lease before its deletion, `leaseTransitions` continues from the
+ * last seen value, because the leader's work may use that number as a fencing token.
+ */
 function create(
   rules: StateMachineConfig,
   state: ElectionState,
@@ -243,9 +255,9 @@ function observe(state: ElectionState, stored: StoredLease, now: MonotonicMs): E
 }
 
 /**
- * Whether the record may have changed and changed back. A holder whose wall clock was set back can write an identical record again. A
- * candidate that has not read the Lease for a whole lease duration would then consider the holder dead. Metadata-only writes do not restart
- * the wait, as long as the candidate keeps reading.
+ * Whether the Lease's spec may have changed and changed back between two reads, which can happen if the holder's wall clock was set back. A
+ * candidate must then restart its wait, or it would consider a live holder dead. True only if the resourceVersion differs and the reads are
+ * a whole lease duration apart, so that metadata edits do not restart the wait of a candidate that keeps reading.
  */
 function mayHaveReturned(
   observed: NonNullable<ElectionState['observed']>,
@@ -280,7 +292,8 @@ function found(
   const isOurs = holder === rules.identity;
   const { phase } = state;
   if (phase.name === 'leading') {
-    // INVARIANT: a term is uninterrupted. Once somebody else has held the lease, another term must begin.
+    // INVARIANT: a leadership term is uninterrupted. If the holder or `leaseTransitions` shows that another candidate has held the Lease
+    // meanwhile, this term ends, even if the Lease names this candidate again.
     if (!isOurs || transitions !== phase.term.fence)
       return loseToAnother({ ...state, mayHold: isOurs }, phase.term);
   } else if (!isOurs && holder !== '' && isObservedLeaseUnexpired(state, request.triedAt)) {
@@ -300,7 +313,8 @@ function written(
   const seen = { ...state, observed: { stored, sinceMs: sent.monotonicMs, seenMs: sent.monotonicMs } };
   if (state.phase.name === 'releasing') return finish({ ...seen, mayHold: false });
   const { holder, transitions } = stored.record;
-  // Check both clocks: after a suspend, a success response may arrive for a lease that has expired since.
+  // Measure the write's round trip with both the monotonic and the wall clock. After the machine was suspended, a success response may
+  // arrive for a lease that has already expired.
   const isLate = elapsedUpperBoundMs(sent, event.at) >= rules.certainMs;
   if (state.phase.name === 'leading') {
     if (holder !== rules.identity || transitions !== state.phase.term.fence)
@@ -309,7 +323,8 @@ function written(
     const phase = { ...state.phase, hurried, term: { ...state.phase.term, renewed: sent } };
     return scheduleRetry(rules, { ...seen, phase }, event);
   }
-  // Do not lead yet. If the Lease is ours, the next attempt renews it, and leads if that answer comes in time.
+  // Do not start leading if the response came too late to guarantee leadership, or names another holder. If this candidate is the holder,
+  // its next attempt renews the Lease, and it leads once a response arrives in time.
   if (isLate || holder !== rules.identity) return scheduleRetry(rules, seen, event);
   const term: LeadershipTermState = { renewed: sent, fence: transitions };
   const phase: ElectionPhase = { name: 'leading', term, closing: false, hurried: false };
@@ -329,17 +344,22 @@ function failed(
   const state = { ...before, request: null };
   const { name } = state.phase;
   if (name === 'releasing') {
-    // A cancelled renewal may still have been stored. Then the release must read the new version.
+    // The release can conflict with this candidate's own last renewal, which may have been stored although it was cancelled. Read the Lease
+    // again, and retry the release.
     const isOutdated = event.conflict && request.kind === 'replace';
     return isOutdated ? sendRead(rules, state, event.at, event.at) : finish(state);
   }
-  // A leader whose Lease was deleted, and created by somebody else, must know at once.
+  // If the leader fails to recreate its deleted Lease because somebody else has created it, read the Lease at once, so that the leader
+  // learns of its replacement without delay.
   const isReplaced = event.conflict && request.kind === 'create' && name === 'leading';
   if (request.fast || isReplaced) return sendRead(rules, state, event.at, request.triedAt);
   return scheduleRetry(rules, state, event);
 }
 
-/** Releases only if the Lease just read is still ours. Before 0.38, client-go uses its last observation, and may release another's lease. */
+/**
+ * Releases the Lease, but only if the read just made shows that this candidate still holds it. client-go before 0.38 relies on its last
+ * observation instead, and may release another candidate's lease.
+ */
 function sendRelease(
   rules: StateMachineConfig,
   state: ElectionState,
@@ -354,7 +374,7 @@ function sendRelease(
   return { state: next, effects: [{ type: 'replace', id, timeoutMs, record, stored }] };
 }
 
-/** Schedules the next attempt after the retry period. */
+/** Schedules the next attempt to acquire or renew the Lease after the retry period, with jitter for a candidate that is not leading. */
 function scheduleRetry(
   rules: StateMachineConfig,
   state: ElectionState,
@@ -395,7 +415,10 @@ function finish(state: ElectionState): NextStateAndEffects {
   };
 }
 
-/** Reports a new leader only between attempts, as client-go does. Holders seen in the middle of an attempt are not reported. */
+/**
+ * Emits the effect for `onNewLeader` if the Lease's holder has changed. As in client-go, this happens only between attempts to acquire or
+ * renew, so a holder seen in the middle of an attempt is not reported.
+ */
 function report(state: ElectionState): NextStateAndEffects {
   const leader = state.observed?.stored.record.holder ?? '';
   if (state.request !== null || leader === state.reported) return { state, effects: [] };

@@ -7,23 +7,26 @@ import type { ElectionLock } from './lease-lock.ts';
 import type { LiveTerm } from './term.ts';
 import type { Timing } from './timing.ts';
 
-/** The metrics of client-go's leader election, labelled with the election's name. */
+/** Hooks for the same metrics as client-go's leader election has. Each hook receives the election's name, for use as a label. */
 export interface ElectionMetrics {
-  /** `leader_election_master_status{name}` becomes 1. */
+  /** Called when this process becomes the leader. client-go sets `leader_election_master_status{name}` to 1 here. */
   leaderOn(name: string): void;
-  /** `leader_election_master_status{name}` becomes 0; also once at the beginning. */
+  /**
+   * Called when this process stops leading, and once when the elector is created. client-go sets `leader_election_master_status{name}` to 0
+   * here.
+   */
   leaderOff(name: string): void;
-  /** `leader_election_slowpath_total{name}`: a renewal had to read the Lease first. */
+  /** Called when a renewal had to read the Lease before updating it. client-go increments `leader_election_slowpath_total{name}` here. */
   slowpathExercised(name: string): void;
 }
 
-/** The content of an Event on the Lease, as client-go records it. */
+/** The content of a Kubernetes Event about a leader change, with the same type, reason and message as in client-go. */
 export interface ElectionEvent {
   readonly type: 'Normal';
   readonly reason: 'LeaderElection';
-  /** `<identity> became leader`, `<identity> stopped leading`. */
+  /** The Event's message: `<identity> became leader` or `<identity> stopped leading`. */
   readonly message: string;
-  /** `involvedObject` of the Event. */
+  /** A reference to the Lease that the Event is about, called `involvedObject` in core/v1 Events. */
   readonly regarding: {
     readonly apiVersion: 'coordination.k8s.io/v1';
     readonly kind: 'Lease';
@@ -34,39 +37,49 @@ export interface ElectionEvent {
   };
 }
 
-/** Why an election ended: the signal aborted, the lease was lost, or a callback threw. */
+/** Why an elector stopped running: its signal aborted (`stopped`), it lost the lease (`lost`), or a callback threw (`failed`). */
 export type ElectionEnd = 'stopped' | 'lost' | 'failed';
 
-/** Callbacks may be asynchronous. If one throws, the error goes to `onError` and the elector stops gracefully. */
+/**
+ * The configuration of an elector. Its callbacks may be asynchronous. If a callback throws, the error goes to `onError`, and the elector
+ * stops gracefully.
+ */
 export interface ElectorOptions extends Partial<Timing> {
   readonly lock: ElectionLock;
   /**
-   * The leader's work. It starts with leadership, and should end soon after `term.signal` aborts, because the lease is released only after
-   * it ends. If it returns earlier, leadership continues. It may end by throwing the abort error of that signal.
+   * Called to do the leader's work when this process becomes the leader. The callback should finish soon after `term.signal` aborts,
+   * because the Lease is released only afterwards; it may do so by throwing the signal's abort error. Returning earlier does not end
+   * leadership.
    */
   readonly onStartedLeading: (term: LiveTerm) => unknown;
-  /** Always called once, after the work has ended, even if this process never led. The lease is released afterwards. */
+  /**
+   * Called exactly once when the elector stops, even if this process never led. The call comes after `onStartedLeading` has finished, and
+   * before the Lease is released.
+   */
   readonly onStoppedLeading: () => unknown;
   /** Called when the observed leader changes, including to this process. Null means that there is no leader. */
   readonly onNewLeader?: (identity: string | null) => unknown;
-  /** Receives errors from callbacks, `metrics`, `recordEvent` and the like. By default they are logged. */
+  /** Receives the errors that the elector's callbacks, `metrics` and `recordEvent` throw. By default, those errors are logged. */
   readonly onError?: (error: unknown) => void;
-  /** Whether to give the lease back at the end, so that others need not wait for it to expire. Default: true. */
+  /** Whether to release the Lease when the elector stops, so that other candidates need not wait for it to expire. Default: true. */
   readonly releaseOnStop?: boolean;
   /** The election's name in metrics and health checks. Default: the name of the lock. */
   readonly name?: string;
   readonly metrics?: ElectionMetrics;
-  /** Records an Event, such as `leaseEvents(config)`. It is not waited for. */
+  /**
+   * Records a Kubernetes Event when this process starts or stops leading; `leaseEvents(config)` returns such a function. The elector does
+   * not wait for the result.
+   */
   readonly recordEvent?: (event: ElectionEvent) => unknown;
-  /** The logger. By default, warnings and errors become process warnings. */
+  /** The elector's logger. By default, warnings and errors are emitted as Node process warnings, and info messages are dropped. */
   readonly log?: Logger;
   readonly clock?: Clock;
   /**
-   * Replaces the elector's timer.
-   * If it does not keep the process alive, a program that waits only for the election will exit.
+   * Replaces the function with which the elector sleeps, for example in tests. If the replacement's timer does not keep Node's event loop
+   * alive, a program that waits only for the election will exit.
    */
   readonly sleep?: Sleep;
-  /** Returns a random number, uniform in [0, 1). */
+  /** Replaces `Math.random` as the source of the retry jitter. Must return numbers that are uniform in [0, 1). */
   readonly random?: () => number;
 }
 
@@ -89,7 +102,10 @@ export const electorOptionNames = Object.keys({
   random: true,
 } satisfies Record<keyof ElectorOptions, true>);
 
-/** Finds misspelt options. JavaScript has no compiler to find them, and their defaults would apply silently. */
+/**
+ * Finds unknown elector options, each with the most similar valid name. JavaScript callers have no compiler to catch a misspelt option,
+ * whose default would apply silently.
+ */
 export function findUnknownElectorOptions(
   options: ElectorOptions,
 ): readonly { readonly option: string; readonly didYouMean: string | undefined }[] {
@@ -98,16 +114,22 @@ export function findUnknownElectorOptions(
     .map((option) => ({ option, didYouMean: nearestName(option, electorOptionNames) ?? undefined }));
 }
 
-/** Emits warnings and errors as process warnings, and drops info messages. */
+/** The elector's default logger, which emits warnings and errors as Node process warnings, and drops info messages. */
 export const processWarningLogger: Logger = { info: () => undefined, warn: emitWarning, error: emitWarning };
 
-/** The stack trace goes into `detail`, which Node prints verbatim. It would be unreadable in JSON. */
+/**
+ * Emits a log message as a Node process warning, with its fields as JSON. A stack trace would be unreadable in JSON, so it goes into the
+ * warning's `detail`, which Node prints verbatim.
+ */
 function emitWarning({ stack, ...fields }: { readonly stack?: unknown }, message: string): void {
   const detail = typeof stack === 'string' ? { detail: stack } : {};
   process.emitWarning(`${message}: ${JSON.stringify(fields)}`, { type: 'ElectionWarning', ...detail });
 }
 
-/** LIMIT: a Node timer fires at once if its delay exceeds 31 bits of milliseconds. Waking early is harmless. */
+/**
+ * LIMIT: a single sleep is capped at this length, because a Node timer fires at once if its delay exceeds 31 bits of milliseconds. Waking
+ * early does not harm the elector.
+ */
 const sleepMaxMs = 2 ** 31 - 1;
 
 /** Sleeps on a timer that keeps the process alive, so that a program does not exit while it waits for the election. */
@@ -119,7 +141,10 @@ export const sleepKeepingProcessAlive: Sleep = async (ms, signal) => {
   }
 };
 
-/** The durations that are set. An explicit `undefined` must not override a default. */
+/**
+ * The lease duration, renew deadline and retry period from the elector's options, without those that are `undefined`, which would override
+ * the defaults when merged.
+ */
 export function explicitElectionDurations({
   leaseDurationMs,
   renewDeadlineMs,

@@ -4,10 +4,16 @@ import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 
-/** SOURCE: https://kubernetes.io/docs/tasks/run-application/access-api-from-pod/ */
+/**
+ * SOURCE: the folder in which a pod finds its ServiceAccount's namespace,
+ * https://kubernetes.io/docs/tasks/run-application/access-api-from-pod/
+ */
 const accountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/** The namespace of this pod, and an identity that no other process has. Outside a pod, there are no defaults. */
+/**
+ * Returns the namespace of the pod that this process runs in, and a unique holder identity `<hostname>_<uuid>`. Outside a pod, returns an
+ * empty object.
+ */
 export function inPodNamespaceAndIdentity(folder = accountFolder): {
   readonly namespace?: string;
   readonly identity?: string;

@@ -1,26 +1,29 @@
 /**
- * What an election reads from a Lease and writes into it.
+ * Converts between a Lease's `spec` and the elector's record of it, the counterpart of client-go's LeaderElectionRecord.
  *
- * Times are kept as text, which preserves the digits that a Date would lose. A waiting candidate only compares records and never parses a
- * time, so a wrong clock on another machine has no effect.
+ * Times are kept as text, which preserves the microseconds that a Date would lose. A waiting candidate only compares records and never
+ * parses a time, so a wrong clock on another machine has no effect.
  */
 import { asText, type JsonObject } from '../core/locks/json.ts';
 
-/** The part of a Lease's `spec` that an election is about. */
+/** The fields of a Lease's `spec` that leader election uses, like client-go's LeaderElectionRecord. */
 export interface LeaseRecord {
-  /** Who holds the lease; empty for nobody. */
+  /** The Lease's `holderIdentity`; empty if nobody holds the Lease. */
   readonly holder: string;
-  /** How many seconds other candidates wait after a renewal; 0 if absent. */
+  /** The Lease's `leaseDurationSeconds`: how long other candidates wait after a renewal before they take over. 0 if the field is absent. */
   readonly durationSeconds: number;
-  /** MicroTime at which the holder took the lease, as written; empty if absent. */
+  /** The Lease's `acquireTime`, as the unparsed MicroTime text that the holder wrote; empty if the field is absent. */
   readonly acquireTime: string;
-  /** MicroTime of the latest renewal, as written; empty if absent. */
+  /** The Lease's `renewTime`, as the unparsed MicroTime text that the holder wrote; empty if the field is absent. */
   readonly renewTime: string;
-  /** How often the holder has changed. */
+  /** The Lease's `leaseTransitions`: how many times its holder has changed. */
   readonly transitions: number;
 }
 
-/** The fields of a Lease that an election uses. They are declared here, so that the library's types need no client-node. */
+/**
+ * A Lease object, typed only as far as the elector needs. The type is declared here, so that the library's types do not depend on
+ * @kubernetes/client-node.
+ */
 export type LeaseObject = JsonObject & {
   readonly metadata?: {
     readonly uid?: string;
@@ -38,14 +41,17 @@ type LeaseSpec = Readonly<{
   leaseTransitions?: number;
 }>;
 
-/** A Lease as the API server sent it. */
+/** A Lease as the API server returned it, together with the election record parsed from its `spec`. */
 export interface StoredLease {
   readonly record: LeaseRecord;
-  /** The whole object, so that an update keeps unknown fields and includes the resource version. */
+  /** The whole Lease object, kept so that an update preserves unknown fields and includes the resource version. */
   readonly object: LeaseObject;
 }
 
-/** Reads a `spec`. It may come from the caller's own client, so a field of the wrong type counts as absent. */
+/**
+ * Converts a Lease's `spec` to an election record. The `spec` may come unvalidated from the caller's own client, so a field of the wrong
+ * type counts as absent.
+ */
 export function leaseRecordFromSpec(spec?: Partial<Record<keyof LeaseSpec, unknown>>): LeaseRecord {
   return {
     holder: asText(spec?.holderIdentity),
@@ -60,7 +66,7 @@ function asCount(found: unknown): number {
   return typeof found === 'number' && Number.isSafeInteger(found) && found > 0 ? found : 0;
 }
 
-/** Converts a record to `spec` fields. Empty times are left out, because the API server rejects them. */
+/** Converts an election record to the fields of a Lease's `spec`. Empty times are left out, because the API server rejects them. */
 export function leaseSpecFromRecord(record: LeaseRecord): LeaseSpec {
   return {
     holderIdentity: record.holder,
@@ -72,10 +78,10 @@ export function leaseSpecFromRecord(record: LeaseRecord): LeaseSpec {
 }
 
 /**
- * Whether two records are equal, which means that nobody has renewed, taken or released the Lease in between.
+ * Whether two election records are equal, which means that nobody has renewed, taken or released the Lease between the two reads.
  *
- * Resource versions are not compared, because repeated label edits would keep a lease alive forever.
- * Times are compared exactly, not in whole seconds as in client-go, so two renewals within one second differ.
+ * Resource versions are not compared, because repeated label edits would then keep a lease alive forever. Times are compared exactly, not
+ * in whole seconds as in client-go, so two renewals within one second differ.
  */
 export function isSameLeaseRecord(a: LeaseRecord, b: LeaseRecord): boolean {
   return (

@@ -1,42 +1,50 @@
 /**
- * The state, events and effects of an election, and how it measures elapsed time.
- *
- * There are two measurements, and each errs only on the safe side:
- * - whether *another's* lease has expired is judged by the monotonic clock alone: a wall clock that jumps forward must
- *   not make anybody take over early;
- * - for how long *this* leadership is certain is judged by whichever clock says that more time has passed, and a wall
- *   clock that went back says nothing at all: then leadership is in doubt until the next renewal.
+ * The state, events and effects of the election's state machine, and its two ways of measuring elapsed time. Each errs only on the safe
+ * side:
+ * - The expiry of another candidate's lease is measured with the monotonic clock alone, so that a wall clock that jumps forward causes no
+ *   early takeover.
+ * - The time left of this process's own leadership is measured with whichever clock shows more elapsed time. If the wall clock was set
+ *   back, leadership is not guaranteed until the next renewal.
  */
 import type { MonotonicMs } from '../core/time.ts';
 import type { LeaseRecord, StoredLease } from './record.ts';
 import type { StateMachineConfig } from './timing.ts';
 
-/** The monotonic clock and the wall clock, read together in this order. */
+/** One moment, as read from both the monotonic clock and the wall clock. The monotonic clock must be read first. */
 export interface MonotonicAndWallTime {
   readonly monotonicMs: MonotonicMs;
   readonly wallMs: number;
 }
 
-/** An input to the state machine. `random` is uniform in [0, 1). */
+/** An input to the election's state machine. Each event carries the current time, and a random number in [0, 1) for the retry jitter. */
 export type StateMachineEvent = { readonly at: MonotonicAndWallTime; readonly random: number } & (
   | { readonly type: 'started' }
-  /** The timer of a `wake` effect fired, possibly early. */
+  /** The timer that the state machine asked for has fired, possibly earlier than requested. */
   | { readonly type: 'woke' }
-  /** The answer to `read`; null: there is no such Lease. */
+  /** A read of the Lease has succeeded. `stored` is null if the Lease does not exist. */
   | { readonly type: 'read'; readonly id: number; readonly stored: StoredLease | null }
-  /** The answer to `create` or `replace`: what is stored now. */
+  /** A create or update of the Lease has succeeded. `stored` is the Lease that the API server returned. */
   | { readonly type: 'written'; readonly id: number; readonly stored: StoredLease }
-  /** With `conflict`, another client wrote first and nothing was stored. Otherwise the write may have been stored. */
+  /**
+   * A request for the Lease has failed. If `conflict` is true, another client wrote first and nothing was stored. Otherwise a failed write
+   * may still have been stored.
+   */
   | { readonly type: 'failed'; readonly id: number; readonly conflict: boolean }
-  /** A graceful stop was requested. */
+  /** The elector was asked to stop gracefully, because its signal aborted or a callback threw. */
   | { readonly type: 'stopped' }
-  /** The work wanted to act while leadership was uncertain. */
+  /**
+   * The leader's work checked its leadership at a moment when leadership was not guaranteed. The state machine may respond with an early
+   * renewal.
+   */
   | { readonly type: 'doubted' }
-  /** The leader's work has finished, after an `end` effect. */
+  /** The leader's work and `onStoppedLeading` have finished after the elector was told to stop them, so the Lease may be released. */
   | { readonly type: 'concluded' }
 );
 
-/** An action for the elector. Effects are performed in order. */
+/**
+ * A side effect that the state machine asks the elector to perform, such as a request or setting a timer. The elector performs effects in
+ * order.
+ */
 export type StateMachineEffect =
   | { readonly type: 'read'; readonly id: number; readonly timeoutMs: number }
   | {
@@ -52,70 +60,88 @@ export type StateMachineEffect =
       readonly record: LeaseRecord;
       readonly stored: StoredLease;
     }
-  /** Cancel the request in flight. */
+  /** Tells the elector to cancel the Lease request that is in flight. */
   | { readonly type: 'cancel' }
-  /** Replace the timer with one that fires after `afterMs`. Null only cancels it. */
+  /** Tells the elector to replace its timer with one that fires after `afterMs`. If `afterMs` is null, the timer is only cancelled. */
   | { readonly type: 'wake'; readonly afterMs: number | null }
-  /** The leader changed. `identity` is empty if there is none. */
+  /** Tells the elector to call `onNewLeader`, because the Lease's holder has changed. `identity` is empty if there is no holder. */
   | { readonly type: 'leader'; readonly identity: string }
-  /** A term begins. */
+  /** Tells the elector that this process has become the leader, so that it calls `onStartedLeading`. */
   | { readonly type: 'lead'; readonly fence: number; readonly token: string }
-  /** Stop the leader's work, if any, and then send `concluded`. */
+  /** Tells the elector to stop the leader's work, if any is running, and to send the event `concluded` once the work has finished. */
   | { readonly type: 'end'; readonly why: 'stopped' | 'lost' }
-  /** A renewal had to read the Lease first. client-go's metrics call this the slow path. */
+  /** Tells the elector to count a renewal that had to read the Lease first. client-go's metrics call such a renewal the slow path. */
   | { readonly type: 'slowpath' }
-  /** The election has ended. */
+  /** Tells the elector that this candidate's part in the election is over, so that `Elector.run` resolves. */
   | { readonly type: 'finish' };
 
-/** One term of leadership. */
+/** The state of one uninterrupted period of leadership: the time of the last renewal, and the Lease's `leaseTransitions` (`fence`). */
 export interface LeadershipTermState {
-  /** INVARIANT: this is when the latest successful renewal was sent, never when it was answered. */
+  /**
+   * When the leader sent its latest successful renewal.
+   * INVARIANT: this is never the time of the response, because other candidates may start counting the lease before the response arrives.
+   */
   readonly renewed: MonotonicAndWallTime;
   readonly fence: number;
 }
 
 export type ElectionPhase =
   | { readonly name: 'acquiring' }
-  /** `closing`: stopping, but still renewing until the work ends. `hurried`: a `doubted` event already caused an early renewal. */
+  /**
+   * The phase in which this process is the leader. `closing` means that the elector is stopping, but keeps renewing until the leader's work
+   * has finished. `hurried` means that an early renewal was already sent because leadership was not guaranteed.
+   */
   | {
       readonly name: 'leading';
       readonly term: LeadershipTermState;
       readonly closing: boolean;
       readonly hurried: boolean;
     }
-  /** The candidacy or term has ended. The work may still be shutting down. `replaced`: the term, if another candidate has ended it. */
+  /**
+   * The phase after this process has stopped competing or lost leadership, while the leader's work may still be shutting down. If another
+   * candidate took the Lease, `replaced` holds the leadership term that this process lost.
+   */
   | { readonly name: 'ended'; readonly replaced?: LeadershipTermState }
   | { readonly name: 'releasing'; readonly until: MonotonicMs }
   | { readonly name: 'done' };
 
-/** A request under way. */
+/** A request for the Lease that the elector has sent, and that has no response yet. */
 export interface InFlightLeaseRequest {
   readonly id: number;
   readonly kind: 'read' | 'create' | 'replace';
   readonly sent: MonotonicAndWallTime;
-  /** The start of the attempt that this request belongs to. */
+  /**
+   * When the attempt to acquire or renew began that this request belongs to. One attempt may consist of several requests, such as a read
+   * and an update.
+   */
   readonly triedAt: MonotonicAndWallTime;
   readonly until: MonotonicMs;
-  /** Whether this is a renewal that did not read the Lease first. */
+  /** Whether the request is a renewal sent without reading the Lease first, which client-go calls the fast path. */
   readonly fast: boolean;
 }
 
 export interface ElectionState {
   readonly phase: ElectionPhase;
-  /** The Lease as it was last seen. */
+  /** The Lease as this candidate last read or wrote it; null before the first response that contains the Lease. */
   readonly observed: {
     readonly stored: StoredLease;
-    /** When this record was first seen. */
+    /**
+     * When this candidate first saw the Lease with its current holder and renewal time. The lease duration is counted from this moment, as
+     * with client-go's `observedTime`.
+     */
     readonly sinceMs: MonotonicMs;
-    /** When this record was last seen. */
+    /** When this candidate most recently read or wrote the Lease, whether or not the Lease had changed. */
     readonly seenMs: MonotonicMs;
   } | null;
-  /** The identity in the last `leader` effect. */
+  /** The holder identity that was last reported to `onNewLeader`; empty for no holder. */
   readonly reported: string;
   readonly request: InFlightLeaseRequest | null;
-  /** When the next attempt to acquire or renew is due, if none is under way. */
+  /** When the next attempt to acquire or renew the Lease is due. Ignored while a request is in flight. */
   readonly tryAt: MonotonicMs;
-  /** Whether a write that makes us the holder may have been stored. */
+  /**
+   * Whether this candidate may be the Lease's holder, because it has sent a write that may have been stored. If so, the elector tries to
+   * release the Lease when it stops.
+   */
   readonly mayHold: boolean;
   readonly lastId: number;
 }
@@ -131,13 +157,14 @@ export const initialElectionState: ElectionState = {
 };
 
 /**
- * LIMIT: both clocks are read within microseconds, and NTP slews them alike; a wall clock that lost this much against
- * the monotonic one was set back.
+ * LIMIT: the wall clock counts as set back if it has fallen this far behind the monotonic clock. Smaller differences are noise: both clocks
+ * are read within microseconds of each other, and NTP slews them alike.
  */
 const setBackMinMs = 50;
 
 /**
- * For how long leadership is certain at `at`, in milliseconds; 0: not at all, or in doubt.
+ * For how many milliseconds after the moment `at` this process is guaranteed to remain the leader. 0 if the process is not leading, is
+ * stopping, or cannot be sure because its wall clock was set back.
  */
 export function guaranteedLeadershipLeftMs(
   rules: StateMachineConfig,
@@ -149,9 +176,9 @@ export function guaranteedLeadershipLeftMs(
 }
 
 /**
- * For how long this process has been the holder without a renewal, by the monotonic clock. Null if it is not the
- * holder, or if the leader's work cannot be running: before the term, and during the release of the Lease, which takes
- * long in an outage.
+ * For how long this process has held the Lease without renewing it, by the monotonic clock, for the health check. Null if the process is
+ * not the holder, or if no leader work can be running: before leadership starts, and during the release of the Lease, which takes long in
+ * an outage.
  */
 export function heldWithoutRenewalMs(
   rules: StateMachineConfig,
@@ -163,7 +190,10 @@ export function heldWithoutRenewalMs(
   return at.monotonicMs - observed.sinceMs;
 }
 
-/** The age of the last renewal of a leader that was replaced and whose work goes on; otherwise null. */
+/**
+ * The time since this process last renewed the Lease, if another candidate has taken the Lease and this process's leader work is still
+ * running. Otherwise null.
+ */
 export function replacedLeaderRenewalAgeMs(
   { phase }: ElectionState,
   at: MonotonicAndWallTime,
@@ -172,14 +202,20 @@ export function replacedLeaderRenewalAgeMs(
   return at.monotonicMs - phase.replaced.renewed.monotonicMs;
 }
 
-/** The time since `then`, by whichever clock says that more has passed. Infinity if the wall clock was set back. */
+/**
+ * An upper bound on the time between two moments: the larger of the monotonic clock's and the wall clock's difference. Infinity if the wall
+ * clock was set back in between.
+ */
 export function elapsedUpperBoundMs(then: MonotonicAndWallTime, now: MonotonicAndWallTime): number {
   const ranMs = now.monotonicMs - then.monotonicMs;
   const shownMs = now.wallMs - then.wallMs;
   return shownMs < ranMs - setBackMinMs ? Infinity : Math.max(ranMs, shownMs);
 }
 
-/** Whether the term has expired, by the monotonic clock. */
+/**
+ * Whether this process is leading, but has gone without a successful renewal for so long that it must give up leadership. Uses only the
+ * monotonic clock.
+ */
 export function hasLeadershipExpired(
   rules: StateMachineConfig,
   { phase }: ElectionState,
@@ -188,7 +224,10 @@ export function hasLeadershipExpired(
   return phase.name === 'leading' && at.monotonicMs - phase.term.renewed.monotonicMs >= rules.certainMs;
 }
 
-/** Whether the lease that was last seen has yet to expire. */
+/**
+ * Whether the Lease that this candidate last saw has not yet expired, counting its duration from when the candidate first saw the latest
+ * renewal.
+ */
 export function isObservedLeaseUnexpired({ observed }: ElectionState, at: MonotonicAndWallTime): boolean {
   if (observed === null) return false;
   return at.monotonicMs - observed.sinceMs < observed.stored.record.durationSeconds * 1000;

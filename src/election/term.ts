@@ -1,38 +1,53 @@
-/** The handle that the leader's work receives. */
+/** The types of the `term` object that `onStartedLeading` receives, with which the leader's work checks that it is still the leader. */
 
 /** One uninterrupted period of leadership. */
 export interface Term {
   /**
-   * Aborts with a NotLeading when leadership ends or can no longer be guaranteed. A jump of the wall clock does not abort it. Instead,
-   * `guard` throws until the Lease is renewed, which is attempted at once.
+   * A signal that aborts with a NotLeading error when this process's leadership ends, or can no longer be guaranteed. A jump of the wall
+   * clock does not abort the signal. Instead, `term.guard()` throws until the next renewal, which the elector attempts at once.
    */
   readonly signal: AbortSignal;
-  /** The fencing token, as in `ElectedTerm`. A term that a test builds may omit it. */
+  /**
+   * The fencing token of this leadership term: the Lease's resource version when the term began. The elector always sets the token; it is
+   * optional only so that tests can build a term without it.
+   */
   // oxlint-disable-next-line typescript/no-explicit-any -- no other type lets released programs both omit it and read it as a string
   readonly token?: any;
-  /** `leaseTransitions` of the Lease as stored for this term. It starts at 0 again when the Lease is deleted, so prefer `token`. */
+  /**
+   * The Lease's `leaseTransitions` during this leadership term. The number can restart at 0 if the Lease is deleted, so `token` is the
+   * better fencing token.
+   */
   readonly fence: number;
-  /** For how long leadership is certain from now, in ms; 0 or less: not at all. */
+  /** Returns for how many more milliseconds this process is guaranteed to be the leader; 0 or less if leadership is not guaranteed. */
   remainingMs(): number;
-  /** @throws NotLeading unless leadership is certain for at least `needMs` more (default: the client timeout). */
+  /**
+   * Checks that this process is guaranteed to remain the leader for at least `needMs`, by default the timeout of one Lease request.
+   *
+   * @throws NotLeading if leadership has ended, or is not guaranteed for that long
+   */
   guard(needMs?: number): void;
 }
 
-/** A term that an elector has started. */
+/** A leadership term that a real elector has started, and that therefore always has a fencing token. */
 export interface ElectedTerm extends Term {
   /**
-   * Fencing token for systems outside the cluster: the Lease's resource version when this term began, as a decimal integer. It is greater
-   * in every later term of any leader, even after the Lease was deleted. Compare it as a BigInt: it may not fit a number.
+   * A fencing token for systems outside the cluster: the Lease's resource version when this leadership term began, as a decimal integer.
+   * Every later term of any leader has a greater token, even after the Lease was deleted. Compare tokens as BigInts, because they may not
+   * fit a JavaScript number.
    */
   readonly token: string;
 }
 
-/** The term that `onStartedLeading` receives. It has a type of its own, so that tests which build an `ElectedTerm` still compile. */
+/**
+ * The leadership term that `onStartedLeading` receives, which adds the method `whenCertain`. The method is in a separate type, so that
+ * users' tests which build an `ElectedTerm` need not implement it.
+ */
 export interface LiveTerm extends ElectedTerm {
   /**
-   * Waits until leadership is certain for at least `needMs` more (default: the client timeout). So the work pauses while renewals fail.
+   * Waits until this process is guaranteed to remain the leader for at least `needMs`, by default the timeout of one Lease request. Work
+   * that awaits this method before each write pauses while renewals fail.
    *
-   * @throws NotLeading once the term is over
+   * @throws NotLeading once leadership has ended
    */
   whenCertain(needMs?: number): Promise<void>;
 }
@@ -42,10 +57,13 @@ const sentences = {
   uncertain: 'is not certain for long enough; try again when the lease has been renewed',
 } as const;
 
-/** The error that says that leadership is over, or not certain for as long as is needed. */
+/** The error thrown to the leader's work when leadership has ended, or is not guaranteed for as long as the work needs. */
 export class NotLeading extends Error {
   override readonly name = 'NotLeading';
-  /** True if the term has ended. False if a renewal may make leadership certain again. */
+  /**
+   * True if this process's leadership has ended for good. False if leadership is only in doubt, and a successful renewal may guarantee it
+   * again.
+   */
   readonly isOver: boolean;
 
   constructor(election: string, why: keyof typeof sentences) {

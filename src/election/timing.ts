@@ -1,47 +1,67 @@
 /**
- * The timing of an election, and how long a renewal guarantees leadership.
+ * Validates the durations of an election, and computes for how long a renewal guarantees leadership.
  *
- * A leader counts its lease from when it *sent* a renewal. Other candidates count from when they saw it, which is later. So the leader is
- * safe if it stops within the lease duration, minus a margin, of sending, however late the answer arrives.
+ * A leader counts its lease from when it *sent* a renewal. Other candidates count from when they saw the renewal, which is later. The
+ * leader is therefore safe if it stops working within the lease duration, minus a margin, after sending, however late the response arrives.
  */
 import { LockwardenError } from '../runtime/errors.ts';
 
-/** The three durations of client-go, in milliseconds. */
+/** client-go's LeaseDuration, RenewDeadline and RetryPeriod, in milliseconds. */
 export interface Timing {
-  /** How long others wait after the last renewal that they saw. Written in whole seconds, rounded down; at least 1 s. */
+  /**
+   * How long other candidates wait, after the last renewal that they saw, before they take over. The Lease stores this duration rounded
+   * down to whole seconds, so it must be at least 1 s.
+   */
   readonly leaseDurationMs: number;
-  /** For how long a leader goes on trying to renew before it gives up. */
+  /** How long a leader keeps retrying a failing renewal before it gives up leadership. */
   readonly renewDeadlineMs: number;
-  /** The pause between attempts. A standby's pause is drawn from one to 2.2 times this, so that candidates spread. */
+  /**
+   * The pause between attempts to acquire or renew the Lease. A candidate that is not leading waits a random 1 to 2.2 times this period, so
+   * that candidates do not retry in step.
+   */
   readonly retryPeriodMs: number;
 }
 
-/** SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go */
+/**
+ * The default durations of an election, which are those of Kubernetes' own components.
+ * SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go
+ */
 export const defaultElectionTiming: Timing = {
   leaseDurationMs: 15_000,
   renewDeadlineMs: 10_000,
   retryPeriodMs: 2_000,
 };
 
-/** SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (JitterFactor) */
+/**
+ * A waiting candidate adds a random jitter of up to this factor times the retry period, as in client-go.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (JitterFactor)
+ */
 export const jitterFactor = 1.2;
-/** LIMIT: clock rates under NTP differ by 0.05 %, or by a few percent during a correction. A twentieth of the lease covers both. */
+/**
+ * LIMIT: a leader stops at least this fraction of the lease duration before its lease expires, because other candidates' clocks may run
+ * faster. Under NTP, clock rates differ by 0.05 %, or by a few percent during a correction.
+ */
 const marginRatio = 1 / 20;
-/** LIMIT: as in client-go, the timeout is half the renew deadline, so that a hung request can be retried, but at least this. */
+/**
+ * LIMIT: the shortest timeout of a Lease request. As in client-go, the timeout is otherwise half the renew deadline, so that a hung request
+ * can be retried.
+ */
 const requestTimeoutMinMs = 1_000;
 
-/** The configuration of the state machine. */
+/**
+ * The fixed configuration of the election's state machine: the candidate's identity, and the durations derived from the elector's options.
+ */
 export interface StateMachineConfig {
   readonly identity: string;
-  /** The lease duration as it is written into the Lease. */
+  /** The lease duration in whole seconds, as this candidate writes it to the Lease's `leaseDurationSeconds`. */
   readonly leaseDurationSeconds: number;
   readonly renewDeadlineMs: number;
   readonly retryPeriodMs: number;
-  /** How long a single request may take. */
+  /** The timeout of a single read or write of the Lease. */
   readonly requestTimeoutMs: number;
-  /** For how long leadership is certain from the sending of a renewal that succeeded. */
+  /** For how long a successful renewal guarantees leadership, counted from when the renewal was sent. */
   readonly certainMs: number;
-  /** Whether the lease is given back when leadership ends. */
+  /** Whether the elector releases the Lease when its leadership ends, instead of letting the lease expire. */
   readonly releases: boolean;
 }
 
@@ -50,7 +70,10 @@ export interface CandidateSettings {
   readonly releases: boolean;
 }
 
-/** Derives the configuration of the state machine. `timing` must have passed `checkTiming` and `checkWrittenDuration`. */
+/**
+ * Derives the configuration of the election's state machine from the user's durations, which must have passed `checkTiming` and
+ * `checkLeaseDurationSeconds`.
+ */
 export function deriveStateMachineConfig(timing: Timing, candidacy: CandidateSettings): StateMachineConfig {
   const { leaseDurationMs, renewDeadlineMs, retryPeriodMs } = timing;
   const leaseDurationSeconds = Math.floor(leaseDurationMs / 1000);
@@ -66,10 +89,10 @@ export function deriveStateMachineConfig(timing: Timing, candidacy: CandidateSet
 }
 
 /**
- * A one-sentence warning if `timing` is valid but risky, or null.
+ * Returns a warning if the lease duration is shorter than the renew deadline plus the retry period and a margin; otherwise null.
  *
- * This elector stops in time with any durations. client-go counts from the answer instead, so without this headroom one slow answer gives
- * it two leaders at once.
+ * lockwarden's elector stops in time with any durations. client-go counts its lease from the response to a renewal, so with such durations
+ * one slow response can give it two leaders at once.
  */
 export function riskyTimingWarning(timing: Timing): string | null {
   const { leaseDurationMs, renewDeadlineMs, retryPeriodMs } = timing;
@@ -84,12 +107,12 @@ function marginOf({ leaseDurationMs }: Timing): number {
 }
 
 /**
- * The same checks as client-go, in the same order.
+ * Validates the lease duration, renew deadline and retry period with the same checks as client-go, in the same order.
  *
  * @throws LockwardenError `UsageInvalid`
  */
 export function checkTiming({ leaseDurationMs, renewDeadlineMs, retryPeriodMs }: Timing): void {
-  // Each check states the valid case, so that NaN fails it.
+  // Each condition below describes a valid duration rather than an invalid one, so that a duration of NaN is rejected too.
   requireValidUsage(
     leaseDurationMs > renewDeadlineMs,
     'the lease duration must be longer than the renew deadline',
@@ -104,13 +127,13 @@ export function checkTiming({ leaseDurationMs, renewDeadlineMs, retryPeriodMs }:
 }
 
 /**
- * Checks the duration as it is written into the Lease, in whole seconds. client-go does not check this.
+ * Validates the lease duration after rounding it down to whole seconds, as the Lease stores it. client-go has no such check.
  *
  * @throws LockwardenError `UsageInvalid`
  */
 export function checkLeaseDurationSeconds({ leaseDurationMs, renewDeadlineMs }: Timing): void {
   const writtenMs = Math.floor(leaseDurationMs / 1000) * 1000;
-  // SOURCE: leaseDurationSeconds must be positive, and is an int32:
+  // SOURCE: the API server requires `leaseDurationSeconds` to be a positive int32,
   // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/apis/coordination/validation/validation.go
   requireValidUsage(
     writtenMs >= 1000,
@@ -123,7 +146,11 @@ export function checkLeaseDurationSeconds({ leaseDurationMs, renewDeadlineMs }: 
   );
 }
 
-/** @throws LockwardenError `UsageInvalid` unless `holds` */
+/**
+ * Checks a precondition on the arguments that a user has passed to the election library.
+ *
+ * @throws LockwardenError `UsageInvalid` with `message` if `holds` is false
+ */
 export function requireValidUsage(holds: boolean, message: string): void {
   if (!holds) throw new LockwardenError('UsageInvalid', message);
 }

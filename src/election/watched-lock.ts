@@ -1,12 +1,16 @@
-/** Lets a standby learn of the leader's renewals from a watch, so that it makes no requests while the leader is well. */
+/**
+ * Lets a standby candidate learn of the leader's renewals from a watch of the Lease, so that it sends no requests while the leader keeps
+ * renewing.
+ */
 import { isOlderResourceVersion } from '../api-server/resource.ts';
 import type { ElectionLock } from './lease-lock.ts';
 import { leaseRecordFromSpec, type LeaseObject } from './record.ts';
 
 /**
- * Wraps a lock, so that a watch can answer a standby's reads.
- * INVARIANT: the watch answers a read only with a later renewal by the holder of the last read. That makes the standby
- * wait, so every takeover still follows a read from etcd. A watch that hangs or lags has no such renewal.
+ * Wraps an election lock, so that a standby candidate's reads of the Lease are answered from a watch cache where that is safe.
+ * INVARIANT: the cache is used only if it shows a newer renewal by the same other holder as the previous read. Such a renewal only makes
+ * the standby wait longer, so every takeover still follows a read from etcd. If the watch hangs or lags, it shows no newer renewal, and the
+ * read goes to the API server.
  */
 export function lockWithWatchCachedReads(
   lock: ElectionLock,

@@ -1,4 +1,4 @@
-/** Turns schema validation issues into readable messages. */
+/** Turns the schema validation errors of a policy test file into messages for its author. */
 import type { z } from 'zod';
 import { quoteValueForMessage, valueAtFieldPath } from '../../text/input/manifests.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
@@ -15,7 +15,10 @@ const typeNames: Readonly<Record<string, string>> = {
   number: 'a number',
 };
 
-/** Converts zod's issues to errors at paths. Unknown fields are skipped, because input/unknown-fields.ts reports them. */
+/**
+ * Converts zod's validation issues to readable errors, each with the path of its field. Unknown fields are skipped, because
+ * input/unknown-fields.ts reports them.
+ */
 export function describeSchemaIssues(
   issues: readonly Issue[],
   document: unknown,
@@ -24,7 +27,8 @@ export function describeSchemaIssues(
   return issues.flatMap((issue) => {
     if (issue.code === 'unrecognized_keys') return [];
     const path = [...parent, ...issue.path];
-    // The closest alternative of a union is the first that fails only in nested fields.
+    // If a value fits no alternative of a union, report the errors of the alternative that the author most likely meant: the first one that
+    // fails only in nested fields.
     const alternatives = issue.code === 'invalid_union' ? issue.errors : [];
     const closest = alternatives.find((errors) => errors.every((each) => each.path.length > 0));
     if (closest !== undefined) return describeSchemaIssues(closest, document, path);

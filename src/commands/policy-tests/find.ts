@@ -9,10 +9,10 @@ import { readManifests } from '../../text/input/manifests.ts';
 type Warn = (message: string) => void;
 
 /**
- * The suite files at a path. A file, or `-` for standard input, is taken as a suite. A folder is searched recursively, except for hidden
- * folders and node_modules.
+ * Finds the policy test suites at a path. A file, or `-` for standard input, is taken as a suite. A folder is searched recursively, except
+ * for hidden folders and node_modules.
  *
- * @param warn hears of each LockTest in a file with another name
+ * @param warn called for each file that contains a LockTest but is not named `*.locktest.yaml`
  * @throws LockwardenError `UsageInvalid` if the path does not exist, or is a folder without suites
  */
 export function findSuites(path: string, warn: Warn): readonly string[] {
@@ -38,8 +38,8 @@ export function hasSuiteFileName(path: string): boolean {
 }
 
 /**
- * Whether a LockTest in a file with an unusual name is run.
- * `a.locktest.yaml.orig` is more likely a copy than a mistake, so such a file is only reported.
+ * Whether to run a file that is not named `*.locktest.yaml`: only if it contains a LockTest and has the extension of a manifest. A file
+ * such as `a.locktest.yaml.orig` is probably a backup, so it only causes a warning.
  */
 function runsDespiteName(path: string, warn: Warn): boolean {
   const isManifest = hasYamlOrJsonExtension(path);

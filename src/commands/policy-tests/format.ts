@@ -1,6 +1,6 @@
 /**
- * The format of policy tests (`*.locktest.yaml`). This is the only source of its TypeScript types, its validation and the
- * JSON Schema for editors. Most fields have defaults, so that a simple test takes a few lines. Durations are parsed to milliseconds.
+ * The schema of policy test files (`*.locktest.yaml`), from which their TypeScript types, their validation and the JSON Schema for editors
+ * are all derived. Most fields have defaults, so that a simple test takes a few lines. Durations are parsed to milliseconds.
  */
 import { z } from 'zod';
 import { lockKinds } from '../../core/lock.ts';
@@ -10,7 +10,9 @@ import type { JsonSchema } from '../../text/input/json-schema.ts';
 import { editorSchemaOf } from '../../policy/json-schema.ts';
 import { possibleViolationReasons, type ExpectedStepVerdict } from './outcome.ts';
 
-/** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/ */
+/**
+ * SOURCE: Kubernetes' rules for DNS label and DNS subdomain names, https://kubernetes.io/docs/concepts/overview/working-with-objects/names/
+ */
 const label = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 export const subdomainPattern = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
 
@@ -19,7 +21,7 @@ const anyObject = z.record(z.string(), z.unknown());
 const namespaceName = z.string().regex(label, 'it is not a valid namespace name');
 const objectName = z.string().regex(subdomainPattern, 'it is not a valid object name');
 
-/** Converts a duration with an optional sign; 0 if it is invalid. */
+/** Parses a duration with an optional sign, such as `-1m30s`, to milliseconds. Returns 0 for invalid text. */
 export function parseSignedDurationMs(given: string): number {
   const ms = parseDurationToMs(given.replace(/^[+-]/, '')) ?? 0;
   return given.startsWith('-') ? -ms : ms;
@@ -33,7 +35,7 @@ const durationText = z
   );
 const duration = durationText.transform(parseSignedDurationMs);
 
-/** Lock records store whole seconds, at least one. */
+/** A lease duration in a test file must be a whole number of seconds, at least one, because locks store it in seconds. */
 const leaseDuration = durationText
   .refine((given) => {
     const ms = parseDurationToMs(given) ?? 0;
@@ -170,7 +172,10 @@ const namespace = z.strictObject({
   labels: z.record(z.string(), z.string()).optional().describe('Its labels.'),
 });
 
-/** Accepts any object. suite.ts validates it as the API server would, with error messages specific to policies. */
+/**
+ * The schema of a policy written inline in a test file accepts any object. suite.ts validates the policy later, as the API server would,
+ * and with better error messages.
+ */
 const inlinePolicy = anyObject.meta({
   anyOf: [lockPolicyKindDefinition, clusterLockPolicyKindDefinition].map((kind) => ({
     ...editorSchemaOf(kind),
@@ -202,7 +207,7 @@ export type SuiteFileTest = z.infer<typeof test>;
 export type SuiteFileActor = z.infer<typeof actor>;
 export type SuiteFileStep = z.infer<typeof step>;
 
-/** The JSON Schema of a suite file, for editors. It forbids unknown fields. */
+/** The JSON Schema of a policy test file, for validation and completion in editors. The schema forbids unknown fields. */
 export const suiteJsonSchema: JsonSchema = {
   ...(z.toJSONSchema(suiteSchema, { io: 'input', target: 'draft-7', reused: 'inline' }) as JsonSchema),
   title: 'LockTest',

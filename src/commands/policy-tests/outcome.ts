@@ -1,41 +1,50 @@
-/** Derives the outcome of a step from the writer's response, so that it works on any cluster. */
+/**
+ * Derives the outcome of a test step (allowed, audited, warned or denied) from the API server's response alone, so that the same code works
+ * offline and on a real cluster.
+ */
 import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import { printable } from '../../text/print/text.ts';
 
-/** The reasons that lockwarden or a fence can give for a violation. */
+/** All reason codes that a test step can expect: those of lockwarden's webhook, and `NotTheHolder`, which a fence gives. */
 export const possibleViolationReasons = [
   ...(Object.keys(violationReasonDescriptions) as ViolationReason[]),
   'NotTheHolder',
 ] as const;
 
-/** The expected or actual result of a step. */
+/** The expected or actual result of a test step: whether its write is allowed, audited, warned about or denied, and for which reasons. */
 export interface StepVerdict {
-  /** `failed` means that the action was impossible, or was rejected for an unrelated reason. No step can expect that. */
+  /**
+   * How the test step's write was treated. `failed` means that the action was impossible, or that something other than lockwarden or a
+   * fence rejected the write; a test cannot expect `failed`.
+   */
   readonly kind: 'allow' | 'audit' | 'warn' | 'deny' | 'failed';
   readonly reasons: readonly (typeof possibleViolationReasons)[number][];
 }
 
 export interface ExpectedStepVerdict extends StepVerdict {
-  /** Text that the message must contain. */
+  /** Text that lockwarden's rejection or warning must contain for the test step to pass. */
   readonly says?: string;
 }
 
 export interface StepOutcome extends StepVerdict {
-  /** For `warn`: the warning of each reason. */
+  /** All of lockwarden's warnings in the response, if the write was allowed with warnings. */
   readonly warnings?: readonly string[];
-  /** lockwarden's message, or the error for `failed`. */
+  /** lockwarden's rejection message or first warning, or the error message if the test step could not be carried out. */
   readonly message?: string;
   readonly skippedWebhook?: boolean;
 }
 
-/** The API server's response to a write. */
+/** The API server's response to the write of a test step. */
 export interface WriteResponse {
   readonly status: number;
   readonly message?: string;
   readonly warnings?: readonly string[];
-  /** The reasons in the audit annotations. Known only offline. */
+  /**
+   * The violation reasons that lockwarden put into the request's audit annotations. Only offline tests have them, because a real client
+   * cannot see audit annotations.
+   */
   readonly audited?: readonly string[];
-  /** The API server did not call lockwarden. Known only offline. */
+  /** True if no webhook matched the write, so that the API server did not call lockwarden. Only offline tests can know this. */
   readonly skippedWebhook?: boolean;
 }
 
@@ -45,9 +54,12 @@ export function failedOutcome(message: string): StepOutcome {
   return { kind: 'failed', reasons: [], message };
 }
 
-/** Matches the suffix of lockwarden's messages, and captures the reason. */
+/**
+ * Matches the bracketed suffix of a rejection or warning by lockwarden or a fence, and captures the reason code in it, such as
+ * `PrematureTakeover`.
+ */
 const reasonSuffix = /\[(?:lockwarden \w+ )?(\w+)(?:, [^\]]*)?\]$/;
-/** The prefix that API servers and clients add to a rejection. */
+/** Matches the text that the API server and the client put before a webhook's rejection message, up to `denied the request: `. */
 const prefix = /^.*denied the request: /s;
 
 export function stepOutcomeOfResponse(answer: WriteResponse): StepOutcome {
@@ -70,8 +82,9 @@ function reasonsIn(message: string): StepVerdict['reasons'] {
 }
 
 /**
- * Whether a step's outcome is the expected one.
- * @param seesAudit whether audit records are observable; if not, `allow` meets an `audit` expectation
+ * Whether the actual outcome of a test step meets the step's expectation.
+ *
+ * @param seesAudit whether the test can see audit annotations. If it cannot, an allowed write meets the expectation `audit`.
  */
 export function meetsExpectation(
   actual: StepOutcome,
@@ -87,10 +100,13 @@ export function meetsExpectation(
   return says === undefined || messages.some((each) => each.replaceAll(generatedSuffix, '').includes(says));
 }
 
-/** Matches the suffix that the namespace `locktest` gets on a cluster, which no expectation can know. */
+/**
+ * Matches the random suffix that the default test namespace `locktest` gets on a real cluster. The suffix is removed from messages before
+ * they are compared, because a test file cannot know it.
+ */
 const generatedSuffix = /(?<=\blocktest)-[0-9a-f]{6}-\d+/g;
 
-/** Formats a verdict: `allow`, `deny PrematureTakeover`, `deny with "ask us"`. */
+/** Formats the expected or actual result of a test step for a report, such as `allow`, `deny PrematureTakeover` or `deny with "ask us"`. */
 export function describeVerdict({ kind, reasons: given, says }: ExpectedStepVerdict): string {
   const verdict = `${kind} ${given.join(', ')}`.trimEnd();
   return says === undefined ? verdict : `${verdict} with "${printable(says)}"`;

@@ -1,4 +1,7 @@
-/** Plays a test once on a cluster: creates the starting state, then sends each step as client-go would, until one fails. */
+/**
+ * Runs one policy test on a simulated or real cluster: creates the lock's starting state, then sends each step's write as client-go would,
+ * until a step fails.
+ */
 import { formatMicroTime } from '../../core/locks/recorded-time.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { durationRegexSource } from '../../policy/duration.ts';
@@ -22,19 +25,25 @@ import {
 } from './outcome.ts';
 import type { Actor, TestStep, Test } from './test-case.ts';
 
-/** The cluster of one test, with its one lock: a model with a virtual clock, or a real cluster. */
+/**
+ * The operations that a policy test needs on its one lock. They are implemented by a simulation with a virtual clock, and by a client for a
+ * real cluster.
+ */
 export interface TestCluster {
-  /** Whether answers include the audit annotations. */
+  /** Whether responses to writes include lockwarden's audit annotations, which is true only for the simulated cluster. */
   readonly seesAudit: boolean;
   /** The API server's time, in Unix milliseconds. */
   nowMs(): number;
-  /** Resolves at that time of the API server, or at once if it has passed. */
+  /** Waits until the API server's clock reaches the Unix time `ms`. Resolves at once if that time has passed. */
   until(ms: number): Promise<void>;
   read(): Promise<JsonObject | null>;
   write(actor: Actor, request: SimulatedLockRequest): Promise<WriteResponse>;
-  /** Changes an object that a fence of this lock protects; null if there is no such fence. Only offline. */
+  /**
+   * Writes, as `actor`, to an object that a fence of the test's lock protects. Null if the lock has no fence. Only the simulated cluster
+   * has this method.
+   */
   writeProtected?(actor: Actor): WriteResponse | null;
-  /** Ends the process of an actor, and reports that as its kubelet would. */
+  /** Simulates a crash of the actor's container, and reports the exit in the pod's status as a kubelet would. */
   crash(actor: Actor): Promise<void> | void;
 }
 
@@ -44,9 +53,9 @@ export interface StepResult extends TestStep {
 }
 
 export interface ExecutedTestSteps {
-  /** The steps that were played. Only the last one can have failed. */
+  /** The results of the test steps that were run. A test stops at its first failing step, so only the last result can be a failure. */
   readonly steps: readonly StepResult[];
-  /** Why the test as a whole has failed, or null. */
+  /** Why the test failed apart from any single step, for example because its starting state was rejected; otherwise null. */
   readonly why: string | null;
 }
 
@@ -63,14 +72,20 @@ export class TestStepRunner {
   readonly #scale: number;
   #wasDeleted = false;
 
-  /** @param scale multiplies the times of steps, clock offsets and lease durations */
+  /**
+   * @param scale the factor for the test's step times, clock offsets and lease durations. A factor below 1 runs the test faster than real
+   * time.
+   */
   constructor(test: Test, cluster: TestCluster, scale: number) {
     this.#test = test;
     this.#cluster = cluster;
     this.#scale = scale;
   }
 
-  /** A failing step is a result; the promise rejects only on errors that no test can cause. */
+  /**
+   * Runs the test's steps in order, until one fails. A failing step is part of the result; the promise rejects only for errors outside the
+   * test, such as a lost connection.
+   */
   async play(): Promise<ExecutedTestSteps> {
     const startedMs = this.#cluster.nowMs();
     await this.#cluster.until(startedMs);
@@ -91,7 +106,10 @@ export class TestStepRunner {
     return { steps, why: null };
   }
 
-  /** The holder creates the starting state with an ordinary write, so that lockwarden gets the usual evidence. */
+  /**
+   * Creates the lock in the test's starting state. The holder itself sends an ordinary create, so that lockwarden learns the holder's pod
+   * and renewal time as it would in real use.
+   */
   async #createStart(): Promise<StepOutcome> {
     const { lock, start } = this.#test;
     if (start === null) return allowedVerdict;
@@ -105,7 +123,7 @@ export class TestStepRunner {
   async #act(step: TestStep): Promise<StepOutcome> {
     const { action, actor } = step;
     if (action === 'crash') await this.#cluster.crash(actor);
-    // A frozen process is not reported to anyone. It just stops writing.
+    // The test action `freeze` needs no request: a frozen process just stops writing, and no kubelet reports that.
     if (action === 'crash' || action === 'freeze') return allowedVerdict;
     if (action === 'write') {
       const answer = this.#cluster.writeProtected?.(actor);
@@ -137,7 +155,10 @@ export class TestStepRunner {
     return action === 'release' && isFree ? state : null;
   }
 
-  /** SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (tryAcquireOrRenew) */
+  /**
+   * Builds the write request for a test step, with the lock record that client-go would send.
+   * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (tryAcquireOrRenew)
+   */
   #requestFor(step: TestStep, object: JsonObject | null): SimulatedLockRequest {
     const { lock } = this.#test;
     const { action, actor, holder = actor.identity } = step;
@@ -153,7 +174,7 @@ export class TestStepRunner {
     if (stored !== null && action === 'renew') {
       record = step.leaseDuration === undefined ? stored : { ...stored, leaseDurationMs };
     } else if (stored !== null) {
-      // Taking an existing lock counts as a transition, even if it was free.
+      // As in client-go, a new holder of an existing lock increments `leaseTransitions`, even if the lock was free.
       record = { ...record, transitions: stored.transitions + (stored.holder === holder ? 0 : 1) };
     }
     return { method: 'PUT', body: lockObjectWithRecord(lock.kind, object, record, nowMs) };
@@ -163,13 +184,16 @@ export class TestStepRunner {
     return this.#cluster.nowMs() + clockMs * this.#scale;
   }
 
-  /** LIMIT: a Lease stores whole seconds, at least one. */
+  /**
+   * Multiplies a lease duration by the test's time scale.
+   * LIMIT: the result is rounded to whole seconds, at least one, because a Lease stores seconds.
+   */
   #scaledLease(ms: number): number {
     return Math.max(1, Math.round((ms * this.#scale) / 1_000)) * 1_000;
   }
 }
 
-/** Replaces `$(now)`, `$(now-1h)` and the like with timestamps in all strings of a patch. */
+/** Replaces the placeholders `$(now)`, `$(now-1h)` and the like with timestamps, in all strings of a test step's merge patch. */
 function withTimes(patch: TestStep['patch'], nowMs: number): JsonObject {
   const time = (_: string, offset: string): string => formatMicroTime(nowMs + parseSignedDurationMs(offset));
   return mapScalars(patch, (value) =>

@@ -1,4 +1,4 @@
-/** The results of offline and live runs. */
+/** The result types of policy tests, shared by offline runs and runs on a real cluster. */
 import { describeLock } from '../../core/lock.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { hasTestPassed, type ExecutedTestSteps } from './play.ts';
@@ -7,16 +7,19 @@ import { defaultTestNamespace, type Test } from './test-case.ts';
 
 export interface TestRun extends ExecutedTestSteps {
   readonly test: Test;
-  /** The time scale of the run; 1 is real time. */
+  /** The factor by which the test's times were multiplied in this run: 1 is real time, and 0.5 is twice as fast. */
   readonly scale: number;
   readonly tookMs: number;
-  /** A clause that names the cause, if the cluster's state made the test fail and its suite did not. */
+  /**
+   * Explains how the cluster's state made the test fail, as a phrase for the report. Absent if the test passed, or if the test or its
+   * policies are at fault.
+   */
   readonly cause?: string;
 }
 
 export interface TestResult extends TestRun {
   readonly passed: boolean;
-  /** The policies that cover the lock; null if the lock is excluded. */
+  /** The names of the suite's policies that cover the test's lock; null if the lock is excluded from lockwarden's checks. */
   readonly coveredBy: readonly string[] | null;
 }
 
@@ -24,13 +27,19 @@ export interface SuiteResult extends Pick<Suite, 'name' | 'path'> {
   readonly tests: readonly TestResult[];
 }
 
-/** The result of a test. It also fails if its lock is not covered by the right policies, because it would prove nothing. */
+/**
+ * Builds the final result of a test run. A test whose steps passed still fails if the expected policies do not cover its lock, because it
+ * then proves nothing about them.
+ */
 export function testResultOf(run: TestRun, suite: Suite): TestResult {
   const checked = { ...run, why: policyCoverageError(run.test, suite) ?? run.why };
   return { ...checked, passed: hasTestPassed(checked), coveredBy: coverageOf(run.test, suite) };
 }
 
-/** The result for a suite that cannot be read: one failed test, so that a report does not look green without the suite. */
+/**
+ * The result for a suite file that cannot be parsed: a single failed test, so that the report does not look green while the suite is
+ * skipped.
+ */
 export function invalidSuiteResult(path: string, why: string): SuiteResult {
   const lock = { kind: 'Lease', namespace: defaultTestNamespace, name: 'lock' } as const;
   const test = { name: 'the suite is valid', line: 1, lock, start: null, steps: [] };

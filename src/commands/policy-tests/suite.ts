@@ -29,7 +29,10 @@ import { defaultTestNamespace, resolveTestDefaults, type Test } from './test-cas
 
 export interface SuitePolicy {
   readonly ref: PolicyRef;
-  /** A LockPolicy whose manifest has no namespace applies to the tests that use the default namespace. */
+  /**
+   * Whether the policy is a LockPolicy whose manifest names a namespace. A LockPolicy without a namespace applies to the tests that use the
+   * default test namespace.
+   */
   readonly hasNamespace: boolean;
   readonly spec: unknown;
 }
@@ -41,26 +44,31 @@ export interface Suite {
   readonly fences: readonly LockFence[];
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly tests: readonly Test[];
-  /** The suite's policies and namespaces, as a replica would know them. */
+  /**
+   * The suite's policies and namespace labels, loaded into the same store that a lockwarden replica uses to find the settings for a lock.
+   */
   readonly store: PolicyStore;
-  /** The webhooks that lockwarden would register for these policies and namespaces. */
+  /** The admission webhooks that lockwarden would register for the suite's policies and namespaces. */
   readonly webhooks: readonly Webhook[];
 }
 
 type FileFault = YamlErrorAtPosition & { readonly file: string };
 
 export interface SuiteParseResult {
-  /** The runnable suite; null if the file has errors. */
+  /** The runnable test suite; null if the suite's file or one of its policy files has errors. */
   readonly suite: Suite | null;
   readonly faults: readonly FileFault[];
-  /** The suite's file and the policy files that it names. */
+  /** The paths of the suite's file and of the policy files that it refers to, for `--watch` to follow. */
   readonly files: readonly string[];
 }
 
 const ownNamespace = 'lockwarden-system';
 const firstLine = { line: 1, column: 1 };
 
-/** Parses a suite, and reads its policy files relative to `path`. Never throws: any text gives a suite or at least one fault. */
+/**
+ * Parses the text of a test suite, and reads its policy files relative to `path`. Never throws: any text gives either a suite or at least
+ * one error with its position.
+ */
 export function readSuite(path: string, text: string): SuiteParseResult {
   const invalid = (faults: readonly YamlErrorAtPosition[]): SuiteParseResult =>
     failure(inFile(path, faults), [path]);
@@ -82,7 +90,8 @@ export function readSuite(path: string, text: string): SuiteParseResult {
     ...unknownFieldErrors(value, suiteJsonSchema),
     ...describeSchemaIssues(parsed.error?.issues ?? [], value),
   ];
-  // The schema can reject an expectation whose fields are each valid but do not go together. That needs a message too.
+  // A step's `expect` can fail validation although each of its fields is valid, for example with both `deny` and `warn`. The checks above
+  // give no message for that case, so add one.
   if (!parsed.success && faults.length === 0)
     for (const { path } of parsed.error.issues)
       faults.push({ path, message: 'these fields cannot be used together' });
@@ -90,7 +99,7 @@ export function readSuite(path: string, text: string): SuiteParseResult {
   return invalid(faults.map((fault) => ({ ...placeOf(fault.path), message: fault.message })));
 }
 
-/** Builds a suite from a file that matches the schema, and collects the remaining faults. */
+/** Builds a runnable test suite from a file that has passed schema validation, and collects the errors that the schema cannot detect. */
 class SuiteReader {
   readonly #path: string;
   readonly #document: YamlDocument;
@@ -143,7 +152,7 @@ class SuiteReader {
       this.#report(['tests', index, 'name'], `the name \`${name}\` appears twice`);
   }
 
-  /** Adds an item of `policies`: an inline policy, or the path of a file or a folder. */
+  /** Loads one item of a suite's `policies` list: an inline policy, or the path of a file or folder with policies. */
   #addEntry(entry: JsonObject | string, path: YamlFieldPath): void {
     if (typeof entry !== 'string') {
       const { placeOf } = this.#document;
@@ -158,7 +167,8 @@ class SuiteReader {
   }
 
   #addFolder(folder: string, path: YamlFieldPath): void {
-    // `--watch` follows the folder of each file. A made-up file makes it follow this folder even if it is empty.
+    // `--watch` watches the parent folder of each recorded file. Record a made-up file name, so that this policy folder is watched even if
+    // it is empty.
     this.#files.push(join(folder, '*'));
     const count = (): number => this.#policies.length + this.#fences.length + this.#faults.length;
     const before = count();
@@ -173,7 +183,10 @@ class SuiteReader {
       this.#report(path, `there is no policy in the folder \`${this.#relative(folder)}\``);
   }
 
-  /** Reports an error of `read` at the item of `policies` that has led to the file. */
+  /**
+   * Runs `read` for a policy file or folder. If `read` throws, reports the error at the item of the suite's `policies` list that refers to
+   * that file or folder.
+   */
   #reading(name: string, path: YamlFieldPath, read: () => void): void {
     this.#files.push(name);
     try {
@@ -215,7 +228,7 @@ class SuiteReader {
     this.#policies.push({ ref, hasNamespace, spec });
   }
 
-  /** Reports a fault of the suite's own file, once per line. */
+  /** Records an error at a field of the suite's own file, unless the same message is already recorded for that line. */
   #report(path: YamlFieldPath, message: string): void {
     const place = this.#document.placeOf(path);
     if (!this.#faults.some((known) => known.line === place.line && known.message === message))
@@ -223,14 +236,20 @@ class SuiteReader {
   }
 }
 
-/** Whether a file seems to be meant for lockwarden. A folder may hold any other files, whose errors do not count. */
+/**
+ * Whether a file in a policy folder seems to contain lockwarden policies or fences. The folder may also hold unrelated files, whose syntax
+ * errors must not fail the suite.
+ */
 function mayHavePolicies(file: SourceFile): boolean {
   const read = readManifests(file);
   if ('faults' in read) return /lockwarden\.dev\/v|Lock(?:Policy|Fence)\b/.test(file.text);
   return read.manifests.some((manifest) => isPolicy(manifest) || manifest.value['kind'] === 'LockFence');
 }
 
-/** `policies/audit-only/suite.locktest.yaml` is called `audit-only`, and `x/orders.locktest.yaml` is called `orders`. */
+/**
+ * The name of a test suite without `metadata.name`: its file name, or its folder's name if the file is `suite.locktest.yaml`. For example,
+ * `x/orders.locktest.yaml` is called `orders`.
+ */
 function defaultName(path: string): string {
   const name = basename(path).replace(/\.locktest\.ya?ml$/, '');
   return name === 'suite' ? basename(dirname(resolve(path))) : name;

@@ -1,4 +1,7 @@
-/** Fills in the defaults of one test, and checks what the schema cannot. Durations are in milliseconds. */
+/**
+ * Turns one test of a suite file into a runnable test: fills in defaults, and checks the rules that the schema cannot express. Durations
+ * are in milliseconds.
+ */
 import type { LockRef } from '../../core/lock.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import type { YamlFieldPath } from '../../text/input/yaml.ts';
@@ -11,12 +14,18 @@ import {
 } from './format.ts';
 import { allowedVerdict, type ExpectedStepVerdict } from './outcome.ts';
 
-/** The namespace of tests that name none. On a cluster, each test gets its own namespace with this prefix instead. */
+/**
+ * The namespace of a test's lock if the test names none. On a real cluster, each such test gets its own generated namespace with this
+ * prefix instead.
+ */
 export const defaultTestNamespace = 'locktest';
-/** LIMIT: the default lease duration is that of client-go. */
+/** LIMIT: a test that sets no lease duration uses 15 seconds, client-go's default. */
 const defaultLeaseMs = 15_000;
 
-/** An actor's identity. `pod` is the pod that the ServiceAccount's token is bound to. */
+/**
+ * The ServiceAccount or user as which a test actor authenticates. `pod` names the pod that the ServiceAccount's token is bound to, or is
+ * null for an unbound token.
+ */
 export type UserOrServiceAccount =
   | { kind: 'account'; namespace: string; name: string; pod: string | null }
   | { kind: 'user'; name: string; groups: readonly string[] };
@@ -37,9 +46,9 @@ export interface TestStep extends Omit<SuiteFileStep, 'actor'> {
   readonly expect: ExpectedStepVerdict;
 }
 
-/** The state of the lock at time 0. */
+/** The state in which a test creates its lock before the first step. */
 interface Start {
-  /** The actor that creates the lock: its holder, if it is held. */
+  /** The test actor that creates the lock before the first step. If the lock starts out held, this actor is the holder. */
   readonly actor: Actor;
   readonly isHeld: boolean;
   readonly leaseDurationMs: number;
@@ -50,18 +59,23 @@ interface Start {
 export interface Test extends Pick<SuiteFileTest, 'name' | 'coveredBy'> {
   readonly line: number;
   readonly lock: LockRef;
-  /** The lock's state at time 0; null if it does not exist then. */
+  /** The state of the lock before the test's first step; null if the test starts without a lock. */
   readonly start: Start | null;
   readonly steps: readonly TestStep[];
 }
 
-/** The test's place in its file. Paths are relative to the test. */
+/**
+ * Callbacks that find the line number of a test's field in the suite file, and report an error there. Field paths are relative to the test.
+ */
 interface Source {
   readonly lineOf: (path: YamlFieldPath) => number;
   readonly report: (path: YamlFieldPath, message: string) => void;
 }
 
-/** Builds a runnable test. Its own fields override the suite's, which override the defaults. */
+/**
+ * Builds a runnable test from its definition in a suite file. The test's own fields override the suite's fields, which override the
+ * defaults.
+ */
 export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lineOf, report }: Source): Test {
   const lock = { ...suite.lock, ...test.lock };
   const {
@@ -73,7 +87,9 @@ export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lin
   const declared = { ...suite.actors, ...test.actors };
   const checked = new Set<string>();
 
-  /** An actor's errors are reported at its first use. */
+  /**
+   * Looks up a test actor by name. Errors in the actor's definition are reported once, at the place where the test first uses the actor.
+   */
   function actorAt(path: YamlFieldPath, actor: string): Actor {
     if (!checked.has(actor)) for (const message of actorFaults(actor, declared)) report(path, message);
     checked.add(actor);
@@ -81,7 +97,8 @@ export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lin
   }
 
   function resolveStart(start: NonNullable<typeof lock.start>): Start {
-    // An error in a starting state inherited from the suite is reported at each test that uses it.
+    // If the test inherits the lock's starting state from the suite, report errors in that state at the test itself, which has no
+    // `lock.start` field to point at.
     const path = test.lock?.start === undefined ? [] : ['lock', 'start', 'holder'];
     const bystander = actorOf('bystander', { pod: null }, namespace, leaseDuration);
     return {

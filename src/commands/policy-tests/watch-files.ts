@@ -1,16 +1,18 @@
-/** Notices changes of files. */
+/** Watches test and policy files for changes, so that `lockwarden test --watch` can run the tests again. */
 import { existsSync } from 'node:fs';
 import { watch } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /**
- * LIMIT: changes are collected until this much time passes without one.
- * Editors write a file in several steps, and `git checkout` writes many files.
+ * LIMIT: file changes are reported only after this much time without a further change. Editors write a file in several steps, and `git
+ * checkout` writes many files.
  */
 const settleMs = 100;
 
-/** Keeps watching while the caller is busy, so that no change is missed. Ends when its signal aborts. */
+/**
+ * Watches files and folders until its signal aborts. Changes that happen while the caller is busy are remembered, so that none is missed.
+ */
 export class FileWatch {
   readonly #signal: AbortSignal;
   readonly #followed = new Set<string>();
@@ -28,7 +30,9 @@ export class FileWatch {
     void this.#follow(folder, true);
   }
 
-  /** Watches files. If a file's folder does not exist yet, it watches the nearest parent that does. */
+  /**
+   * Watches files through their parent folders. If a file's folder does not exist yet, the nearest existing ancestor is watched instead.
+   */
   followFiles(files: readonly string[]): void {
     for (const file of files) {
       let folder = dirname(file);
@@ -37,7 +41,10 @@ export class FileWatch {
     }
   }
 
-  /** Waits for a change since the last call, and then for a quiet period. Resolves to false if the watch has ended. */
+  /**
+   * Waits until a watched file has changed since the last call, and the changes have paused briefly. Resolves to false if the watch was
+   * aborted.
+   */
   async changed(): Promise<boolean> {
     while (!this.#signal.aborted && this.#changes === this.#seen) {
       await new Promise<void>((resolve) => {
@@ -46,7 +53,7 @@ export class FileWatch {
     }
     while (!this.#signal.aborted && this.#changes !== this.#seen) {
       this.#seen = this.#changes;
-      // The sleep rejects only on abort, which the loop condition handles.
+      // Ignore the rejection of the sleep: it rejects only when the signal aborts, and the loop condition checks for that.
       await sleep(settleMs, undefined, { signal: this.#signal }).catch(() => undefined);
     }
     return !this.#signal.aborted;
@@ -60,7 +67,8 @@ export class FileWatch {
       const events = watch(folder, { recursive, signal: this.#signal })[Symbol.asyncIterator]();
       while ((await events.next()).done !== true) this.#touch();
     } catch {
-      // A folder that goes away is a change too, and may come back.
+      // The watch of a folder fails if the folder is deleted. Report that as a change, and forget the folder, so that it can be watched
+      // again if it comes back.
       this.#followed.delete(folder);
       this.#touch();
     }

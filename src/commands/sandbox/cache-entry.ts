@@ -1,8 +1,8 @@
 /**
- * The cache of binaries. Each entry is one folder, and is either complete or absent.
+ * The on-disk cache of binaries such as kube-apiserver and etcd. Each cache entry is one folder, and is either complete or absent.
  *
- * An entry is built in a temporary folder and renamed into place, with a manifest of its files' digests. An entry
- * without a manifest, or whose files differ from it, is incomplete or damaged and is rebuilt.
+ * An entry is built in a temporary folder and renamed into place, together with a manifest of its files' digests. An entry whose manifest
+ * is missing or does not match its files is rebuilt.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -17,21 +17,29 @@ import { withCacheLock, type CacheLockOptions } from './cache-lock.ts';
 
 export interface BinaryCacheEntry {
   readonly name: string;
-  /** The files that a complete entry has. */
+  /** The names of the files that the cache entry's folder must contain to be complete. */
   readonly files: readonly string[];
-  /** Fills an empty folder. The manifest keeps the returned text as the entry's origin. */
+  /**
+   * Downloads or builds the cache entry's files into an empty folder. Resolves to a word for their origin, such as `download`, which is
+   * saved in the entry's manifest.
+   */
   readonly make: (folder: string) => Promise<string>;
 }
 
 const manifestName = 'manifest.json';
 
-/** The cache lies outside the checkout, so that a fresh clone need not build anything. */
+/**
+ * The folder in which lockwarden caches binaries, by default `~/.cache/lockwarden`. The folder is outside the checkout, so that a fresh
+ * clone need not build anything.
+ */
 export function cacheFolder(env: NodeJS.ProcessEnv): string {
   const configured = [env['LOCKWARDEN_CACHE'], env['XDG_CACHE_HOME']].find(Boolean);
   return resolve(configured ?? join(homedir(), '.cache'), 'lockwarden');
 }
 
-/** Returns the path for the log of a program that fills the cache, and removes the log of its last run. */
+/**
+ * Returns the path of the log file for a build or installation that fills the binary cache, after deleting the log of the previous attempt.
+ */
 export async function resetBuildLogFile(env: NodeJS.ProcessEnv, name: string): Promise<string> {
   const folder = join(cacheFolder(env), 'logs');
   await fs.mkdir(folder, { recursive: true });
@@ -41,9 +49,9 @@ export async function resetBuildLogFile(env: NodeJS.ProcessEnv, name: string): P
 }
 
 /**
- * Returns the folder of an entry. A missing entry is first created under its lock.
+ * Returns the folder of a cache entry. If the entry is missing or damaged, first creates it while holding the entry's lock file.
  *
- * @throws LockwardenError `StorageFailed` if the cache cannot be written, and whatever `make` throws.
+ * @throws LockwardenError `StorageFailed` if the cache cannot be written, and whatever `entry.make` throws.
  */
 export async function ensureCacheEntry(
   root: string,
@@ -59,7 +67,7 @@ export async function ensureCacheEntry(
   return folder;
 }
 
-/** Returns the folder of an entry if it is complete, and otherwise null. */
+/** Returns the folder of a cache entry if all its files exist and match their recorded digests, and otherwise null. */
 export async function findCompleteCacheEntry(
   root: string,
   entry: Pick<BinaryCacheEntry, 'name' | 'files'>,
@@ -68,7 +76,7 @@ export async function findCompleteCacheEntry(
   return (await isIntact(folder, entry)) ? folder : null;
 }
 
-/** Returns the digest in hexadecimal. */
+/** Returns the SHA-256 or SHA-512 digest of a file, in hexadecimal. */
 export async function fileDigest(path: string, algorithm: 'sha256' | 'sha512'): Promise<string> {
   const hash = createHash(algorithm);
   await pipeline(createReadStream(path), hash);
@@ -112,7 +120,7 @@ async function isIntact(folder: string, { files }: Pick<BinaryCacheEntry, 'files
     }
     return true;
   } catch {
-    // A file or the manifest is missing, unreadable or half written.
+    // The cache entry counts as incomplete if one of its files or its manifest is missing, unreadable or half written.
     return false;
   }
 }

@@ -1,10 +1,10 @@
 /**
- * One builder at a time in a cache that several runs share.
+ * A lock file that lets only one process at a time download or build into the shared cache of binaries.
  *
- * The lock is a file that its owner touches regularly. A waiter breaks it if the owner's process is gone, or if it sees no change for
- * `staleMs`. That covers owners in other containers and reused process IDs, without comparing clocks.
- * INVARIANT: correctness does not depend on the lock. Entries are built in a temporary folder and renamed into place, so a wrongly
- * broken lock costs a second build but never corrupts the cache.
+ * The owner touches the lock file regularly. A waiting process removes the file if the owner's process is gone, or if the file stays
+ * unchanged for `staleMs`. The timeout handles owners in other containers and reused process IDs, without comparing clocks.
+ * INVARIANT: correctness does not depend on the lock file. Cache entries are built in a temporary folder and renamed into place, so a
+ * wrongly removed lock file costs a second build but never corrupts the cache.
  */
 import { randomUUID } from 'node:crypto';
 import { readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
@@ -29,16 +29,19 @@ interface Owner {
 }
 
 /**
- * LIMIT: a lock file that is unchanged for this long is stale.
- * Its owner touches it ten times in this period, but may miss several on a machine that swaps.
+ * LIMIT: a lock file that stays unchanged for this long counts as abandoned. Its owner touches the file ten times in this period, but may
+ * miss several times on a machine that swaps.
  */
 const staleMs = 60_000;
-/** LIMIT: a waiter checks the lock file this often, which is short compared with a build and long compared with a read. */
+/**
+ * LIMIT: a process that waits for the lock file checks it this often. The interval is short compared with a build, and long compared with
+ * reading the file.
+ */
 const pollMs = 500;
 
 const ownText = `${process.pid} ${hostname()} ${randomUUID()}\n`;
 
-/** Runs `work` while holding the lock file `path`. If it must wait, it reports the owner once. */
+/** Runs `work` while holding the lock file `path`. If another process holds the file, prints that process's ID once and waits. */
 export async function withCacheLock<T>(
   path: string,
   options: CacheLockOptions,
@@ -48,7 +51,8 @@ export async function withCacheLock<T>(
   let refreshes = 0;
   const refresh = setInterval(() => {
     refreshes += 1;
-    // The mtime only needs to differ from the last one. A failed refresh makes the lock look stale, which is harmless.
+    // Waiting processes only check that the lock file's mtime changes, so a counter serves as the time. A failed update can make the lock
+    // look abandoned, which at worst causes a second build.
     utimes(path, refreshes, refreshes).catch(() => undefined);
   }, staleMs / 10).unref();
   try {
@@ -85,7 +89,8 @@ async function readOwner(path: string): Promise<Owner> {
 }
 
 function isAlive(owner: Owner): boolean {
-  // A new lock file may still be empty, and another host's process cannot be checked. Both are left to the stale timeout.
+  // Assume that the lock file's owner is alive if it runs on another host, or has not yet written its process ID. The timeout for unchanged
+  // lock files handles both cases.
   if (owner.host !== hostname() || !Number.isInteger(owner.pid) || owner.pid <= 0) return true;
   try {
     process.kill(owner.pid, 0);
@@ -95,7 +100,10 @@ function isAlive(owner: Owner): boolean {
   }
 }
 
-/** Renames the lock before deleting it, so that only one waiter breaks it. Restores it if its owner has changed meanwhile. */
+/**
+ * Removes an abandoned lock file. The file is renamed first, so that only one waiting process succeeds, and is restored if another owner
+ * has created it meanwhile.
+ */
 async function breakLock(path: string, owner: Owner): Promise<void> {
   const aside = `${path}.${randomUUID()}`;
   await rename(path, aside);
@@ -104,7 +112,7 @@ async function breakLock(path: string, owner: Owner): Promise<void> {
   await rm(aside, { force: true });
 }
 
-/** Resolves to null if the operation fails with this error code. */
+/** Awaits a file operation, and resolves to null if the operation fails with the system error `code`, such as `ENOENT`. */
 function nullOn<T>(code: string, operation: Promise<T>): Promise<T | null> {
   return operation.catch((error: unknown) => {
     if (systemErrorCodeOf(error) === code) return null;

@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { Subprocess } from './subprocess.ts';
 
-/** One server of the control plane. Unlike a `Subprocess`, it can be started again. */
+/** The etcd or kube-apiserver process of the embedded control plane, which can be stopped and started again. */
 export interface ControlPlaneComponent extends Pick<Subprocess, 'kill' | 'pause' | 'resume'> {
-  /** Starts the server, and resolves once it is ready. Does nothing if it is running. */
+  /** Starts the etcd or kube-apiserver process, and resolves once it is ready. Does nothing if the process is already running. */
   start(): Promise<void>;
-  /** Stops the server gracefully, and kills it if that takes too long. */
+  /** Stops the etcd or kube-apiserver process with SIGTERM, and kills it if it has not exited after five seconds. */
   stop(): Promise<void>;
 }
 
@@ -17,17 +17,23 @@ export interface ControlPlaneComponentOptions {
   readonly args: readonly string[];
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
-  /** Probes whether the server is ready. A rejected promise counts as false. */
+  /** The readiness check of the etcd or kube-apiserver process. A rejected promise counts as not ready. */
   readonly isReady: () => Promise<boolean>;
 }
 
-/** LIMIT: a server is ready within 10 s on two idle cores. A machine that is busy with a compiler takes several times that. */
+/**
+ * LIMIT: etcd and kube-apiserver each get this long to become ready. They need up to 10 s on two idle cores, and several times that on a
+ * machine that is busy compiling.
+ */
 const readyTimeoutMs = 90_000;
-/** LIMIT: kube-apiserver drains for some seconds after SIGTERM; nothing in a sandbox is worth a longer wait. */
+/**
+ * LIMIT: etcd or kube-apiserver is killed if it has not exited this long after SIGTERM. kube-apiserver drains connections for some seconds,
+ * and a throwaway control plane is not worth a longer wait.
+ */
 const stopTimeoutMs = 5_000;
 const pollMs = 50;
 
-/** Returns a component that is not running yet. */
+/** Returns a handle that starts and stops an etcd or kube-apiserver process. The process is not started yet. */
 export function createControlPlaneComponent({
   name,
   command,

@@ -1,4 +1,7 @@
-/** Takes programs from packages of conda-forge, with the user's own conda client and its settings for mirrors and proxies. */
+/**
+ * Installs binaries such as etcd from conda-forge packages. The user's own conda client does the download, so that its settings for mirrors
+ * and proxies apply.
+ */
 import { copyFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
@@ -14,14 +17,14 @@ export interface CondaInstallRequest {
    */
   readonly packages: readonly string[];
   readonly programs: readonly string[];
-  /** The folder that receives the programs. */
+  /** The folder into which the programs are copied from the conda packages. */
   readonly folder: string;
 }
 
-/** The conda clients, from the quickest to the slowest. */
+/** The conda clients to look for, in order of preference: the fastest first. */
 const clients = ['micromamba', 'mamba', 'conda'];
 
-/** Returns the name of a conda client that is on the path and runs, or null. */
+/** Returns the name of the first conda client (micromamba, mamba or conda) that is in `PATH` and runs; null if there is none. */
 export async function findConda(options: Options): Promise<string | null> {
   for (const client of clients) {
     const result = await runCommand(client, ['--version'], options).catch(() => null);
@@ -30,7 +33,7 @@ export async function findConda(options: Options): Promise<string | null> {
   return null;
 }
 
-/** Installs the packages into a temporary environment, keeps the programs, and removes everything else. */
+/** Installs conda packages into a temporary environment, copies the requested programs out of it, and deletes the environment. */
 export async function installFromConda(
   client: string,
   { packages, programs, folder }: CondaInstallRequest,
@@ -39,7 +42,8 @@ export async function installFromConda(
   const scratch = join(folder, 'conda');
   const prefix = join(scratch, 'environment');
   const flags = ['--yes', '--quiet', '--no-deps', '--override-channels', '--channel', 'conda-forge'];
-  // A temporary package cache is used, because the packages have many more programs that would stay in the user's cache.
+  // Give conda a temporary package cache, because the packages contain many unneeded programs that would otherwise stay in the user's
+  // cache.
   const settings = { CONDA_PKGS_DIRS: join(scratch, 'packages'), CONDA_REGISTER_ENVS: 'false' };
   try {
     const args = ['create', ...flags, '--prefix', prefix, ...packages];
@@ -55,8 +59,8 @@ export async function installFromConda(
 }
 
 /**
- * The cause of a conda client's failure, which is in the first line that mentions an error.
- * Its last lines are general advice.
+ * Picks the line of a failed conda client's output that explains the failure: the first line that mentions an error. The last lines are
+ * only general advice.
  */
 function causeIn(lines: readonly string[]): string {
   return (lines.find((line) => /error/i.test(line)) ?? lines.at(-1) ?? '').trim();

@@ -1,6 +1,6 @@
 /**
- * Provides the sandbox's kube-apiserver and etcd: from `KUBEBUILDER_ASSETS`, the cache, the official release, conda-forge, or a
- * build from Go modules, in this order.
+ * Provides the kube-apiserver and etcd binaries for the embedded control plane. The sources are, in this order: `KUBEBUILDER_ASSETS`, the
+ * cache, the official envtest release, conda-forge, and a build from Go modules.
  */
 import { access, constants } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -20,7 +20,7 @@ import * as pins from './pins.ts';
 import { runShowingElapsedTime } from '../../text/print/progress.ts';
 import { runCommand } from './run-command.ts';
 
-/** The paths of both binaries, and the version of kube-apiserver, such as `1.36.3`. */
+/** The paths of the kube-apiserver and etcd binaries, and the version of kube-apiserver, such as `1.36.3`. */
 export interface ControlPlaneBinaries {
   readonly kubeApiserver: string;
   readonly etcd: string;
@@ -28,7 +28,7 @@ export interface ControlPlaneBinaries {
 }
 
 interface Options extends BuildOptions, Pick<DownloadOptions, 'source'> {
-  /** Skips conda-forge, whose Kubernetes is older, even if the binaries must then be built. */
+  /** If true, the binaries are never taken from conda-forge, which has an older Kubernetes, even if they must then be built from source. */
   readonly needsNewest?: boolean;
 }
 
@@ -52,9 +52,10 @@ const programs = [
 ] as const;
 
 /**
- * Finds kube-apiserver and etcd, or downloads, installs or builds them once. Runs both to verify that they work.
+ * Returns the paths of kube-apiserver and etcd. If they are not yet on this machine, downloads, installs or builds them into the cache.
+ * Runs both binaries to verify that they work.
  *
- * @throws LockwardenError with one sentence that says what to do.
+ * @throws LockwardenError whose message tells the user what to do.
  */
 export function ensureControlPlaneBinaries(options: Options = {}): Promise<ControlPlaneBinaries> {
   const { env = process.env } = options;
@@ -95,8 +96,8 @@ async function fromCache(root: string, options: Options): Promise<ControlPlaneBi
 }
 
 /**
- * The cache entries for the binaries.
- * The older versions from conda-forge have their own, so that they never pass for the newest.
+ * The names of the cache folders for kube-apiserver and etcd. The older binaries from conda-forge get a separate folder, so that they are
+ * never mistaken for the newest version.
  */
 function entries(): Record<'newest' | 'conda', Omit<BinaryCacheEntry, 'make'>> {
   const entry = (versions: string) => ({
@@ -118,7 +119,10 @@ async function findCached(root: string, { needsNewest = false }: Options): Promi
   );
 }
 
-/** Gets the binaries from the quickest source that works, and returns the folder of the new cache entry. */
+/**
+ * Puts kube-apiserver and etcd into the cache from the quickest source that works: the envtest release, conda-forge, or a Go build. Returns
+ * their folder.
+ */
 async function fill(root: string, options: Options): Promise<string> {
   const { newest, conda } = entries();
   const from = (entry: Omit<BinaryCacheEntry, 'make'>, make: BinaryCacheEntry['make']): Promise<string> =>
@@ -142,21 +146,27 @@ async function fill(root: string, options: Options): Promise<string> {
   });
 }
 
-/** Reports why a source of the binaries has failed. Throws if the next source would fail for the same reason. */
+/**
+ * Tells the user why one way of getting the binaries has failed, and which is tried next. Throws instead after an abort or a storage error,
+ * which would stop the next attempt too.
+ */
 function moveOn(error: unknown, result: string, next: string, { signal, progress }: Options): void {
   signal?.throwIfAborted();
   if (error instanceof LockwardenError && error.code === 'StorageFailed') throw error;
   progress?.(`${result}: ${withCauses(error)}; ${next} instead`);
 }
 
-/** The message of a fetch error is only "fetch failed". The details, such as a proxy's answer, are in its causes. */
+/**
+ * Joins an error's message with the messages of its causes. A `fetch` error says only "fetch failed", and has the details, such as a
+ * proxy's response, in its causes.
+ */
 function withCauses(error: unknown): string {
   const cause = error instanceof Error ? error.cause : undefined;
   return cause instanceof Error ? `${messageOf(error)}: ${withCauses(cause)}` : messageOf(error);
 }
 
 async function download(root: string, folder: string, options: Options): Promise<string> {
-  // LIMIT: the download needs space for an archive of 50 MiB and its three binaries of 240 MiB, rounded up.
+  // LIMIT: the envtest download requires half a GiB of free disk space: an archive of 50 MiB and its three binaries of 240 MiB, rounded up.
   await requireFreeDiskSpace([{ folder: root, bytes: gibibyte / 2 }]);
   const line = `downloading kube-apiserver and etcd (envtest ${pins.envtestVersion})`;
   await runShowingElapsedTime(line, options, () => downloadEnvtest(folder, options));
@@ -166,8 +176,8 @@ async function download(root: string, folder: string, options: Options): Promise
 
 async function install(condaProgram: string, folder: string, options: Options): Promise<string> {
   const { kubernetes, etcd } = pins.condaPackageVersions;
-  // LIMIT: conda needs space for archives of 90 MiB, 290 MiB when they are unpacked, a copy of that, and the channel's
-  // index, rounded up.
+  // LIMIT: the conda installation requires one GiB of free disk space: archives of 90 MiB, 290 MiB when they are unpacked, a copy of that,
+  // and the channel's index, rounded up.
   await requireFreeDiskSpace([{ folder, bytes: gibibyte }]);
   const line = `installing kube-apiserver ${kubernetes} and etcd ${etcd} from conda-forge with ${condaProgram}`;
   const packages = [`kubernetes-server==${kubernetes}`, `etcd==${etcd}`];
@@ -181,8 +191,9 @@ async function install(condaProgram: string, folder: string, options: Options): 
 async function build(root: string, folder: string, given: Options): Promise<string> {
   const options = { ...given, advice: pins.missingBinariesAdvice };
   const go = await findGo(pins.goModuleFolder('kube-apiserver'), options);
-  // LIMIT: measured on linux/amd64 with Go 1.26: compiling both adds 2.3 GiB to Go's build cache, their modules are 0.8 GiB,
-  // and the binaries 0.13 GiB, of which the linker holds a copy. Each is rounded up by a quarter or more.
+  // LIMIT: the free disk space required to build kube-apiserver and etcd. Measured on linux/amd64 with Go 1.26, the build adds 2.3 GiB to
+  // Go's build cache and 0.8 GiB to its module cache. The binaries take 0.13 GiB, and the linker holds a copy. Each figure is rounded up by
+  // a quarter or more.
   await requireFreeDiskSpace([
     { folder: root, bytes: gibibyte / 4 },
     { folder: go.buildCache, bytes: 3 * gibibyte },
@@ -200,7 +211,10 @@ async function build(root: string, folder: string, given: Options): Promise<stri
   return 'build';
 }
 
-/** Rejects unless both binaries run and print their versions. */
+/**
+ * Returns the paths of kube-apiserver and etcd in `folder`, after running both with `--version`. Throws if either does not print its
+ * version.
+ */
 async function workingBinaries(folder: string, options: Options): Promise<ControlPlaneBinaries> {
   const version = await versionOf(folder, 'kube-apiserver', options);
   await versionOf(folder, 'etcd', options);

@@ -20,11 +20,14 @@ import { apiserverFlags, etcdFlags, lockAuditPolicy } from './server-flags.ts';
 
 export interface StartControlPlaneOptions {
   readonly binaries: ControlPlaneBinaries;
-  /** Writes an audit log of requests and answers about Leases, ConfigMaps and Endpoints. */
+  /** Whether kube-apiserver writes an audit log of writes to Leases, ConfigMaps and Endpoints, with their requests and responses. */
   readonly audit?: boolean;
-  /** Variables for etcd, which treats each `ETCD_*` as a flag, and only warns of one that its version lacks. */
+  /**
+   * Environment variables for etcd, which reads each `ETCD_*` variable as a flag. Unlike an unknown flag, a variable that the etcd version
+   * does not know only causes a warning.
+   */
   readonly etcdEnv?: Readonly<Record<string, string>>;
-  /** Flags for kube-apiserver, which override the sandbox's own. */
+  /** Additional flags for kube-apiserver, which override the default flags of the embedded control plane. */
   readonly apiserverFlags?: readonly string[];
 }
 
@@ -37,28 +40,31 @@ export interface ControlPlane {
   readonly authority: string;
   /** Version of kube-apiserver, such as `1.36.3`. */
   readonly version: string;
-  /** Path of the audit log, if one was requested. It has one JSON event per line. */
+  /** The path of kube-apiserver's audit log, which has one JSON event per line; null if no audit log was requested. */
   readonly auditLog: string | null;
-  /** The API server's flags. Add overrides to start a second API server next to it. */
+  /** The flags with which kube-apiserver was started. A test can append overrides to them to start a second API server on the same etcd. */
   readonly apiserverFlags: readonly string[];
   readonly apiserver: ControlPlaneComponent;
   readonly etcd: ControlPlaneComponent;
-  /** Ends both processes and removes every file. May be called more than once. */
+  /** Stops kube-apiserver and etcd, and deletes their temporary folder. May be called more than once. */
   stop(): Promise<void>;
 }
 
 /**
- * LIMIT: the start is repeated if another process takes a port between choosing and binding it.
- * That is rare, so three failures in a row have another cause.
+ * LIMIT: the control plane is started at most this many times, in case another process takes a chosen port before etcd or kube-apiserver
+ * binds it. That race is rare, so three failures in a row have another cause.
  */
 const attempts = 3;
-/** LIMIT: a loopback response takes milliseconds. A readiness probe that hangs is repeated. */
+/**
+ * LIMIT: a readiness request to etcd or kube-apiserver is abandoned and repeated after this time. A response over loopback takes
+ * milliseconds.
+ */
 const probeTimeoutMs = 2_000;
 
 /**
- * Starts a control plane and resolves once the API server is ready and has its own namespaces.
+ * Starts etcd and kube-apiserver, and resolves once the API server is ready and has created the namespace `default`.
  *
- * @throws LockwardenError `ToolFailed`, with the last lines of the process that failed.
+ * @throws LockwardenError `ToolFailed`, with the last output lines of the process that failed.
  */
 export async function startControlPlane(options: StartControlPlaneOptions): Promise<ControlPlane> {
   for (let attempt = 1; ; attempt += 1) {
@@ -120,7 +126,7 @@ async function configure(
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD_'))),
       ...etcdEnv,
     },
-    // etcd 3.4, which conda-forge has, does not serve `/readyz`.
+    // Check etcd's readiness at `/health`, because etcd 3.4, the version on conda-forge, does not serve `/readyz`.
     isReady: () => answersOk(`${etcdUrl}/health`, credentials),
   });
   const apiserver = createControlPlaneComponent({
@@ -129,7 +135,7 @@ async function configure(
     args,
     cwd: folder,
     env: process.env,
-    // The API server creates its namespaces only after it is ready. Until then, writes to them would be rejected.
+    // Also wait for the namespace `default`: the API server creates it only after `/readyz` succeeds, and rejects writes to it until then.
     isReady: async () =>
       (await answersOk(`${server}/readyz`, credentials)) &&
       answersOk(`${server}${objectPath({ ...namespaces, name: 'default' })}`, credentials),
@@ -141,7 +147,7 @@ async function configure(
 function answersOk(url: string, { authority, admin }: Credentials): Promise<boolean> {
   const tls = { ca: authority, cert: admin.certificate, key: admin.key };
   return new Promise((resolve) => {
-    // Each probe has its own connection, so there is no agent to close.
+    // `agent: false` gives each readiness request its own connection, so that no connection pool needs closing afterwards.
     get(url, { ...tls, agent: false, signal: AbortSignal.timeout(probeTimeoutMs) })
       .on('response', (response) => resolve(response.resume().statusCode === 200))
       .on('error', () => resolve(false));

@@ -1,6 +1,6 @@
 /**
- * The sandbox's keys and certificates: one authority that lives as long as the control plane, a serving certificate for
- * the loopback address, a client certificate for the administrator, and the key that signs ServiceAccount tokens.
+ * Generates the keys and certificates of the embedded control plane: one CA, a serving certificate for the loopback address, a client
+ * certificate for the administrator, and the key that signs ServiceAccount tokens.
  */
 import 'reflect-metadata';
 
@@ -25,20 +25,26 @@ export interface CertificateAndKeyPem {
   readonly key: string;
 }
 
-/** The administrator's credentials, as PEM text. */
+/** The CA certificate of the embedded control plane, and the administrator's client certificate and key, all as PEM text. */
 export interface Credentials {
   readonly authority: string;
   readonly admin: CertificateAndKeyPem;
 }
 
 const dayMs = 86_400_000;
-/** LIMIT: no sandbox runs for a month. Nothing renews its certificates and tokens. */
+/**
+ * LIMIT: the certificates and tokens of the embedded control plane are valid for 30 days, and are never renewed. No demo or test runs that
+ * long.
+ */
 export const credentialValiditySeconds = 30 * 86_400;
 
-/** Generates new credentials, and writes the servers' files to `folder`, readable only by this user. */
+/**
+ * Generates the CA, certificates and keys for a new embedded control plane. Writes the files that etcd and kube-apiserver need to `folder`,
+ * readable only by the current user.
+ */
 export async function createCredentials(folder: string): Promise<Credentials> {
   const nowMs = systemClock().wallMs();
-  // LIMIT: a day of backdating covers a clock that steps back.
+  // LIMIT: the certificates are backdated by a day, so that they stay valid if this machine's clock is set back.
   const validity = { notBeforeMs: nowMs - dayMs, notAfterMs: nowMs + credentialValiditySeconds * 1_000 };
   const authority = await createAuthority('lockwarden-sandbox-ca', validity);
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
@@ -49,7 +55,8 @@ export async function createCredentials(folder: string): Promise<Credentials> {
       { type: 'dns', value: 'localhost' },
     ]),
   ]);
-  // SOURCE: RBAC binds the group system:masters to cluster-admin; a client certificate's O is its group.
+  // SOURCE: Kubernetes takes a client certificate's organization (O) as its group, and RBAC binds the group system:masters to
+  // cluster-admin.
   const admin = await issue(authority, 'O=system:masters, CN=sandbox-admin', [
     new x509.ExtendedKeyUsageExtension([clientAuth]),
   ]);

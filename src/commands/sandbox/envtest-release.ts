@@ -1,8 +1,8 @@
 /**
- * Downloads the official release of the two binaries, as controller-runtime's envtest uses it.
+ * Downloads kube-apiserver and etcd from the official release that controller-runtime's envtest uses.
  *
- * SOURCE: kubernetes-sigs/controller-tools, `envtest-releases.yaml` (archive -> sha512) and the release `envtest-v*`,
- * whose archives hold `controller-tools/envtest/{etcd,kube-apiserver,kubectl}`.
+ * SOURCE: in kubernetes-sigs/controller-tools, `envtest-releases.yaml` lists the sha512 of each archive, and the archives of the releases
+ * `envtest-v*` hold `controller-tools/envtest/{etcd,kube-apiserver,kubectl}`.
  */
 import { rm, writeFile } from 'node:fs/promises';
 import http from 'node:http';
@@ -21,9 +21,9 @@ import { runCommand, type CommandOptions } from './run-command.ts';
 const officialSource = {
   indexUrl: 'https://raw.githubusercontent.com/kubernetes-sigs/controller-tools/HEAD/envtest-releases.yaml',
   archiveFolderUrl: `https://github.com/kubernetes-sigs/controller-tools/releases/download/envtest-v${envtestVersion}`,
-  /** LIMIT: a connection without response headers after this time is stuck in a firewall. */
+  /** LIMIT: a download is abandoned if no response headers arrive within this time, which suggests that a firewall drops the connection. */
   connectTimeoutMs: 5_000,
-  /** LIMIT: a body that pauses for this long will not recover. */
+  /** LIMIT: a download is abandoned if no data arrives for this long, because such a stalled transfer will not recover. */
   stallTimeoutMs: 15_000,
 };
 
@@ -31,10 +31,13 @@ export interface DownloadOptions extends Pick<CommandOptions, 'env' | 'signal'> 
   readonly source?: typeof officialSource;
 }
 
-/** The architectures for which Node and Go have different names. */
+/** Maps Node's names of CPU architectures to Go's names, where the two differ. */
 const goArch: Readonly<Record<string, string>> = { x64: 'amd64', ppc64: 'ppc64le' };
 
-/** Downloads the release for this machine, verifies its published digest and unpacks the binaries into `folder`. */
+/**
+ * Downloads the envtest archive for this machine's OS and architecture, verifies its published SHA-512 digest, and unpacks the binaries
+ * into `folder`.
+ */
 export async function downloadEnvtest(folder: string, options: DownloadOptions): Promise<void> {
   const { indexUrl, archiveFolderUrl } = options.source ?? officialSource;
   const archive = `envtest-v${envtestVersion}-${process.platform}-${goArch[process.arch] ?? process.arch}.tar.gz`;
@@ -56,8 +59,9 @@ export async function downloadEnvtest(folder: string, options: DownloadOptions):
 }
 
 /**
- * Sends `fetch` through `HTTPS_PROXY`, which it ignores by default, until the result is called.
- * LIMIT: Node 22 lacks this function. From 22.21 on, `NODE_USE_ENV_PROXY=1` does the same.
+ * Makes `fetch` use the proxy in `HTTPS_PROXY`, which it ignores by default. Returns a function that undoes the setting.
+ * LIMIT: this does nothing on Node 22, which lacks `http.setGlobalProxyFromEnv`. From 22.21 on, users can set `NODE_USE_ENV_PROXY=1`
+ * instead.
  */
 function useProxy(env: EnvironmentVariables): (() => void) | undefined {
   const proxy = proxyUrlFromVariable(env, 'HTTPS_PROXY');
@@ -65,7 +69,7 @@ function useProxy(env: EnvironmentVariables): (() => void) | undefined {
   try {
     return http.setGlobalProxyFromEnv({ HTTPS_PROXY: proxy, NO_PROXY: environmentVariable(env, 'NO_PROXY') });
   } catch {
-    // Node's message would show the proxy's password.
+    // Replace Node's error, because its message would show the password in the proxy's URL.
     throw new Error('`HTTPS_PROXY` is not the URL of a proxy');
   }
 }
@@ -91,7 +95,7 @@ async function* download(url: string, options: DownloadOptions): AsyncGenerator<
     }
   } finally {
     clearTimeout(timeout);
-    // Closes the connection if the body was not read.
+    // Aborting the request closes its connection, in case the response body was not read to the end.
     request.abort();
     restore?.();
   }

@@ -1,12 +1,12 @@
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo } from 'node:net';
 
-/** The address on which everything in the sandbox listens. */
+/** The address on which the embedded control plane and all other servers of the demo listen. */
 export const loopback = '127.0.0.1';
 
 /**
- * Distinct local ports on which nobody listens. Each is left with a connection in TIME_WAIT. For a minute, Linux then does not give
- * it to a process that asks for any port, but Node and Go can still listen on it by its number.
+ * Finds `count` distinct free TCP ports, and reserves each by leaving a closed connection on it in TIME_WAIT. For a minute, Linux then does
+ * not give the port to a process that asks for any free port, but Node and Go programs can still listen on it explicitly.
  */
 export async function freePorts(count: number, address = loopback): Promise<number[]> {
   const servers = Array.from({ length: count }, () =>

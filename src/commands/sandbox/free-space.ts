@@ -8,9 +8,10 @@ import { missingBinariesAdvice } from './pins.ts';
 export const gibibyte = 2 ** 30;
 
 /**
- * Checks that `bytes` more fit into each folder, adding up the folders on one device. The folders need not exist yet.
+ * Checks that the disk of each folder has the given number of bytes free. The needs of folders on the same disk are added up. The folders
+ * need not exist yet.
  *
- * @throws LockwardenError `StorageFailed`, which says how much is needed, how much there is, and where.
+ * @throws LockwardenError `StorageFailed`, which names the folder, the needed space and the free space.
  */
 export async function requireFreeDiskSpace(
   needs: readonly { folder: string; bytes: number }[],

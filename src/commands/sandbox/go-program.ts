@@ -1,4 +1,4 @@
-/** Builds programs from Go modules that are committed with their go.sum. */
+/** Builds Go programs, such as kube-apiserver and etcd, from modules whose go.mod and go.sum are committed in this repository. */
 import { createHash } from 'node:crypto';
 import { readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,30 +10,34 @@ import { runShowingElapsedTime, type ProgressOptions } from '../../text/print/pr
 import { runCommand, type CommandResult } from './run-command.ts';
 
 export interface GoProgram {
-  /** The name of the binary, of its build log and of its cache entries. */
+  /** The file name of the Go program's binary, which is also used to name its build log and its cache folders. */
   readonly name: string;
-  /** The folder of go.mod. */
+  /** The folder that contains the program's go.mod. */
   readonly moduleDir: string;
-  /** The package to build, such as `./elector`. */
+  /** The Go package to build, such as `./elector`. */
   readonly packagePath: string;
 }
 
 export interface BuildOptions extends ProgressOptions {
-  /** Provides `PATH`, the cache location and Go's settings. */
+  /** The environment variables for the Go build, which provide `PATH`, the location of lockwarden's cache, and Go's own settings. */
   readonly env?: NodeJS.ProcessEnv;
   readonly signal?: AbortSignal;
-  /** The end of the error message if Go is missing or fails. */
+  /** Advice for the user, appended to the error message if Go is missing or the build fails. */
   readonly advice?: string;
 }
 
-/** LIMIT: 64 bits of the digest are enough to distinguish the versions of one folder. */
+/**
+ * LIMIT: the cache key of a Go program has this many hexadecimal digits of the digest of its sources. 64 bits are enough to tell the
+ * versions of one program apart.
+ */
 const keyDigits = 16;
 
-/** Turns off cross-compilation, workspaces and cgo. */
+/** Environment variables for `go` that turn off cross-compilation, workspaces and cgo, whatever the user has set. */
 const hostSettings = { CGO_ENABLED: '0', GO111MODULE: 'on', GOOS: '', GOARCH: '', GOWORK: 'off' };
 
 /**
- * Returns the path of the program. It is built once for each version of its sources, and only the build needs Go.
+ * Returns the path of a Go program's binary in the cache. The program is built once for each version of its sources, so Go is needed only
+ * if the binary is not cached.
  *
  * @throws LockwardenError `ToolMissing`, `ToolFailed` or `StorageFailed`.
  */
@@ -54,9 +58,10 @@ export async function buildGoProgramIfNotCached(
 }
 
 /**
- * Finds Go in `PATH`. Runs `go env` inside the module, so that a toolchain that Go downloads automatically counts too.
+ * Finds Go in `PATH`, and returns its version and cache folders. `go env` runs inside the module, so that a newer toolchain which Go
+ * downloads for the module counts too.
  *
- * @throws LockwardenError `ToolMissing` if there is none or it is too old.
+ * @throws LockwardenError `ToolMissing` if Go is missing or too old.
  */
 export async function findGo(
   moduleDir: string,
@@ -78,9 +83,9 @@ export async function findGo(
 }
 
 /**
- * Builds a program into `folder`, verified against the module's go.sum whatever `GOFLAGS` and `GOPROXY` say.
+ * Builds a Go program into `folder`. Dependencies are verified against the module's go.sum, whatever `GOFLAGS` and `GOPROXY` say.
  *
- * @throws LockwardenError `ToolFailed`, with the last line that the compiler printed and the path of its log.
+ * @throws LockwardenError `ToolFailed`, with the last line that the compiler printed and the path of the build log.
  */
 export async function goBuild(
   { name, moduleDir, packagePath, linkerFlags = '-s -w' }: GoProgram & { readonly linkerFlags?: string },

@@ -1,6 +1,6 @@
 import type { CertificateAndKeyPem } from './credentials.ts';
 
-/** One cluster, one user and one context, all called `name`. */
+/** The content of a kubeconfig with one cluster, one user and one context, which all get the same `name`. */
 export interface KubeconfigContent {
   readonly name: string;
   readonly server: string;

@@ -1,4 +1,7 @@
-/** The part of a kubelet that serves the log of a pod, so that `kubectl logs` and `review --cluster` work on the embedded control plane. */
+/**
+ * A minimal kubelet that only serves a pod's log, so that `kubectl logs` and `lockwarden review --cluster` work on the embedded control
+ * plane.
+ */
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -16,16 +19,19 @@ export interface LogServingKubelet {
   close(): void;
 }
 
-/** A pod's log is a file of JSON lines, from the byte `start` on. */
+/** The location of a pod's log: a file of JSON lines, and the byte offset `start` at which this pod's lines begin. */
 export interface PodLogFile {
   readonly file: string;
   readonly start: number;
 }
 
-/** LIMIT: a followed log file is polled this often, a delay that users do not notice. */
+/** LIMIT: for `kubectl logs --follow`, the log file is polled for new lines this often. Users do not notice the delay. */
 const followEveryMs = 200;
 
-/** Starts a kubelet that serves the log of its only pod. Callers need a certificate of the control plane in `folder`. */
+/**
+ * Starts a fake kubelet that serves the log of a single pod over HTTPS. Clients need a certificate signed by the control plane's CA, whose
+ * files are in `folder`.
+ */
 export async function startLogServingKubelet(
   folder: string,
   podLog: () => PodLogFile,
@@ -39,7 +45,7 @@ export async function startLogServingKubelet(
     else if (query.get('previous') === 'true') response.writeHead(400).end('the container has not restarted');
     else {
       response.flushHeaders();
-      // A caller that hangs up ends the pipeline with an error, and nobody is left to tell.
+      // Ignore errors while streaming the log: the stream fails when the client disconnects, and then there is nobody to report to.
       pipeline(
         streamPodLog(podLog(), query, () => response.destroyed),
         response,
@@ -50,7 +56,10 @@ export async function startLogServingKubelet(
   return { port: (server.address() as AddressInfo).port, close: () => server.close().closeAllConnections() };
 }
 
-/** SOURCE: the query has the fields of PodLogOptions, https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/ */
+/**
+ * Streams a pod's log as a kubelet would, with the options in `query`, such as `follow` and `tailLines`.
+ * SOURCE: the query has the fields of PodLogOptions, https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/
+ */
 export async function* streamPodLog(
   { file, start }: PodLogFile,
   query: URLSearchParams,

@@ -13,12 +13,15 @@ import { namespaces } from '../../api-server/resources.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { credentialValiditySeconds } from './credentials.ts';
 
-/** SOURCE: the API server gives this account its permissions, and lockwarden lets it delete locks. */
+/**
+ * The ServiceAccount of Kubernetes' real namespace controller, which the demo's controller uses too.
+ * SOURCE: the API server's default RBAC gives this account its permissions, and lockwarden lets it delete locks.
+ */
 const account = { namespace: 'kube-system', name: 'namespace-controller' };
-/** LIMIT: namespaces are polled this often, a delay that users do not notice. */
+/** LIMIT: the demo's namespace controller looks for terminating namespaces this often. Users do not notice the delay. */
 const pollMs = 500;
 
-/** Empties and removes deleted namespaces, until `signal` aborts. */
+/** Deletes all objects in terminating namespaces and then finalizes those namespaces, in a loop until `signal` aborts. */
 export async function runNamespaceController(
   admin: KubeClient,
   kubeconfig: string,
@@ -33,7 +36,7 @@ export async function runNamespaceController(
   try {
     while (!signal.aborted) {
       await removeDeleted(client).catch((error: unknown) => {
-        // An API error is ignored, because the next round tries again.
+        // Ignore API errors while emptying a namespace, because the next poll tries again.
         if (!(error instanceof KubeError)) throw error;
       });
       await sleep(pollMs);

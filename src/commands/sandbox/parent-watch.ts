@@ -1,18 +1,19 @@
 import { spawn } from 'node:child_process';
 
 /**
- * Kills process `pid` when this process ends, for whatever reason. The returned function cancels this.
+ * Makes sure that the process `pid` is killed when the current process exits, for whatever reason. Returns a function that cancels the
+ * kill.
  *
- * Signal and exit handlers would miss SIGKILL. Instead, a shell waits for the end of its input, because the operating system
- * always closes a dead process's pipes. The shell has its own process group, so it survives a Ctrl-C.
+ * Signal and exit handlers would not run after SIGKILL. Instead, a helper shell waits for the end of a pipe from the current process, which
+ * the operating system always closes on exit. The shell has its own process group, so it survives a Ctrl-C.
  */
 export function killProcessOnExit(pid: number): () => void {
   return runAfterExit('kill -KILL "$1"', String(pid));
 }
 
-/** Like `endWithParent`, but deletes `folder`. */
+/** Makes sure that `folder` is deleted when the current process exits, even after SIGKILL. Returns a function that cancels the deletion. */
 export function removeFolderOnExit(folder: string): () => void {
-  // Processes that are still ending may write more files, so delete again a second later.
+  // Delete the folder a second time after one second, because child processes that are still exiting may write more files into it.
   return runAfterExit('rm -rf "$1"; sleep 1; rm -rf "$1"', folder);
 }
 
@@ -21,7 +22,7 @@ function runAfterExit(script: string, argument: string): () => void {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
-  // If the shell cannot start, only this cleanup is lost.
+  // Ignore errors of the helper shell. If it cannot start, only the cleanup after an exit is lost, which is no reason to fail.
   shell.on('error', () => undefined);
   shell.stdin.on('error', () => undefined);
   shell.unref();

@@ -1,6 +1,6 @@
 /**
- * The versions of the sandbox's control plane. No other code names them. Builds from Go modules are also pinned by the
- * `go.mod` files in `modules/` and verified by their `go.sum`. A test checks that both places agree.
+ * The pinned versions of kube-apiserver and etcd for the embedded control plane. No other TypeScript code names these versions. Builds from
+ * source are also pinned by the `go.mod` and `go.sum` files in `modules/`, and a test checks that those agree with this file.
  */
 import { packageFilePath } from '../../runtime/version.ts';
 
@@ -10,13 +10,15 @@ export const kubernetesVersion = '1.36.3';
 /** Version of etcd that is built from Go modules. */
 export const etcdVersion = '3.6.16';
 
-/** Version of the official envtest release that is downloaded: the newest of the minor version of `kubernetesVersion`. */
+/**
+ * The version of the official envtest release to download: the newest release for the same Kubernetes minor version as `kubernetesVersion`.
+ */
 export const envtestVersion = '1.36.2';
 
 /** Versions of conda-forge's packages `kubernetes-server` and `etcd`, which lag behind the releases. */
 export const condaPackageVersions = { kubernetes: '1.34.3', etcd: '3.4.16' } as const;
 
-/** The oldest Go that builds the binaries: the `go` line of k8s.io/kubernetes's own go.mod. */
+/** The oldest Go version that can build kube-apiserver and etcd, taken from the `go` line in the go.mod of k8s.io/kubernetes. */
 export const minimumGoVersion = { major: 1, minor: 26 } as const;
 
 /**
@@ -27,10 +29,10 @@ export const minimumKubernetesVersion = { major: 1, minor: 30 } as const;
 
 export const missingGoAdvice = `install Go >= ${minimumGoVersion.major}.${minimumGoVersion.minor}`;
 
-/** The advice at the end of an error message if the binaries cannot be obtained. */
+/** Advice for the user, appended to the error message if kube-apiserver and etcd can be neither downloaded nor built. */
 export const missingBinariesAdvice = `${missingGoAdvice}, or set \`KUBEBUILDER_ASSETS\` to a folder with kube-apiserver and etcd, or install micromamba, mamba or conda, or allow downloads from github.com, raw.githubusercontent.com and release-assets.githubusercontent.com, directly or through \`HTTPS_PROXY\``;
 
-/** Folder of the committed Go module `name`. */
+/** The folder with the committed go.mod and go.sum from which kube-apiserver or etcd is built. */
 export function goModuleFolder(name: 'kube-apiserver' | 'etcd'): string {
   return packageFilePath(`src/commands/sandbox/modules/${name}`);
 }

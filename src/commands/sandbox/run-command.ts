@@ -3,7 +3,10 @@ import { once } from 'node:events';
 import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
 
-/** How a command ended. `exitCode` is null if a signal ended it; `lastLines` are the end of what it printed. */
+/**
+ * The result of a child process that has exited. `exitCode` is null if a signal killed the process. `lastLines` are the last lines of its
+ * stdout and stderr combined.
+ */
 export interface CommandResult {
   readonly exitCode: number | null;
   readonly stdout: string;
@@ -18,17 +21,22 @@ export interface CommandOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** LIMIT: this many lines of output are kept, enough for a compiler's first error. The rest is in the log file. */
+/**
+ * LIMIT: a command's result keeps this many of the last output lines, enough to show a compiler error. The full output is in the log file.
+ */
 const keptLines = 20;
 
-/** Runs a command to its end. Rejects only if it cannot be started (`ENOENT`) or `signal` aborts it. */
+/**
+ * Runs a command, and waits until it exits. A non-zero exit code is a normal result: the promise rejects only if the command cannot be
+ * started (`ENOENT`) or `signal` aborts.
+ */
 export async function runCommand(
   command: string,
   args: readonly string[],
   { env, cwd, logFile, signal }: CommandOptions,
 ): Promise<CommandResult> {
   const log = logFile === undefined ? null : createWriteStream(logFile, { flags: 'a', mode: 0o600 });
-  // Ignore errors of the log file. If their cause also affects the command, the command reports it.
+  // Ignore errors in writing the log file. If their cause, such as a full disk, also affects the command, the command reports it.
   log?.on('error', () => undefined);
   const child = spawn(command, args, { env, cwd, signal, stdio: ['ignore', 'pipe', 'pipe'] });
   let stdout = '';

@@ -1,9 +1,12 @@
-/** The configuration of etcd and kube-apiserver. `folder` holds the files that `createCredentials` wrote. */
+/**
+ * The command-line flags of the embedded etcd and kube-apiserver. In each function, `folder` is the folder with the control plane's
+ * certificates and keys.
+ */
 import { resourcesByGroup } from '../../core/kind-names.ts';
 import { lockKinds } from '../../core/lock.ts';
 import { loopback } from './free-port.ts';
 
-/** A single-member etcd that accepts only clients with the sandbox's certificates. */
+/** The flags for a single-member etcd that accepts only clients with a certificate from the embedded control plane's CA. */
 export function etcdFlags(folder: string, clientUrl: string, peerUrl: string): string[] {
   const tls = [
     `cert-file=${folder}/server.crt`,
@@ -20,19 +23,23 @@ export function etcdFlags(folder: string, clientUrl: string, peerUrl: string): s
     `--initial-advertise-peer-urls=${peerUrl}`,
     `--initial-cluster=sandbox=${peerUrl}`,
     ...tls.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]),
-    // Sandbox data need not survive a machine crash, and fsync costs milliseconds per write on a laptop.
+    // Turn off etcd's fsync, which costs milliseconds per write on a laptop. The data of a throwaway control plane need not survive a
+    // machine crash.
     '--unsafe-no-fsync=true',
     '--log-level=warn',
   ];
 }
 
-/** A kube-apiserver with RBAC, client certificates and bound ServiceAccount tokens, but without controllers. */
+/**
+ * The flags for a kube-apiserver with RBAC, client certificates and bound ServiceAccount tokens, which runs without a controller manager.
+ */
 export function apiserverFlags(folder: string, url: string, etcdUrl: string): string[] {
   return [
     `--bind-address=${loopback}`,
     `--advertise-address=${loopback}`,
     `--secure-port=${new URL(url).port}`,
-    // An Endpoints object may not hold a loopback address, and nothing here uses the Service `kubernetes`.
+    // Do not maintain the Endpoints of the Service `kubernetes`: Endpoints may not hold a loopback address, and nothing in the embedded
+    // control plane uses that Service.
     '--endpoint-reconciler-type=none',
     '--service-cluster-ip-range=10.0.0.0/24',
     `--tls-cert-file=${folder}/server.crt`,
@@ -50,13 +57,14 @@ export function apiserverFlags(folder: string, url: string, etcdUrl: string): st
     `--api-audiences=${url}`,
     `--service-account-signing-key-file=${folder}/service-account.key`,
     `--service-account-key-file=${folder}/service-account.pub`,
-    // Without a controller manager, no namespace gets its ServiceAccount `default`, and every Pod would be rejected.
+    // Disable the ServiceAccount admission plugin. Without a controller manager, no namespace gets its ServiceAccount `default`, so the
+    // plugin would reject every Pod.
     '--disable-admission-plugins=ServiceAccount',
     '--enable-admission-plugins=ValidatingAdmissionWebhook',
   ];
 }
 
-/** An audit policy that records only writes to lock kinds, with their requests and responses. */
+/** An audit policy that records only writes to Leases, ConfigMaps and Endpoints, with their request and response bodies. */
 export const lockAuditPolicy = `apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]

@@ -3,10 +3,10 @@ import type { Readable } from 'node:stream';
 
 import { killProcessOnExit } from './parent-watch.ts';
 
-/** LIMIT: this much output is kept, enough for the error that ended a process and what led to it. */
+/** LIMIT: only this much of a child process's latest output is kept, enough to show the error that ended the process and what led to it. */
 const keptOutput = { characters: 16_384, lines: 15 };
 
-/** A long-running process. The constructor starts it, and it ends with this process, even after a crash. */
+/** A long-running child process, which the constructor starts. The child is killed when the parent process exits, even after a crash. */
 export class Subprocess {
   protected readonly child: ChildProcessByStdio<null, Readable, Readable>;
   readonly #exit = Promise.withResolvers<number | null>();
@@ -14,7 +14,8 @@ export class Subprocess {
   #output = '';
 
   constructor(command: string, args: readonly string[], options: Pick<SpawnOptions, 'cwd' | 'env'> = {}) {
-    // A separate process group does not get the terminal's Ctrl-C, so the caller controls the order of the shutdown.
+    // Start the child in its own process group, so that it does not get the terminal's Ctrl-C and the caller controls the order of the
+    // shutdown.
     const child = spawn(command, args, { ...options, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
     this.child = child;
     child.stdout.setEncoding('utf8').on('data', (text: string) => this.#record(text));
@@ -35,31 +36,31 @@ export class Subprocess {
     return this.#hasEnded;
   }
 
-  /** The end of the process's output, or the reason why it could not start. */
+  /** The last lines that the child process printed, or the reason why it could not start. */
   get lastLines(): string {
     return this.#output.trim().split('\n').slice(-keptOutput.lines).join('\n');
   }
 
-  /** Resolves to the process's exit code, or to null if a signal ended it. */
+  /** Waits until the child process exits. Resolves to its exit code, or to null if a signal killed it. */
   untilEnd(): Promise<number | null> {
     return this.#exit.promise;
   }
 
-  /** Stops the process gracefully, and resolves to its exit code. */
+  /** Sends SIGTERM to the child process, and resolves to its exit code. */
   stop(): Promise<number | null> {
     this.child.kill('SIGTERM');
-    // A paused process handles SIGTERM only after SIGCONT.
+    // Also send SIGCONT, because a process that was paused with SIGSTOP handles SIGTERM only after it resumes.
     this.resume();
     return this.untilEnd();
   }
 
-  /** Kills the process, to simulate a crash. */
+  /** Kills the child process with SIGKILL, to simulate a crash. */
   async kill(): Promise<void> {
     this.child.kill('SIGKILL');
     await this.untilEnd();
   }
 
-  /** Freezes the process, as a long garbage collection does: its connections stay open, but it does not answer. */
+  /** Freezes the child process with SIGSTOP, to simulate a long garbage collection: its connections stay open, but it does not answer. */
   pause(): void {
     this.child.kill('SIGSTOP');
   }

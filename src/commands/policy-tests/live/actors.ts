@@ -1,4 +1,7 @@
-/** The actors of a test on a cluster: ServiceAccounts, pods that never run, their tokens, and impersonated users. */
+/**
+ * Creates the identities that write to the lock when a policy test runs on a real cluster: ServiceAccounts, pods that never run, tokens
+ * bound to those pods, and impersonated users.
+ */
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import {
   createServiceAccount,
@@ -16,14 +19,17 @@ import type { Actor, UserOrServiceAccount, Test } from '../test-case.ts';
 import { CreatedObjectTracker } from './created.ts';
 import type { TestClusterConnection } from './session.ts';
 
-/** LIMIT: an actor's token is valid for longer than any test runs. */
+/** LIMIT: the ServiceAccount tokens that a test requests are valid for this long, which is longer than any test runs. */
 const tokenSeconds = 3_600;
 const verbs = ['get', 'update', 'patch', 'delete'];
 
 export class LiveActors {
   readonly #session: TestClusterConnection;
   readonly #created: CreatedObjectTracker;
-  /** The API clients, keyed by the JSON of their principal, because several actors may share one principal. */
+  /**
+   * One API client for each user or ServiceAccount token in the test, keyed by the JSON of that identity. Several actors of a test may
+   * share a client.
+   */
   readonly #clients = new Map<string, KubeClient>();
 
   constructor(session: TestClusterConnection) {
@@ -31,7 +37,10 @@ export class LiveActors {
     this.#created = new CreatedObjectTracker(session.admin);
   }
 
-  /** Creates the actors of the test, and waits until the API server authenticates and authorizes them. */
+  /**
+   * Creates the ServiceAccounts, pods, Role and RoleBinding that a test's clients need, and waits until the API server authenticates and
+   * authorizes each client.
+   */
   async create(test: Test, roleName: string): Promise<void> {
     const { admin, signal } = this.#session;
     const { namespace, kind, name } = test.lock;
@@ -44,7 +53,8 @@ export class LiveActors {
 
     const role = { namespace, name: roleName };
     const locks = { apiGroups: [group], resources: [resource] };
-    // An actor may be a real user or ServiceAccount, which must gain no permissions to other locks. RBAC cannot limit `create` to a name.
+    // Limit the Role to the test's lock, because a test may act as a real user or ServiceAccount, which must gain no access to other locks.
+    // `create` needs its own rule, because RBAC cannot limit that verb to a name.
     const rules = [
       { ...locks, verbs, resourceNames: [name] },
       { ...locks, verbs: ['create'] },
@@ -68,7 +78,10 @@ export class LiveActors {
     return client;
   }
 
-  /** Deletes the objects of the actors. Returns the API paths that could not be deleted. */
+  /**
+   * Deletes the ServiceAccounts, pods and RBAC objects that were created for the test. Returns the API paths of the objects that could not
+   * be deleted.
+   */
   remove(): Promise<readonly string[]> {
     for (const client of this.#clients.values()) client.close();
     return this.#created.removeAll();
@@ -89,7 +102,7 @@ export class LiveActors {
   }
 }
 
-/** The distinct users and ServiceAccounts that write in a test. */
+/** The distinct users and ServiceAccounts that write to the lock in a policy test. */
 export function usersAndAccountsOfTest({ start, steps }: Test): readonly UserOrServiceAccount[] {
   const all = [start, ...steps].flatMap((each) => each?.actor.as ?? []);
   return [...new Map(all.map((as) => [JSON.stringify(as), as])).values()];

@@ -1,26 +1,35 @@
-/** Says whether the state of the cluster has made a test fail, so that nobody corrects a policy that is right. Pure. */
+/**
+ * Works out whether a policy test failed because of the cluster's state, such as lockwarden being down, so that users do not change a
+ * policy that is correct. These functions do no I/O.
+ */
 import { joinAsEnglishList } from '../../../text/print/words.ts';
 import type { ExecutedTestSteps } from '../play.ts';
 
-/** The state of lockwarden in the cluster at one moment. */
+/** The state of the lockwarden installation in the cluster on which policy tests run, at one moment. */
 export interface InstallationUnderTest {
   readonly namespace: string;
-  /** A clause that says why lockwarden checks no writes, and what to do; null if no such obstacle is known. */
+  /**
+   * Why lockwarden is not checking writes in this cluster, and how to fix that, as a phrase for an error message. Null if no such problem
+   * is known.
+   */
   readonly obstacle: string | null;
-  /** Whether lockwarden may be starting, so that the obstacle may end within seconds. */
+  /** Whether lockwarden may still be starting up, in which case it may begin to check writes within seconds. */
   readonly isStarting: boolean;
-  /** Whether the cluster's default is Audit or Warn. */
+  /** Whether the cluster's default enforcement is Audit or Warn, so that lockwarden reports thefts but does not reject them. */
   readonly isAuditOnly: boolean;
 }
 
 export interface TestFailureContext {
   readonly installation: InstallationUnderTest;
   readonly passesOffline: boolean;
-  /** The policies of the cluster that cover the test's lock, and are not part of the suite. */
+  /** The names of the policies that exist in the cluster and cover the test's lock, but are not part of the test suite. */
   readonly otherPolicies: readonly string[];
 }
 
-/** A clause that says which state of the cluster has made a test fail. Null if the suite itself is at fault. */
+/**
+ * Explains how the cluster's state made a policy test fail, as a phrase for the report. Null if the test also fails offline and lockwarden
+ * is working, so that the test or its policies are wrong.
+ */
 export function clusterCauseOfTestFailure(
   { steps }: ExecutedTestSteps,
   circumstances: TestFailureContext,

@@ -1,4 +1,4 @@
-/** A test's lock on a real API server, written by real identities, in real time. */
+/** Runs the steps of a policy test against a lock on a real API server, with real identities and in real time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
@@ -27,9 +27,12 @@ const mergePatchType = 'application/merge-patch+json';
 
 export class LiveCluster implements TestCluster {
   readonly seesAudit = false;
-  /** The longest delay from a write's scheduled time to its response. The API server processed the write somewhere in between. */
+  /**
+   * The longest delay in this test from the scheduled time of a write to its response. A long delay means that the API server may have
+   * processed the write later than the test intended.
+   */
   delayMs = 0;
-  /** Whether somebody other than the test has created the lock. */
+  /** Whether a lock with the test lock's name turned out to exist without the test having created it, so that it may be in real use. */
   isForeign = false;
   readonly #lock: LockRef;
   readonly #session: TestClusterConnection;
@@ -37,10 +40,13 @@ export class LiveCluster implements TestCluster {
   readonly #container: string;
   readonly #place: ObjectApiLocation<LockObject>;
   #dueMs = Infinity;
-  /** The actor that took the lock last, unless it has released it. */
+  /**
+   * The test actor that last became the lock's holder, and the record that it wrote. Null before any actor holds the lock, and after the
+   * holder itself has released it.
+   */
   #holder: { readonly actor: Actor; readonly record: ClientElectionRecord } | null = null;
 
-  /** @param container the container that runs the elector */
+  /** @param container the name of the pod's container that is reported as terminated when a test step simulates a crash */
   constructor(
     lock: LockRef,
     session: TestClusterConnection,
@@ -63,7 +69,11 @@ export class LiveCluster implements TestCluster {
     return this.#session.sleep(ms - this.nowMs());
   }
 
-  /** @throws LockwardenError if somebody else has created the lock, so that no step writes to it */
+  /**
+   * Reads the test's lock; null if it does not exist.
+   *
+   * @throws LockwardenError if the test did not create the lock, so that no test step writes to a lock in real use
+   */
   async read(): Promise<LockObject | null> {
     const object = await this.#session.get(this.#place);
     if (object === null || this.#isOwn(object)) return object;
@@ -78,7 +88,10 @@ export class LiveCluster implements TestCluster {
     return answer;
   }
 
-  /** Test pods never run, so this writes the status that their kubelet would report. */
+  /**
+   * Simulates the crash of a test actor. Test pods never run, so this method writes the terminated container status that a kubelet would
+   * report.
+   */
   async crash({ as }: Actor): Promise<void> {
     if (as.kind === 'user' || as.pod === null) return;
     const { admin, signal } = this.#session;
@@ -91,10 +104,11 @@ export class LiveCluster implements TestCluster {
   }
 
   /**
-   * Releases the lock and then deletes it, so that no tombstone affects the next test of the same lock. If the release is rejected,
-   * waits for the lease to expire before deleting. Also works after the run was aborted.
+   * Releases the test's lock and then deletes it. lockwarden remembers the lease of a lock that is deleted while held, which would affect
+   * the next test of the same lock. If the release is rejected, waits for the lease to expire before deleting. Also works after the test
+   * run was aborted.
    *
-   * @param isReused false if no later test has this lock, so that nothing needs to wait
+   * @param isReused false if no later test uses this lock, which skips the wait
    */
   async removeLock(isReused = true): Promise<void> {
     const { admin } = this.#session;
@@ -117,7 +131,10 @@ export class LiveCluster implements TestCluster {
     });
   }
 
-  /** Only the holder can end its lease early. If another actor has deleted or released the lock, the holder first takes it back. */
+  /**
+   * Releases the test's lock with its holder's identity, because lockwarden lets only the holder end a lease early. If another actor has
+   * deleted or released the lock, the holder first takes the lock back.
+   */
   async #releaseAsHolder(): Promise<void> {
     if (this.#holder === null) return;
     const { actor, record } = this.#holder;
@@ -135,7 +152,10 @@ export class LiveCluster implements TestCluster {
     if (isObject(object)) await this.#send(actor, { method: 'PUT', body: releasedLock(kind, object, nowMs) });
   }
 
-  /** An interruption does not abort a write, because the cleanup needs its answer. */
+  /**
+   * Sends a write to the lock with an actor's identity, and tracks the resulting holder. Aborting the test run does not cancel the write,
+   * because the cleanup must know its result.
+   */
   async #send(actor: Actor, request: SimulatedLockRequest): Promise<Reply> {
     const reply = await send(this.#actors.clientOf(actor), {
       ...request,
@@ -157,10 +177,10 @@ export class LiveCluster implements TestCluster {
   }
 }
 
-/** The API server's answer to a write. It has a body only if the write succeeded. */
+/** The API server's response to a test's write, with the response body if the write succeeded. */
 type Reply = WriteResponse & { readonly body?: unknown };
 
-/** Sends a request. An error status is a result: the promise rejects only if there is no response. */
+/** Sends an API request, and returns an HTTP error status as a normal result. The promise rejects only if no response arrives. */
 async function send(client: KubeClient, request: KubeRequest): Promise<Reply> {
   try {
     return await client.request(request);

@@ -1,6 +1,7 @@
 /**
- * Narrows the `match` of a suite's policies, so that they cover no locks but those of its tests. `match` also decides which policy wins,
- * so a narrower form is used only if each tested lock keeps the same policies in the same order. Pure.
+ * Narrows the `match` of a test suite's policies before they are created on a real cluster, so that they cover only the tests' locks.
+ * `match` also decides which policy takes precedence, so a narrowed form is used only if each tested lock keeps the same policies in the
+ * same order. These functions do no I/O.
  */
 import type { LockRef } from '../../../core/lock.ts';
 import type { ClusterLockPolicySpec } from '../../../policy/api.ts';
@@ -11,19 +12,22 @@ import { resolveEffectivePolicy } from '../../../policy/resolve.ts';
 import { namespaceNameLabel, type Labels } from '../../../policy/selector.ts';
 
 export interface TestLocksAndClusterState {
-  /** The locks of the tests. */
+  /** The locks that the suite's tests write to. */
   readonly locks: readonly LockRef[];
-  /** The namespaces that the cluster has before the suite starts. */
+  /** The names of the namespaces that exist in the cluster before the test suite starts. */
   readonly existing: readonly string[];
   readonly labelsOf: (namespace: string) => Labels;
-  /** The policies that the cluster has already. */
+  /** The policies that exist in the cluster before the test suite starts. */
   readonly installed: readonly Policy[];
 }
 
 type Match = NonNullable<ClusterLockPolicySpec['match']>;
 type Narrowing = (policy: Policy, surroundings: TestLocksAndClusterState) => Match;
 
-/** Narrows the policies to the tests' locks. They may still cover other locks, so the caller must look for those. */
+/**
+ * Narrows the `match` of a suite's policies to the tests' locks, as far as possible. The result may still cover real locks, which the
+ * caller must check.
+ */
 export function narrowPoliciesToTestLocks(
   policies: readonly Policy[],
   surroundings: TestLocksAndClusterState,
@@ -36,9 +40,9 @@ export function narrowPoliciesToTestLocks(
 }
 
 /**
- * Whether a policy changes how a lock is treated. Webhooks select whole namespaces, so `failurePolicy: Fail` and
- * `inspectRenewals` also affect locks that the policy does not cover. So does a floor that turns these settings on
- * again.
+ * Whether creating a policy would change how a lock is treated. Webhooks select whole namespaces, so `failurePolicy: Fail` and
+ * `inspectRenewals` also affect locks that the policy does not cover. A policy's floor has the same reach if it overrides a LockPolicy that
+ * turned those settings off.
  */
 export function policyAffectsLock(
   policy: Policy,
@@ -63,7 +67,7 @@ function covers(policy: Policy, lock: LockRef, { labelsOf }: TestLocksAndCluster
   return resolveEffectivePolicy(request)?.policies.length === 1;
 }
 
-/** The existing namespaces in which a policy may cover locks. */
+/** The names of the cluster's existing namespaces that a policy's `match` selects. */
 export function namespacesMatchedByPolicy(
   { scope }: Policy,
   { existing, labelsOf }: TestLocksAndClusterState,
@@ -71,7 +75,10 @@ export function namespacesMatchedByPolicy(
   return existing.filter((name) => scope.namespaceRank(name, labelsOf(name)) !== null);
 }
 
-/** The policies with a narrower `match`. Null if a list in it gets too long, or if the order of the policies changes. */
+/**
+ * Applies one way of narrowing `match` to all policies of a suite. Null if a narrowed policy is invalid because a list in it is too long,
+ * or if the precedence of the policies would change for a tested lock.
+ */
 function narrowed(
   policies: readonly Policy[],
   narrowing: Narrowing,
@@ -89,7 +96,10 @@ function narrowed(
   return surroundings.locks.every(keepsOrder) ? result : null;
 }
 
-/** The precedence of the policies that cover a lock, as text to compare: each name with the number of less specific policies. */
+/**
+ * Encodes the precedence of the policies that cover a lock as a string, for comparison before and after narrowing. Each policy's name is
+ * followed by the number of less specific policies.
+ */
 function orderOf(policies: readonly Policy[], lock: LockRef, surroundings: TestLocksAndClusterState): string {
   const labels = surroundings.labelsOf(lock.namespace);
   const ranked = [...policies, ...surroundings.installed]
@@ -109,8 +119,8 @@ function toTestedNamespaces({ ref, spec }: Policy, { locks }: TestLocksAndCluste
 }
 
 /**
- * Excludes the namespaces that the tests do not use, which never changes the order of policies.
- * Short prefixes keep the list within its limit in a cluster with thousands of namespaces.
+ * Narrows a policy by adding the namespaces that the tests do not use to `excludeNamespaces`, which never changes the precedence of
+ * policies. Short prefix patterns keep that list within its size limit in a cluster with thousands of namespaces.
  */
 function withoutOtherNamespaces(policy: Policy, surroundings: TestLocksAndClusterState): Match {
   const tested = surroundings.locks.map(({ namespace }) => namespace);
@@ -120,7 +130,10 @@ function withoutOtherNamespaces(policy: Policy, surroundings: TestLocksAndCluste
   return { excludeNamespaces: [...new Set([...(policy.spec.match?.excludeNamespaces ?? []), ...patterns])] };
 }
 
-/** A pattern that matches `name`, and none of `spared`. */
+/**
+ * The shortest prefix pattern, such as `ku*`, that matches the namespace `name` and none of the namespaces in `spared`. The exact name if
+ * there is no such prefix.
+ */
 function widestPattern(name: string, spared: readonly string[]): string {
   for (let length = 1; length <= name.length; length += 1) {
     const prefix = name.slice(0, length);
@@ -134,6 +147,6 @@ function toTestedNames(policy: Policy, surroundings: TestLocksAndClusterState): 
   const names = surroundings.locks
     .filter((lock) => covers(policy, lock, surroundings))
     .map(({ name }) => name);
-  // A placeholder name stands for no lock, because the schema forbids an empty list.
+  // A policy that covers none of the tests' locks gets a placeholder lock name, because the schema forbids an empty `match.names`.
   return { names: names.length === 0 ? ['locktest-none'] : [...new Set(names)] };
 }

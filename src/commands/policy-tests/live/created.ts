@@ -10,19 +10,25 @@ export class CreatedObjectTracker {
     this.#admin = admin;
   }
 
-  /** Registers API paths for deletion. No other run may use these paths, and the objects need not ever exist. */
+  /**
+   * Registers the API paths of objects to delete at cleanup. The objects need not ever exist, but their names must be unique to this test
+   * run.
+   */
   track(...paths: readonly string[]): void {
     this.#paths.push(...paths);
   }
 
-  /** Takes back the last registration of a path. */
+  /**
+   * Removes an object's API path from the cleanup list, so that the object is not deleted. If the path was registered twice, only the last
+   * registration is removed.
+   */
   untrack(path: string): void {
     this.#paths.splice(this.#paths.lastIndexOf(path), 1);
   }
 
-  /** Creates an object and registers its path for deletion, unless the API server rejects the creation. */
+  /** Creates an object, and registers it for deletion at cleanup. If the API server rejects the creation, the object is not registered. */
   async create<T>(path: string, send: () => Promise<T>): Promise<T> {
-    // Register the path first: the object may be created even if the response is lost.
+    // Register the object for cleanup before sending the request, because the object may be created even if the response is lost.
     this.#paths.push(path);
     try {
       return await send();
@@ -32,7 +38,7 @@ export class CreatedObjectTracker {
     }
   }
 
-  /** Like `create`, but leaves an existing object alone. Returns whether the object was created. */
+  /** Creates an object and registers it for cleanup, unless the object exists already. Returns whether the object was created. */
   async createIfAbsent(path: string, send: () => Promise<unknown>): Promise<boolean> {
     try {
       await this.create(path, send);
@@ -43,7 +49,7 @@ export class CreatedObjectTracker {
     }
   }
 
-  /** Deletes all registered objects, the newest first. Returns the paths that could not be deleted. */
+  /** Deletes all objects that were registered for cleanup, the newest first. Returns the API paths of those that could not be deleted. */
   async removeAll(): Promise<readonly string[]> {
     const body = { apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 0 };
     const leftovers: string[] = [];

@@ -1,4 +1,7 @@
-/** Marks the locks of running tests, so that replicas do not report their writes. */
+/**
+ * Marks the locks of running policy tests with labels on lockwarden's own namespace, so that replicas do not report the tests' staged
+ * thefts as real ones.
+ */
 import { isKubeErrorOfKind } from '../../../api-server/errors.ts';
 import { lockApiLocation } from '../../../api-server/lock-resources.ts';
 import type { Namespace } from '../../../api-server/objects.ts';
@@ -15,8 +18,8 @@ import {
 import type { TestClusterConnection } from './session.ts';
 
 /**
- * LIMIT: a mark outlasts the steps by this margin, because a suite also waits for its policies and actors, and cleans
- * up. If the command is killed, its marks expire this long after the planned end.
+ * LIMIT: the label that marks a lock as under test expires this long after the planned end of the test steps. The margin covers setup and
+ * cleanup, and the expiry ends the marking if the command is killed.
  */
 const marginMs = 120_000;
 
@@ -31,8 +34,8 @@ export class TestLockMarkerLabels {
   }
 
   /**
-   * Marks the locks of tests, except those that exist already, which are real. Also removes expired marks.
-   * Resolves to false if the user may not set marks.
+   * Labels lockwarden's namespace to mark `locks` as under test, and removes expired labels of earlier runs. A lock that exists already is
+   * in real use, and is not marked. Resolves to false if the user may not patch the namespace.
    */
   async add(locks: readonly LockRef[], durationMs: number): Promise<boolean> {
     const session = this.#session;
@@ -52,7 +55,10 @@ export class TestLockMarkerLabels {
     }
   }
 
-  /** Removes the mark of one lock, or all marks. Also works after the run was aborted. Returns what could not be removed. */
+  /**
+   * Removes the label that marks `lock` as under test, or all of this suite's labels if no lock is given. Also works after the test run was
+   * aborted. Returns a description of labels that could not be removed.
+   */
   async remove(lock?: LockRef): Promise<readonly string[]> {
     const labels = [...this.#labels].filter(
       (label) => lock === undefined || label === lockUnderTestLabelKey(lock),

@@ -1,6 +1,6 @@
 /**
- * The namespaces of a test run on a cluster. They stay until the run ends.
- * Namespaces that the run did not create are neither changed nor deleted.
+ * Creates the namespaces that policy tests need on a real cluster, and deletes them when the test run ends. Namespaces that the run did not
+ * create are neither changed nor deleted.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isKubeErrorOfKind, KubeError } from '../../../api-server/errors.ts';
@@ -16,23 +16,23 @@ import { joinAsEnglishList } from '../../../text/print/words.ts';
 import { CreatedObjectTracker } from './created.ts';
 import { testSetupError, type TestClusterConnection } from './session.ts';
 
-/** This annotation lets a later run recognise the namespaces that tests have created. */
+/** The annotation on namespaces that policy tests create, by which a later test run recognises them. */
 const ownAnnotation = 'lockwarden.dev/test';
 /**
- * LIMIT: the longest wait for a terminating namespace.
- * The namespace controller takes some seconds to empty one, and the previous run may have left dozens.
+ * LIMIT: a test run waits at most this long for a terminating namespace to disappear. The namespace controller takes some seconds for each
+ * namespace, and the previous run may have left dozens.
  */
 const terminationMs = 120_000;
 /**
- * LIMIT: a namespace without conditions this long after its deletion has no controller.
- * The namespace controller starts after five seconds, and reports its progress in conditions.
+ * LIMIT: if a deleted namespace still has no status conditions after this time, the cluster is assumed to have no namespace controller.
+ * That controller starts its work after five seconds, and reports its progress in conditions.
  */
 const unattendedMs = 10_000;
 
 export class TestNamespaces {
   readonly #session: TestClusterConnection;
   readonly #created: CreatedObjectTracker;
-  /** The present labels of the namespaces that this run has created. */
+  /** The namespaces that this test run has created, each with its current labels. */
   readonly #own = new Map<string, Labels>();
 
   constructor(session: TestClusterConnection) {
@@ -40,7 +40,12 @@ export class TestNamespaces {
     this.#created = new CreatedObjectTracker(session.admin);
   }
 
-  /** The labels that a namespace will have after `provide`. @throws LockwardenError if it cannot get the wanted ones */
+  /**
+   * The labels that a namespace will have while a test suite runs: the wanted labels, or the actual labels of a namespace that existed
+   * before.
+   *
+   * @throws LockwardenError if such a namespace lacks a wanted label, or if relabelling would affect locks that the tests did not create
+   */
   async labelsDuringSuite(name: string, wanted: Labels): Promise<Labels> {
     if (this.#own.has(name)) {
       const others = isDeepStrictEqual(this.#own.get(name), wanted) ? '' : await this.#otherLocksIn(name);
@@ -60,7 +65,10 @@ export class TestNamespaces {
     return labels;
   }
 
-  /** Creates a namespace, or replaces the labels of an earlier suite. Resolves to whether caches may still have an earlier state of it. */
+  /**
+   * Creates a namespace for a test suite, or relabels it if an earlier suite of this run created it. Resolves to true if watch caches may
+   * still hold older labels of the namespace, so that the caller must wait.
+   */
   async provide(name: string, labels: Labels): Promise<boolean> {
     const earlier = this.#own.get(name);
     if (earlier === undefined) return this.#createIfAbsent(name, labels);
@@ -75,7 +83,10 @@ export class TestNamespaces {
     return true;
   }
 
-  /** Deletes the run's namespaces, except one into which somebody else has put a lock. Returns what was not deleted. */
+  /**
+   * Deletes the namespaces that this test run has created, except those that contain a lock which the tests did not create. Returns
+   * descriptions of the namespaces that remain.
+   */
   async removeAll(): Promise<readonly string[]> {
     const kept: string[] = [];
     for (const name of this.#own.keys()) {
@@ -91,7 +102,7 @@ export class TestNamespaces {
     return [...kept, ...(await this.#created.removeAll())];
   }
 
-  /** Creates a namespace unless it exists. Resolves to whether it has replaced a terminating one. */
+  /** Creates a namespace unless it exists. If it is terminating, waits until it is gone, creates it again, and resolves to true. */
   async #createIfAbsent(name: string, labels: Labels): Promise<boolean> {
     const place = { ...namespaces, name };
     const object = await this.#session.get(place);
@@ -119,8 +130,8 @@ export class TestNamespaces {
   }
 
   /**
-   * Whether an earlier run's namespace will terminate for ever, because the API server has no controllers, as with
-   * `npm start`. Controllers would have given it the ServiceAccount `default`, or have reported on its deletion.
+   * Whether a namespace left by an earlier test run is stuck in Terminating because the cluster has no controllers, as in a bare embedded
+   * control plane. Controllers would have created the ServiceAccount `default` in the namespace, or set conditions on its deletion.
    */
   async #isAbandoned(name: string, { metadata, status }: Namespace): Promise<boolean> {
     const deletedMs = Date.parse(metadata?.deletionTimestamp ?? '');

@@ -1,4 +1,7 @@
-/** Reads the cluster before a suite's first write, and works out which policies the suite can safely create. */
+/**
+ * Inspects a real cluster before a test suite writes anything, and works out which policies the suite can create without affecting real
+ * locks.
+ */
 import { labelsOf } from '../../../api-server/resource.ts';
 import { namespaces } from '../../../api-server/resources.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
@@ -19,20 +22,25 @@ import { isTerminating, type TestNamespaces } from './namespaces.ts';
 import { testSetupError, type TestClusterConnection } from './session.ts';
 import { requireSamePolicySpec } from './setup.ts';
 
-/** The objects of a suite, with their names on the cluster. */
+/** The namespaces, policies and locks that a test suite needs on a real cluster, with generated namespace names filled in. */
 export interface ObjectsNeededBySuite {
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly policies: readonly SuitePolicy[];
   readonly locks: readonly LockRef[];
 }
 
-/** LIMIT: an error names at most this many locks, because a report shows only about a thousand characters of it. */
+/**
+ * LIMIT: the error about real locks that a suite's policies would affect lists at most this many locks, because the test report cuts
+ * messages at about a thousand characters.
+ */
 const namedMax = 10;
 
 /**
- * The policies to create. Those that the cluster has already are left out.
+ * Returns the policies of a test suite that must be created on the cluster, narrowed to the tests' locks. Policies that exist already are
+ * left out.
  *
- * @throws LockwardenError if they would cover a lock of somebody else, or if a namespace or a policy exists in another form
+ * @throws LockwardenError if the policies would affect a lock that the tests did not create, or if a needed namespace or policy exists with
+ * other labels or another spec
  */
 export async function planPoliciesToCreate(
   needs: ObjectsNeededBySuite,
@@ -45,7 +53,7 @@ export async function planPoliciesToCreate(
   if (needs.policies.length === 0) return [];
 
   const all = await session.list(namespaces);
-  // A terminating namespace that the suite uses is ignored: the suite waits for its end, and creates a new one.
+  // Treat a terminating namespace that the suite needs as absent: the suite will wait until it is gone, and create it again.
   const staying = all.filter(({ name, object }) => !used.has(name) || !isTerminating(object));
   const labels = new Map(staying.map(({ name, object }) => [name, labelsOf(object)]));
   const existing = [...labels.keys()];
@@ -71,7 +79,7 @@ export async function planPoliciesToCreate(
   return policies;
 }
 
-/** The policies of the cluster that cover a lock, apart from those of the suite. */
+/** The names of the policies in the cluster that cover a lock and do not belong to the test suite. */
 export async function nonSuitePoliciesCoveringLock(
   lock: LockRef,
   needs: ObjectsNeededBySuite,
@@ -85,7 +93,7 @@ export async function nonSuitePoliciesCoveringLock(
     .filter((name) => !own.includes(name));
 }
 
-/** The ClusterLockPolicies, and the LockPolicies of these namespaces. */
+/** Lists all ClusterLockPolicies, and the LockPolicies in the namespaces `names`. */
 async function installedPolicies(
   session: TestClusterConnection,
   names: readonly string[],

@@ -4,24 +4,24 @@ import { LockwardenError } from '../../../runtime/errors.ts';
 import { toleratedRequestDelayMs } from '../offline/run.ts';
 import type { TestResult } from '../result.ts';
 
-/** A test to run, and its smallest time scale. */
+/** A policy test to run, with the smallest factor by which its times may be multiplied to shorten the run. */
 export type TestAttempt = Pick<TestResult, 'test' | 'scale'>;
 
 export interface LiveTestResult extends TestResult {
-  /** The longest delay from a write's scheduled time to its response. */
+  /** The longest delay in the test from the scheduled time of a write to its response. A long delay shows that the cluster was slow. */
   readonly delayMs: number;
 }
 
 /**
- * LIMIT: a test that fails after a late answer runs again, up to twice.
- * A brief slowdown of the cluster does not last for three runs.
+ * LIMIT: a test that fails while the API server responds slowly is run at most this many times in total. A brief slowdown of the cluster
+ * does not last for three runs.
  */
 const runsMax = 3;
 const slowdown = 1.5;
 
 /**
- * Runs tests, and repeats those that failed after a late answer. A shortened test is repeated more slowly.
- * If a retry cannot run, the previous result stands.
+ * Runs policy tests, and retries those that failed while the API server responded slowly. A test that ran faster than real time is slowed
+ * down for the retry. If a retry cannot run, the previous result stands.
  */
 export async function runWithRetries(
   attempts: readonly TestAttempt[],

@@ -1,4 +1,7 @@
-/** Runs suites on a cluster that lockwarden protects, with real policies, identities and waiting. Cleans up afterwards. */
+/**
+ * Runs policy test suites on a real cluster that has lockwarden installed. Creates the policies and identities that the tests need, waits
+ * in real time, and deletes those objects afterwards.
+ */
 import { randomBytes } from 'node:crypto';
 import { KubeError } from '../../../api-server/errors.ts';
 import {
@@ -28,29 +31,32 @@ import { createPolicy, waitUntilPolicyReady } from './setup.ts';
 type Output = Pick<ProgressPrinter, 'progress' | 'intervalMs'>;
 
 interface Job extends TestAttempt {
-  /** A unique name for the test's Role, and for the namespace that replaces the default one. */
+  /** A name unique to this run of the test, used for the test's Role and for its generated namespace. */
   readonly id: string;
-  /** The test, moved from the default namespace to the namespace `id`. */
+  /** A copy of the test in which the test's generated namespace replaces the default namespace `locktest`. */
   readonly moved: Test;
 }
 
-/** LIMIT: a change of policies takes effect within two seconds, and API servers see a webhook configuration within a second or so. */
+/**
+ * LIMIT: tests start only this long after policies or namespace labels have changed. lockwarden applies a change within two seconds, and
+ * API servers load the resulting webhook configuration within about another second.
+ */
 const settleMs = 3_000;
 /**
- * LIMIT: tests wait this long after marking their locks.
- * Replicas see a mark within milliseconds, or within a second on a busy cluster.
+ * LIMIT: tests start only this long after their locks were marked as under test, by labels on lockwarden's namespace. Replicas see the
+ * labels within milliseconds, or within a second on a busy cluster.
  */
 const markSettleMs = 1_000;
 
 export class LiveSuiteRunner {
-  /** Sentences about the run as a whole, for the reader of its report. */
+  /** Remarks about the whole test run to show to the user, for example that the cluster is audit-only. */
   readonly notes = new Set<string>();
   readonly #session: TestClusterConnection;
   readonly #output: Output;
   readonly #readInstallation: () => Promise<InstallationUnderTest>;
   readonly #runId = randomBytes(3).toString('hex');
   readonly #namespaces: TestNamespaces;
-  /** The API paths of the objects that could not be deleted. */
+  /** The API paths of the test objects that the cleanup could not delete, to report to the user. */
   readonly #leftovers: string[] = [];
   #policiesChangedMs = -Infinity;
   #jobs = 0;
@@ -67,8 +73,11 @@ export class LiveSuiteRunner {
   }
 
   /**
-   * @param scale the smallest time scale for a test. A larger one is used if this one would change the result.
-   * @throws LockwardenError or KubeError if the cluster cannot be used; the reason of the session's signal if that aborts
+   * Runs the test suites one after another, and deletes the namespaces that they created.
+   *
+   * @param scale the smallest factor by which a test's times may be multiplied to shorten it. A larger factor is used if this one would
+   * change the test's result.
+   * @throws LockwardenError or KubeError if the cluster cannot be used, or the abort reason if the run is aborted
    */
   async run(suites: readonly Suite[], scale: number): Promise<readonly SuiteResult[]> {
     const { admin, config } = this.#session;
@@ -86,7 +95,7 @@ export class LiveSuiteRunner {
     }
   }
 
-  /** Runs one suite. An error of the suite or the cluster fails the tests of this suite, and of no other. */
+  /** Runs one test suite, with retries. A setup error or API error fails all tests of this suite, but does not stop later suites. */
   async #runSuite(suite: Suite, scale: number): Promise<readonly TestResult[]> {
     const { signal } = this.#session;
     this.#output.progress(`lockwarden: playing ${suite.name}`);
@@ -173,7 +182,7 @@ export class LiveSuiteRunner {
     return Promise.all(results.map(async (result) => (isOpen(result) ? explained(result) : result)));
   }
 
-  /** Creates what a suite needs, and waits until lockwarden reports that its policies are in force. */
+  /** Creates the namespaces and policies of a test suite, and waits until each policy has the condition Ready. */
   async #setUp(needs: ObjectsNeededBySuite, created: CreatedObjectTracker): Promise<void> {
     const session = this.#session;
     const policies = await planPoliciesToCreate(needs, session, this.#namespaces);
@@ -186,7 +195,10 @@ export class LiveSuiteRunner {
     await Promise.all(needs.policies.map(({ ref }) => waitUntilPolicyReady(ref, session)));
   }
 
-  /** Runs tests concurrently. Those that use the same namespace run one after another, because they may share a lock or an actor. */
+  /**
+   * Runs a suite's tests concurrently. Tests that use the same namespace run one after another, because they may share a lock, a
+   * ServiceAccount or a pod.
+   */
   async #runJobs(
     suite: Suite,
     jobs: readonly Job[],
@@ -211,14 +223,17 @@ export class LiveSuiteRunner {
     showProgress();
     const timer = setInterval(showProgress, intervalMs);
     const runs = queues.map(runQueue);
-    // After an error, the other tests must still clean up before the next suite starts.
+    // If one test throws, wait for the other tests before rethrowing, so that they finish their cleanup before the next suite starts.
     await Promise.allSettled(runs);
     clearInterval(timer);
     await Promise.all(runs);
     return results;
   }
 
-  /** An API rejection or a LockwardenError fails only this test. Other errors, such as a lost connection or an abort, are rethrown. */
+  /**
+   * Runs one test on the cluster, and cleans up after it. An API rejection or a LockwardenError fails only this test. Other errors, such as
+   * a lost connection or an abort, are rethrown.
+   */
   async #runJob(
     suite: Suite,
     { test, moved, scale, id }: Job,
@@ -242,24 +257,27 @@ export class LiveSuiteRunner {
       played = { steps: [], why: error.message, cause: error.message };
       if (cluster.isForeign) {
         played = { ...played, cause: `${error.message}; test a lock of another name or namespace` };
-        // Somebody has created a real lock with the name of the test's lock, so it must not stay marked as a test.
+        // Somebody has created a real lock with the name of the test's lock. Stop marking that name as under test, or thefts of the real
+        // lock would go unreported.
         this.#leftovers.push(...(await marks.remove(moved.lock)));
       }
     } finally {
       try {
-        // The lock is deleted even in a generated namespace, because it must be gone before its mark is removed.
+        // Delete the lock explicitly, even if its generated namespace is deleted later: the lock must be gone while it is still marked as
+        // under test.
         await cluster.removeLock(moved.lock.namespace !== id);
       } finally {
         this.#leftovers.push(...(await actors.remove()));
       }
     }
     const result = testResultOf({ ...played, test, scale, tookMs: clock.monotonicMs() - startedMs }, suite);
-    // A test with wrong policy coverage fails at any speed, so do not retry it as late.
+    // A test whose lock is not covered by the expected policies fails on a fast cluster too. Report no delay for it, so that it is not
+    // retried.
     return { ...result, delayMs: policyCoverageError(test, suite) === null ? cluster.delayMs : 0 };
   }
 }
 
-/** The namespaces of a test's lock and of its actors. */
+/** The namespaces that a test uses: that of its lock, and those of the ServiceAccounts that write to the lock. */
 function namespacesOf({ moved }: Job): readonly string[] {
   const accounts = usersAndAccountsOfTest(moved).filter((as) => as.kind === 'account');
   return [moved.lock, ...accounts].map(({ namespace }) => namespace);
@@ -292,7 +310,7 @@ function needsOf(suite: Suite, jobs: readonly Job[]): ObjectsNeededBySuite {
   return { namespaces: new Map(namespaces), policies, locks };
 }
 
-/** A copy of the test in which `namespace` replaces the default namespace. */
+/** A copy of a test in which `namespace` replaces the default test namespace, for the lock and for all ServiceAccounts. */
 function movedTo(namespace: string, test: Test): Test {
   const move = <T extends object>(owner: T): T =>
     'namespace' in owner && owner.namespace === defaultTestNamespace ? { ...owner, namespace } : owner;

@@ -1,4 +1,4 @@
-/** The connection to the cluster that tests run on. */
+/** The connection to the real cluster on which policy tests run: an API client, and an estimate of the API server's clock. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
@@ -15,18 +15,21 @@ import { withDateHeaderSample, serverTimeAt, unknownApiServerClock } from '../..
 import { serverMs } from '../../../core/time.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 
-/** LIMIT: `Date` headers have whole seconds. Eight samples spread over a second reduce the uncertainty to an eighth of a second. */
+/**
+ * LIMIT: the API server's clock is estimated from the `Date` headers of this many responses. The header has whole seconds, so eight samples
+ * spread over a second reduce the error to an eighth of a second.
+ */
 const samples = 8;
 const sampleIntervalMs = 130;
 
 export class TestClusterConnection {
   readonly config: KubeConfig;
-  /** A client of the user who runs the tests. The caller closes it. */
+  /** An API client with the credentials of the user who runs the tests. The caller must close the client. */
   readonly admin: KubeClient;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** Aborts the run. Created objects are still deleted. */
+  /** The signal that aborts the test run. The objects that the tests have created are still deleted after an abort. */
   readonly signal: AbortSignal;
-  /** The uids of the locks that tests have created. */
+  /** The uids of the locks that the tests have created, to tell them from locks in real use. */
   readonly ownLocks = new Set<string>();
   #serverClock = unknownApiServerClock;
 
@@ -37,7 +40,7 @@ export class TestClusterConnection {
     this.signal = signal;
   }
 
-  /** Samples the API server's clock. Takes about a second. */
+  /** Estimates the API server's clock from the `Date` headers of several requests. Takes about a second. */
   async measureTime(): Promise<void> {
     for (let count = 0; count < samples; count += 1) {
       const sample = await sampleServerTime(this.admin, this.clock, { signal: this.signal });
@@ -61,7 +64,7 @@ export class TestClusterConnection {
     if (ms > 0) await sleep(ms, undefined, { signal: this.signal });
   }
 
-  /** Null if the object does not exist. */
+  /** Reads an object from the API server; null if the object does not exist. */
   get<T>(place: ObjectApiLocation<T>, signal = this.signal): Promise<T | null> {
     return get(this.admin, place, { signal });
   }
@@ -78,7 +81,10 @@ export class TestClusterConnection {
     return objects;
   }
 
-  /** The locks of a namespace that no test has created. Also works after the run was aborted. */
+  /**
+   * Lists the locks in a namespace that the tests did not create, and that may therefore be in real use. Also works after the test run was
+   * aborted.
+   */
   async otherLocksIn(namespace: string): Promise<readonly LockRef[]> {
     const { signal } = new AbortController();
     const lists = lockKinds.map(async (kind) => {
@@ -91,7 +97,7 @@ export class TestClusterConnection {
   }
 }
 
-/** The error for a cluster that is not in a state in which the tests can run. */
+/** Creates the error to throw when the cluster's state keeps policy tests from running. */
 export function testSetupError(message: string): LockwardenError {
   return new LockwardenError('ScenarioFailed', message);
 }

@@ -1,4 +1,4 @@
-/** Creates the policies of a suite on a cluster. Existing ones are neither changed nor deleted. */
+/** Creates the policies of a test suite on a real cluster. Policies that exist already are neither changed nor deleted. */
 import { isDeepStrictEqual } from 'node:util';
 import { objectPath, type ResourceCollection } from '../../../api-server/paths.ts';
 import { create, getOrThrow } from '../../../api-server/requests.ts';
@@ -10,8 +10,8 @@ import type { CreatedObjectTracker } from './created.ts';
 import { testSetupError, type TestClusterConnection } from './session.ts';
 
 /**
- * LIMIT: the longest wait for a policy's status.
- * A policy takes effect within two seconds, and its status is written a little later.
+ * LIMIT: a test suite waits at most this long for a policy's Ready condition. A policy takes effect within two seconds, and its status is
+ * written a little later.
  */
 const readyMs = 20_000;
 
@@ -27,13 +27,18 @@ export async function createPolicy(
   await created.create(objectPath({ ...collection, name: ref.name }), () => create(admin, collection, body));
 }
 
-/** @throws LockwardenError if the stored spec of a policy is not that of the suite */
+/**
+ * Checks that a policy which exists in the cluster has the same spec as the test suite's policy of that name.
+ *
+ * @throws LockwardenError if the specs differ
+ */
 export async function requireSamePolicySpec(
   { ref, spec }: Wanted,
   stored: unknown,
   { admin }: TestClusterConnection,
 ): Promise<void> {
-  // The API server adds defaults, so compare with the result of a dry run. `generateName` avoids a name conflict.
+  // The stored policy includes the API server's defaults, so compare it with a dry-run creation of the suite's policy. `generateName` keeps
+  // the dry run from conflicting with the stored policy.
   const body = { apiVersion, kind: ref.kind, metadata: { generateName: ref.name }, spec };
   const desired = await create(admin, collectionOf(ref), body, { query: { dryRun: 'All' } });
   if (isDeepStrictEqual(stored, desired.spec)) return;
@@ -42,7 +47,7 @@ export async function requireSamePolicySpec(
   );
 }
 
-/** Resolves once lockwarden reports that the policy is in force. */
+/** Waits until a policy's Ready condition is True for its current generation. Throws if lockwarden reports that the policy is not ready. */
 export async function waitUntilPolicyReady(
   ref: PolicyRef,
   { admin, signal }: TestClusterConnection,

@@ -8,7 +8,10 @@ import {
   meetsMatchConditions,
 } from './expressions.ts';
 
-/** The policy's rejection message, or null if it allows the request. Assumes that its resource rules match. */
+/**
+ * Evaluates a ValidatingAdmissionPolicy for a request, and returns the rejection message, or null if the request is allowed. Assumes that
+ * the policy's resource rules match the request.
+ */
 export function admissionPolicyRejection({ spec = {} }: AdmissionPolicy, input: JsonObject): string | null {
   const variables: Record<string, unknown> = {};
   const scope = { ...jsonToCelVariables(input), variables };

@@ -1,6 +1,7 @@
 /**
- * A model of how an API server handles writes to one lock: it decodes, stamps, calls webhooks, stores, and sends watch events.
- * Time is virtual, so nothing waits. test/integration compares the model with a real API server.
+ * Simulates how an API server handles writes to one lock, for offline policy tests: it decodes the object, updates managedFields, calls
+ * webhooks, stores the object, and sends watch events. Time is virtual, so nothing waits. test/integration compares the simulation with a
+ * real API server.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
@@ -16,7 +17,7 @@ import { mergePatch } from '../../../core/locks/merge-patch.ts';
 import { ApiRejection, decodeLikeApiServer } from './typed.ts';
 import type { SimulatedAdmissionRequest } from './webhooks.ts';
 
-/** The body of a PATCH is a JSON merge patch. */
+/** A write request of a policy test to its lock. The body of a PATCH is a JSON merge patch. */
 export type SimulatedLockRequest =
   { readonly method: 'POST' | 'PUT' | 'PATCH'; readonly body: JsonObject } | { readonly method: 'DELETE' };
 
@@ -29,13 +30,13 @@ export type WebhookResponses = readonly AdmissionReviewResponse['response'][];
 
 interface Environment {
   readonly nowMs: () => number;
-  /** Calls the webhooks that match the `request` of an AdmissionReview. */
+  /** Sends an admission request to the webhooks that match it, and returns their responses. */
   readonly admit: (review: SimulatedAdmissionRequest) => Promise<WebhookResponses>;
-  /** Receives watch events. For a deletion, `object` is the last state. */
+  /** Receives the watch events of the simulated lock. For a deletion, `object` is the lock's last state. */
   readonly onEvent: (type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject) => void;
 }
 
-/** Metadata that a writer cannot change. */
+/** The metadata fields that only the API server sets. Values that a client sends for them are not stored. */
 const serverFields = [
   'uid',
   'creationTimestamp',
@@ -81,8 +82,8 @@ export class ApiServerModel {
   }
 
   /**
-   * Builds the object to store: decoded, with the API server's own metadata, and stamped in `managedFields`.
-   * Null for a deletion.
+   * Builds the object that a write would store: the decoded request body, with the server-set metadata and updated `managedFields`. Null
+   * for a deletion.
    */
   #prepare(
     request: SimulatedLockRequest,
@@ -103,9 +104,9 @@ export class ApiServerModel {
     );
     const writer = { manager: fieldManager, apiVersion: apiVersionOf(kind), nowMs };
     const stamps = managedFieldsAfterWrite(old, object, writer);
-    // An object without field tracking has no `managedFields` at all, not an empty list.
+    // If field tracking is turned off for the object, omit `managedFields` instead of storing an empty list, as the API server does.
     const stamped = withMetadata(object, { managedFields: stamps.length === 0 ? undefined : stamps });
-    // A write that changes only the times in `managedFields` is a no-op.
+    // A write that would change only the timestamps in `managedFields` is a no-op, so the stored object stays as it is.
     return old !== null && isDeepStrictEqual(withoutTimes(old), withoutTimes(stamped)) ? old : stamped;
   }
 
@@ -145,7 +146,8 @@ export class ApiServerModel {
   }
 
   #commit(object: JsonObject | null, old: JsonObject | null): void {
-    // The API server calls webhooks before it checks whether the name is taken.
+    // A create fails with AlreadyExists only at this point, because a real API server also calls admission webhooks before it checks
+    // whether the name is taken.
     if (old === null && this.#stored !== null) throw new ApiRejection(409, `${this.#name} already exists`);
     const next = object ?? this.#existing();
     const isTerminating = readLock(this.#lock.kind, next).terminating;

@@ -1,6 +1,6 @@
 /**
- * Evaluates CEL match conditions as an API server does. The expressions are those that lockwarden registers with a cluster, so this
- * provides the Kubernetes functions that they use.
+ * Evaluates CEL expressions as an API server does, for offline policy tests. Only the Kubernetes CEL functions that lockwarden's own match
+ * conditions and admission policies use are implemented.
  * SOURCE: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-cel-libraries
  */
 import { Environment } from '@marcbachmann/cel-js';
@@ -8,7 +8,10 @@ import type { Webhook } from '../../../api-server/objects.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import { mapScalars } from './json.ts';
 
-/** LIMIT: the API server bounds expressions by their cost; lockwarden's own need no bound here. */
+/**
+ * LIMIT: the CEL library's size limits are set high enough never to apply. Only lockwarden's own expressions are evaluated here, and the
+ * API server limits expressions by cost, not by these sizes.
+ */
 const limits = { maxAstNodes: 100_000, maxDepth: 1_000, maxListElements: 1_000, maxCallArguments: 32 };
 
 interface Optional {
@@ -39,8 +42,8 @@ export const celEnvironment = new Environment({
   );
 
 /**
- * Matches the authorizer call in lockwarden's expressions, which asks whether it is suspended.
- * The model has no authorizer, so the variable `isSuspended` answers instead.
+ * Matches the CEL `authorizer` call with which lockwarden's expressions check whether an administrator has suspended lockwarden. Offline
+ * tests have no authorizer, so the call is replaced by the variable `isSuspended`.
  */
 export const celSuspensionCheckPattern = /\[authorizer\.[^\]]*\]\.exists\(d, .*?contains\('[^']*'\)\)/gu;
 
@@ -69,7 +72,7 @@ export function meetsMatchConditions(
   return matchConditions.every(({ expression = '' }) => evaluateCelCondition(expression, variables));
 }
 
-/** Converts JSON for the CEL library: integers become bigints. */
+/** Converts JSON to variables for the CEL library, which needs bigints for CEL integers. */
 export function jsonToCelVariables(json: JsonObject): JsonObject {
   return mapScalars(json, (value) => (Number.isInteger(value) ? BigInt(Number(value)) : value)) as JsonObject;
 }

@@ -1,4 +1,4 @@
-/** Functions that return changed copies of JSON values. */
+/** Helpers that return a modified copy of a JSON value, and leave the original unchanged. */
 import { isObject, objectAt, type JsonObject } from '../../../core/locks/json.ts';
 
 export function mapScalars(value: unknown, change: (scalar: unknown) => unknown): unknown {
@@ -16,7 +16,7 @@ export function filterFields(
   return Object.fromEntries(Object.entries(object).filter(([key, value]) => keeps(key, value)));
 }
 
-/** Sets fields of `metadata`. `undefined` removes a field. */
+/** Returns a copy of a Kubernetes object with the given `metadata` fields set. A value of `undefined` removes the field. */
 export function withMetadata(object: JsonObject, changes: JsonObject): JsonObject {
   const metadata = { ...objectAt(object, 'metadata'), ...changes };
   return { ...object, metadata: filterFields(metadata, (_, value) => value !== undefined) };

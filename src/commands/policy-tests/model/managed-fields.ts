@@ -1,23 +1,23 @@
 /**
- * Models `metadata.managedFields` for creates, replaces and patches. The writer's entry takes ownership of every changed or added
- * field, and is stamped with the current second. Removed fields lose their owner. A writer can send its own list; an empty list
- * turns tracking off permanently.
+ * Simulates how the API server updates `metadata.managedFields` on create, update and patch. The writer's managedFields entry takes
+ * ownership of every changed or added field, and gets the current time in whole seconds. Removed fields lose their owner. A writer can send
+ * its own list; an empty list turns field tracking off permanently.
  *
- * The model treats each list as one field. A real API server tracks the items of keyed lists (ownerReferences).
+ * The simulation treats each list as one field, whereas a real API server tracks the items of keyed lists such as ownerReferences.
  * SOURCE: https://github.com/kubernetes/apimachinery/tree/v0.36.3/pkg/util/managedfields/internal
  */
 import { isDeepStrictEqual } from 'node:util';
 import { jsonValueAt, isObject, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { parseTimestampMs, formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
 
-/** Identifies the entry that records a write. `apiVersion` is the one that the writer sent. */
+/** The field manager, request `apiVersion` and time of a write, from which its managedFields entry is built. */
 interface Writer {
   readonly manager: string;
   readonly apiVersion: string;
   readonly nowMs: number;
 }
 
-/** The separator between the keys of a field's path. No stored key contains it. */
+/** The character that joins the keys of a field path into one string. No key of a stored object contains this character. */
 const separator = '\0';
 
 interface ManagedFieldsEntry {
@@ -25,27 +25,33 @@ interface ManagedFieldsEntry {
   readonly operation: string;
   readonly apiVersion: string;
   readonly subresource: string;
-  /** The time of the entry's last change, in whole seconds; empty if it has none. */
+  /** The time of the managedFields entry's last change, in whole seconds; empty if the entry has no time. */
   readonly time: string;
   readonly fields: readonly string[];
 }
 
-/** LIMIT: the API server keeps this many update entries in `managedFields`. Beyond that, it merges the oldest. */
+/** LIMIT: the API server keeps at most this many Update entries in `managedFields`, and merges the oldest entries beyond that. */
 const updateManagersMax = 10;
 
-/** Fields that never have an owner. A Lease always has a `spec`, so only the fields inside it are owned. */
+/**
+ * Matches the field paths that no field manager ever owns. `spec` is among them, because a Lease always has a `spec`, so only the fields
+ * inside it are owned.
+ */
 const unowned = new RegExp(
   `^(apiVersion|kind|spec|metadata|metadata${separator}(name|namespace|creationTimestamp|selfLink|uid|clusterName|generation|resourceVersion))$`,
 );
 
-/** The managed fields to store when `object` replaces `old` (null for a create). `object` may contain its own list. */
+/**
+ * Computes the `managedFields` to store when `object` replaces `old`, which is null for a create. A `managedFields` list that the client
+ * sent in `object` takes precedence over the stored list.
+ */
 export function managedFieldsAfterWrite(
   old: JsonObject | null,
   object: JsonObject,
   writer: Writer,
 ): JsonObject[] {
   const entries = entriesFor(old, object);
-  // An update never turns tracking back on.
+  // Once an existing object has no managedFields, the API server does not resume field tracking on an update.
   if (entries.length === 0 && old !== null) return [];
   const updated = afterWrite(entries, old ?? {}, object, writer);
   return capped(updated).toSorted(inStoredOrder).map(encoded);
@@ -53,7 +59,7 @@ export function managedFieldsAfterWrite(
 
 function entriesFor(old: JsonObject | null, object: JsonObject): readonly ManagedFieldsEntry[] {
   const given = jsonValueAt(object, 'metadata', 'managedFields');
-  // `[]` and `[{}]` turn tracking off.
+  // A client turns field tracking off by sending `[]` or `[{}]` as `managedFields`.
   if (isDeepStrictEqual(given, []) || isDeepStrictEqual(given, [{}])) return [];
   const own = decoded(listAt(object, 'metadata', 'managedFields'));
   return own.length > 0 ? own : decoded(listAt(old, 'metadata', 'managedFields'));
@@ -82,8 +88,8 @@ function afterWrite(
 }
 
 /**
- * Flattens an object to values by path.
- * A nested object has the value `{}`, because a change of its fields is not a change of the object itself.
+ * Flattens an object to a map from field paths to values. A nested object maps to `{}`, because a change of its fields does not count as a
+ * change of the nested object itself.
  */
 function valuesByPath(object: JsonObject, prefix = '', values = new Map<string, unknown>()): typeof values {
   for (const [key, value] of Object.entries(object)) {
@@ -98,7 +104,8 @@ function valuesByPath(object: JsonObject, prefix = '', values = new Map<string, 
 function capped(entries: readonly ManagedFieldsEntry[]): readonly ManagedFieldsEntry[] {
   const updaters = entries.filter(({ operation }) => operation !== 'Apply').sort(inStoredOrder);
   const surplus = updaters.length - updateManagersMax;
-  // The merged entry counts towards the limit, so one more than the surplus is merged.
+  // The oldest managedFields entries are merged into one entry, which itself counts towards the limit. So one entry more than the surplus
+  // must be merged.
   const merged = updaters.slice(0, surplus + 1);
   const newest = merged.at(-1);
   if (surplus <= 0 || newest === undefined) return entries;
@@ -108,8 +115,8 @@ function capped(entries: readonly ManagedFieldsEntry[]): readonly ManagedFieldsE
 }
 
 /**
- * Decodes a `managedFields` list.
- * The last of several entries with the same identity wins, and an invalid list counts as empty.
+ * Decodes a `managedFields` list. Of several entries with the same manager, operation, API version and subresource, the last wins. An
+ * invalid list counts as empty.
  */
 function decoded(list: readonly unknown[]): readonly ManagedFieldsEntry[] {
   const entries = list.map((item): ManagedFieldsEntry => {
@@ -149,14 +156,21 @@ function identityOf({
   return JSON.stringify([manager, operation, operation === 'Apply' ? '' : apiVersion, subresource]);
 }
 
-/** SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/managedfields/internal/managedfields.go (sortEncodedManagedFields) */
+/**
+ * Sorts managedFields entries in the order in which the API server stores them.
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/managedfields/internal/managedfields.go
+ * (sortEncodedManagedFields)
+ */
 function inStoredOrder(a: ManagedFieldsEntry, b: ManagedFieldsEntry): number {
   const key = ({ operation, time, manager, apiVersion, subresource }: ManagedFieldsEntry): string =>
     [operation, time, manager, apiVersion, subresource].join(separator);
   return key(a) < key(b) ? -1 : 1;
 }
 
-/** Converts `{"f:spec":{"f:renewTime":{}}}` to paths. An element of a list keeps its key as it is. */
+/**
+ * Converts a `fieldsV1` tree such as `{"f:spec":{"f:renewTime":{}}}` to field paths. The prefix `f:` is dropped; the keys of list items
+ * stay unchanged.
+ */
 function pathsIn(fields: unknown, path: readonly string[]): readonly string[] {
   if (!isObject(fields)) return [];
   return Object.entries(fields).flatMap(([key, inner]) => {
@@ -176,7 +190,7 @@ function fieldsV1(fields: readonly string[]): JsonObject {
   for (const path of paths) {
     let branch = root;
     for (const key of path.split(separator)) branch = branch[/^[kvi]:/.test(key) ? key : `f:${key}`] ??= {};
-    // `.` marks an object that is owned in addition to some of its fields.
+    // In `fieldsV1`, the key `.` says that the manager owns an object itself, in addition to some of its fields.
     if (paths.some((other) => other.startsWith(path + separator))) branch['.'] = {};
   }
   return root;

@@ -8,7 +8,7 @@ import type { LockKind } from '../../../core/lock.ts';
 import { isObject, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { filterFields } from './json.ts';
 
-/** A rejection by the API server or by a webhook. */
+/** The error for a request that the simulated API server or a webhook rejects, with the HTTP status. */
 export class ApiRejection extends Error {
   override readonly name = 'ApiRejection';
   readonly status: number;
@@ -22,7 +22,10 @@ export class ApiRejection extends Error {
 const integer = (min: number): z.ZodType =>
   z.int32('must be a whole number').min(min, `must be at least ${min}`).optional();
 
-/** SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/micro_time.go (RFC3339Micro: six digits) */
+/**
+ * SOURCE: the times in a Lease must have exactly six fractional digits,
+ * https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/micro_time.go (RFC3339Micro)
+ */
 const time = z.iso
   .datetime({ offset: true, precision: 6, error: 'must be a time such as 2026-01-02T03:04:05.000000Z' })
   .transform(inUtc)
@@ -41,7 +44,11 @@ const leaseSpec = z.object({
 
 const contents = { ConfigMap: ['data', 'binaryData', 'immutable'], Endpoints: ['subsets'] };
 
-/** The object as it would be stored. @throws ApiRejection if it is invalid */
+/**
+ * Decodes a lock object as the API server would store it, without unknown fields and empty values.
+ *
+ * @throws ApiRejection if the object is invalid
+ */
 export function decodeLikeApiServer(kind: LockKind, object: JsonObject): JsonObject {
   const { apiVersion, kind: ownKind, metadata, spec = {} } = object;
   if (ownKind !== kind)
@@ -62,7 +69,8 @@ function typedMetadata(metadata: unknown): JsonObject {
     if (values.some((value) => value !== null && typeof value !== 'string'))
       throw new ApiRejection(400, `metadata.${field}: every value must be a string`);
   }
-  // An empty `managedFields` is kept, because it means something else than an absent one.
+  // Drop empty metadata fields, except `managedFields`: an empty list turns field tracking off, whereas an absent list keeps the stored
+  // one.
   return filterFields(metadata, (key, value) => key === 'managedFields' || !isEmpty(value));
 }
 
@@ -75,7 +83,10 @@ function typedSpec(spec: unknown): JsonObject {
   throw new ApiRejection(status, `spec.${issue?.path.join('.') ?? ''}: ${issue?.message ?? ''}`);
 }
 
-/** Converts a time to UTC. Go's zero time is stored as an explicit null, until the next write drops it. */
+/**
+ * Converts a Lease's MicroTime to UTC. Go's zero time becomes null, which the API server stores explicitly until the next write drops the
+ * field.
+ */
 function inUtc(given: string): string | null {
   if (given.startsWith('0001-01-01T00:00:00')) return null;
   if (given.endsWith('Z')) return given;

@@ -8,7 +8,7 @@ import { selectorMatches, type Labels } from '../../../policy/selector.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import { jsonToCelVariables, meetsMatchConditions } from './expressions.ts';
 
-/** The webhooks that lockwarden would register for the policies of `store`. `ownNamespace` is lockwarden's. */
+/** The webhooks that lockwarden would register for the policies in `store`, if it ran in the namespace `ownNamespace`. */
 export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): readonly Webhook[] {
   return desiredConfiguration({
     address: { kind: 'service', namespace: ownNamespace, name: 'lockwarden', port: 443, path: '/validate' },
@@ -23,13 +23,20 @@ export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): r
   }).webhooks;
 }
 
-/** The `request` of an AdmissionReview. Only match conditions read its other fields. */
+/**
+ * The `request` of an AdmissionReview in an offline test. Only the fields that webhook rules match on are typed; CEL match conditions read
+ * the other fields.
+ */
 export type SimulatedAdmissionRequest = JsonObject & {
   readonly operation: string;
   readonly resource: JsonObject & { readonly group: string; readonly resource: string };
 };
 
-/** The webhooks whose rules, selectors and match conditions fit a request. @param labels those of the request's namespace */
+/**
+ * The webhooks whose rules, namespace selector and match conditions all match an admission request.
+ *
+ * @param labels the labels of the request's namespace
+ */
 export function matchingWebhooks(
   webhooks: readonly Webhook[],
   review: SimulatedAdmissionRequest,

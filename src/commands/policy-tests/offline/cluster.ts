@@ -1,6 +1,6 @@
 /**
- * The offline cluster of one test: a virtual clock, a model of the API server, and lockwarden replicas. The replicas run the real
- * webhook code, from parsing a review to building the response.
+ * The simulated cluster on which one policy test runs offline: a virtual clock, a simulated API server, and lockwarden replicas. The
+ * replicas run the real webhook code, from parsing the AdmissionReview to building the response.
  */
 import { formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
 import { isAdmissionPolicy } from '../../../enforcement/cel/admission-paths.ts';
@@ -30,15 +30,21 @@ import type { Suite } from '../suite.ts';
 import type { Actor, UserOrServiceAccount } from '../test-case.ts';
 import { podStatusAfterCrash, earlyReleaseAfterCrash, type ScheduledEarlyRelease } from './early-release.ts';
 
-/** The timing and routing of one run of a test. The result must not depend on them. */
+/**
+ * The clock phase, request latencies and number of replicas for one offline run of a test. A sound test has the same result in every
+ * variation.
+ */
 export interface TimingVariation {
-  /** The offset of the start time from a whole second. */
+  /**
+   * How many milliseconds after a whole second the simulated test starts. The offset matters because managedFields timestamps are rounded
+   * down to seconds.
+   */
   readonly phaseMs: number;
-  /** The latencies of successive requests. The list repeats. */
+  /** The simulated latencies of the test's successive requests. After the last value, the list starts again. */
   readonly delaysMs: readonly number[];
   /**
-   * Uses two replicas, and sends each write to the one that did not allow the previous write. That replica knows the
-   * time of the last renewal only from `managedFields`, which has whole seconds. Default: one replica.
+   * Whether to simulate two replicas, and send each write to the replica that did not allow the previous write. That replica knows the time
+   * of the last renewal only from `managedFields`, which has whole seconds. Default: one replica.
    */
   readonly isSplit?: boolean;
 }
@@ -48,9 +54,12 @@ interface Replica {
   readonly review: ReturnType<typeof createAdmissionRequestHandler>;
 }
 
-/** LIMIT: an arbitrary whole second, fixed so that times in messages and objects are reproducible. */
+/**
+ * LIMIT: the virtual clock starts at this arbitrary whole second, which is fixed so that the times in messages and objects are
+ * reproducible.
+ */
 const epochMs = Date.parse('2026-01-01T00:00:00Z');
-/** LIMIT: replicas get a sample of the clock as often as a real replica asks the API server for its time. */
+/** LIMIT: simulated replicas are told the API server's time at this interval, which is how often a real replica asks for it. */
 const sampleIntervalMs = 10_000;
 const releaser = { username: 'system:serviceaccount:lockwarden-system:lockwarden', groups: [], extra: {} };
 
@@ -65,11 +74,17 @@ export class OfflineCluster implements TestCluster {
   #nowMs: number;
   #nextSampleMs: number;
   #requests = 0;
-  /** Whether the watch currently tracks the object as a lock. */
+  /**
+   * Whether the simulated watch last showed the object as a lock. If so, replicas also get the event in which the object stops being a
+   * lock.
+   */
   #isWatched = false;
-  /** The pending early release after a leader's crash. */
+  /**
+   * The write with which lockwarden will release the lock of a crashed leader before its lease expires; null if no such release is
+   * scheduled.
+   */
   #release: ScheduledEarlyRelease | null = null;
-  /** The pods of the leaders that have crashed, by uid. */
+  /** The simulated status of each pod that crashed while it held the lock, by pod uid. */
   readonly #crashed = new Map<string, PodProcessStatus>();
   #rhythm: RecentRenewalIntervals | null = null;
 
@@ -106,7 +121,8 @@ export class OfflineCluster implements TestCluster {
       const { atMs, patch } = this.#release;
       this.#release = null;
       this.#advanceTo(atMs);
-      // The early release fails with a conflict if the lock was written since the crash.
+      // lockwarden's release of the crashed leader's lock is conditional on the resourceVersion, so it fails with a conflict if the lock
+      // was written since the crash.
       const caller = { userInfo: releaser, fieldManager: 'lockwarden' };
       await this.#apiServer.handle({ method: 'PATCH', body: patch }, caller);
     }
@@ -141,7 +157,10 @@ export class OfflineCluster implements TestCluster {
     return this.#apiServer.handle(request, { userInfo: userInfoOf(as), fieldManager });
   }
 
-  /** Evaluates the fence's admission policy against the current lock and the stamps of the protected object. */
+  /**
+   * Simulates an actor's write to an object that a fence protects, by evaluating the fence's admission policy against the current lock.
+   * Null if the suite has no fence for the lock.
+   */
   writeProtected(actor: Actor): WriteResponse | null {
     const { namespace, name } = this.#lock;
     const fence = this.#suite.fences.find((each) => each.lock === name && each.namespace === namespace);
@@ -161,7 +180,10 @@ export class OfflineCluster implements TestCluster {
     return { status: 403, message: rejection };
   }
 
-  /** Advances the clock, and gives the replicas the samples of it that they would have taken meanwhile. */
+  /**
+   * Advances the virtual clock to `ms`, and gives the replicas the periodic readings of the API server's time that they would have taken
+   * meanwhile.
+   */
   #advanceTo(ms: number): void {
     this.#nowMs = ms;
     for (; this.#nextSampleMs <= ms; this.#nextSampleMs += sampleIntervalMs) {
@@ -183,7 +205,7 @@ export class OfflineCluster implements TestCluster {
       memories,
       monotonicNow: () => this.#monotonicMs(),
       settingsFor: (lock) => store.effectiveFor(lock)?.settings ?? null,
-      // The pods of a test exist for its whole duration.
+      // In an offline test, a holder's pod is never deleted: it counts as running unless a test step has crashed it.
       processOf: ({ pod, tenancy }) => {
         const report = this.#crashed.get(pod.uid);
         return resolvedProcessLookup(
@@ -211,7 +233,7 @@ export class OfflineCluster implements TestCluster {
     return responses;
   }
 
-  /** Delivers a watch event to all replicas without delay. */
+  /** Delivers a watch event of the lock to all simulated replicas, without delay. */
   #watch(type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject): void {
     const { kind } = this.#lock;
     const isLock = mayBeLock(kind, object);
@@ -233,11 +255,15 @@ function podUidOf(as: UserOrServiceAccount): string {
   return as.kind === 'account' && as.pod !== null ? `${as.namespace}/${as.pod}` : '';
 }
 
-/** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/service-accounts-admin/#bound-service-account-tokens */
+/**
+ * The `userInfo` that the API server would put into an admission request of a test's user or ServiceAccount.
+ * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/service-accounts-admin/#bound-service-account-tokens
+ */
 function userInfoOf(as: UserOrServiceAccount): JsonObject {
   const username = as.kind === 'user' ? as.name : `system:serviceaccount:${as.namespace}:${as.name}`;
   const groups = new Set(as.kind === 'user' ? as.groups : []);
-  // The API server also adds a ServiceAccount's groups if a client impersonates one without naming groups.
+  // Give a user named `system:serviceaccount:...` the groups of that ServiceAccount, as the API server does when a client impersonates a
+  // ServiceAccount without naming groups.
   const namespace = /^system:serviceaccount:([^:]+):[^:]+$/.exec(username)?.[1];
   if (namespace !== undefined && groups.size === 0)
     groups.add('system:serviceaccounts').add(`system:serviceaccounts:${namespace}`);

@@ -1,4 +1,7 @@
-/** Computes when lockwarden releases the lock of a crashed leader, and with which patch. Pure. */
+/**
+ * Computes, for offline policy tests, when lockwarden would release the lock of a crashed leader before its lease expires, and with which
+ * patch. These functions do no I/O.
+ */
 import type { PodRef } from '../../../core/facts.ts';
 import type { LockKind, LockState } from '../../../core/lock.ts';
 import {
@@ -18,24 +21,30 @@ export interface ScheduledEarlyRelease {
   readonly patch: JsonObject;
 }
 
-/** A crash of the holder's process at `nowMs`. */
+/**
+ * The circumstances of a simulated crash of the lock's holder: its pod, the policy for dead holders, its past renewals, and the time of the
+ * crash.
+ */
 interface Crash {
   readonly kind: LockKind;
   readonly pod: PodRef;
   readonly deadHolder: DeadHolderSettings;
-  /** The holder's renewals so far, by the API server's clock. */
+  /** The timing of the holder's renewals before the crash, by the API server's clock. */
   readonly rhythm: RecentRenewalIntervals;
-  /** The API server's time, and how far the clock of the holder's node is ahead. */
+  /**
+   * `nowMs` is the time of the crash by the API server's clock. `clockMs` is how far the clock of the holder's node is ahead of the API
+   * server's.
+   */
   readonly nowMs: number;
   readonly clockMs: number;
 }
 
-/** LIMIT: a kubelet reports the end of a container after one second (median of 69 crashes). */
+/** LIMIT: the simulated kubelet reports a container's exit after this delay, which was the median of 69 measured crashes. */
 const kubeletMs = 1_000;
 
 /**
- * The early release that follows a crash; null if the lease expires instead.
- * Assumes that the kubelet restarts the container, as it does after a crash.
+ * The time and patch with which lockwarden would release a crashed holder's lock; null if lockwarden would let the lease expire instead.
+ * Assumes that the kubelet restarts the crashed container.
  */
 export function earlyReleaseAfterCrash(state: LockState, crash: Crash): ScheduledEarlyRelease | null {
   const { kind, pod, deadHolder, rhythm, nowMs, clockMs } = crash;
@@ -59,7 +68,7 @@ export function earlyReleaseAfterCrash(state: LockState, crash: Crash): Schedule
   }
 }
 
-/** The kubelet's report about a pod whose container has crashed. */
+/** The pod status that lockwarden would see after the pod's container has crashed at the time `endedAt`. */
 export function podStatusAfterCrash(
   { name, uid }: PodRef,
   container: string,

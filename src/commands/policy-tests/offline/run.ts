@@ -1,6 +1,6 @@
 /**
- * Runs tests offline, with the extremes of request delay and stamp rounding. If the result depends on them, the test would be
- * flaky on a real cluster, so it fails.
+ * Runs policy tests without a cluster. Each test runs with the best and worst cases of request latency and of the API server's rounding of
+ * timestamps to seconds. A test whose result differs between these cases fails, because it would be flaky on a real cluster.
  */
 import type { Clock } from '../../../runtime/clock.ts';
 import { describeVerdict } from '../outcome.ts';
@@ -10,24 +10,27 @@ import type { Suite } from '../suite.ts';
 import type { Test } from '../test-case.ts';
 import { OfflineCluster, type TimingVariation } from './cluster.ts';
 
-/** LIMIT: the latency of a request on a busy cluster, including retries. */
+/** LIMIT: offline tests simulate request latencies up to this value, which is the latency on a busy cluster, including retries. */
 const latencyMs = 250;
-/** LIMIT: a shortened test must give the same result with delays up to this. */
+/**
+ * LIMIT: a test may run faster than real time only if it still passes when requests are delayed by this much. A real cluster with longer
+ * delays counts as too slow.
+ */
 export const toleratedRequestDelayMs = 500;
 const scaleStep = 1.25;
 
-/** No delays: the timing that the reader of a test has in mind. */
+/** The timing variation without request latency, in which each step happens exactly when the test file says. */
 const punctual: TimingVariation = { phaseMs: 500, delaysMs: [0] };
 
 /**
- * The two extreme timings start just before a whole second, and delay every other request into the next second.
- * That makes a renewal look as old, or as young, as the whole seconds in `managedFields` allow.
- * Decisions are monotonic in that age, so a result that holds at both extremes also holds between them.
+ * The two extreme timing variations start just before a whole second, and delay every other request into the next second. managedFields
+ * timestamps have whole seconds, so a renewal then looks as old, or as young, as it possibly can. lockwarden's decisions are monotonic in
+ * that age, so a result that holds at both extremes also holds between them.
  */
 const oddDelayed: TimingVariation = { phaseMs: 990, delaysMs: [0, latencyMs] };
 const evenDelayed: TimingVariation = { phaseMs: 990, delaysMs: [latencyMs, 0] };
 
-/** The times of scaled tests are not whole seconds, so they need more variations. */
+/** The steps of a sped-up test do not fall on whole seconds, so such a test is simulated with more start offsets and latency patterns. */
 const scaledPhasesMs = [0, 200, 400, 600, 800, 990];
 const scaledDelaysMs = [
   [toleratedRequestDelayMs, 0],
@@ -46,7 +49,10 @@ export async function runSuiteOffline(suite: Suite, clock: Pick<Clock, 'monotoni
   return { ...suite, tests };
 }
 
-/** Plays a test with both extreme timings. If one fails, the run without delays is reported. */
+/**
+ * Runs a test offline with both extreme timing variations. If either run fails, runs the test again without latency and reports that run,
+ * which is easier to understand. A test that passes only without latency fails as flaky.
+ */
 async function playExtremes(test: Test, suite: Suite): Promise<ExecutedTestSteps> {
   const first = await playOnce(test, suite, oddDelayed);
   const worst = hasTestPassed(first) ? await playOnce(test, suite, evenDelayed) : first;
@@ -63,8 +69,8 @@ async function playExtremes(test: Test, suite: Suite): Promise<ExecutedTestSteps
 }
 
 /**
- * The smallest time scale, from `minimum` up, at which the test passes despite delays; 1 if there is none. The timing of lockwarden and
- * the API server does not scale, so a test cannot be shortened at will.
+ * The smallest factor, from `minimum` up to 1, by which a test's times can be multiplied so that it still passes offline despite request
+ * delays. A test cannot be sped up at will, because the timing of lockwarden and the API server does not scale.
  */
 export async function smallestPassingTimeScale(test: Test, suite: Suite, minimum: number): Promise<number> {
   for (let scale = minimum; scale < 1; scale *= scaleStep)

@@ -1,6 +1,6 @@
 /**
- * Results as JUnit XML, which CI systems show.
- * SOURCE: https://github.com/testmoapp/junitxml
+ * Formats the results of policy tests as JUnit XML, which CI systems display.
+ * SOURCE: the format is described at https://github.com/testmoapp/junitxml
  */
 import { describeVerdict } from '../outcome.ts';
 import { countPassedAndFailedTests, type SuiteResult, type TestResult } from '../result.ts';
@@ -25,7 +25,8 @@ function* suiteLines(suite: SuiteResult): Generator<string> {
     yield `    <testcase${attributes(values)}${passed ? '/' : ''}>`;
     if (passed) continue;
     const [message = '', ...details] = failureOf(result, file);
-    // Only the last detail starts a new line, because the others may begin with user text that a CI system would obey.
+    // Only the last failure detail, the file position, starts a real new line. The other details may begin with text from the test file,
+    // which a CI system could execute as a log command at the start of a line.
     const lines = [details.slice(0, -1).join('\n'), ...details.slice(-1)].filter((line) => line !== '');
     yield `      <failure${attributes({ message })}>${lines.map(escaped).join('\n')}</failure>`;
     yield '    </testcase>';
@@ -34,7 +35,7 @@ function* suiteLines(suite: SuiteResult): Generator<string> {
 }
 
 function* failureOf({ why, cause, steps, test }: TestResult, file: string): Generator<string> {
-  // The cause is omitted for a test that could not be played, because its `why` is the same text.
+  // If no step of the test ran, omit the cluster-side cause of the failure, because `why` repeats the same text below.
   if (cause !== undefined && steps.length > 0) yield cause;
   const step = steps.find(({ passed }) => !passed);
   if (step !== undefined) {
@@ -60,9 +61,9 @@ function attributes(values: Readonly<Record<string, string | number>>): string {
 const entities: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
 
 /**
- * Escapes text for XML, which forbids most control characters even if they are escaped.
- * The others become references, so that no text starts a line, where a CI system looks for commands.
- * Some systems also obey `##[` in the middle of a line.
+ * Escapes text for XML. Control characters that XML forbids are replaced. Line breaks and other control characters become character
+ * references, because CI systems execute log commands found at the start of a line. `##` is escaped too, because some CI systems obey `##[`
+ * anywhere in a line.
  */
 function escaped(text: string): string {
   return text

@@ -1,6 +1,6 @@
 /**
- * One candidate of the demo, as a process of its own, so that it can be killed and frozen. It runs lockwarden's elector, and has the
- * flags, the output and the exit codes that `DemoElector` in elector.ts expects.
+ * The program of one leader-election candidate in the demo. Each candidate is a separate process, so that the demo can kill and freeze it.
+ * The program runs lockwarden's elector library, with the flags, output and exit codes that `CandidateProcess` in elector.ts expects.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -17,7 +17,7 @@ import type { CandidateOutputEvent } from './elector.ts';
 
 type Report = (event: CandidateOutputEvent['event'], details?: Partial<CandidateOutputEvent>) => void;
 
-/** LIMIT: the leader writes a number this often, which looks busy and is cheap for a small machine. */
+/** LIMIT: the demo's leader increments a counter in a ConfigMap at this interval, which looks busy and is cheap for a small machine. */
 const numberPeriodMs = 250;
 
 const text = { type: 'string', default: '' } as const;
@@ -33,7 +33,9 @@ const flags = {
   'release-on-cancel': text,
 };
 
-/** Resolves to the exit code: 0 after SIGTERM, and 1 if it has lost the lock. */
+/**
+ * Runs one election candidate of the demo. Resolves to the process's exit code: 0 after SIGTERM, and 1 if the candidate has lost the lock.
+ */
 export async function runCandidate(args: readonly string[]): Promise<number> {
   const { values } = parseArgs({ args, options: flags });
   const { namespace, name, identity } = values;
@@ -65,7 +67,7 @@ export async function runCandidate(args: readonly string[]): Promise<number> {
 
 interface Work {
   readonly client: KubeClient;
-  /** The ConfigMap that keeps the last number. */
+  /** The ConfigMap with the counter that the demo's leader increments. */
   readonly numbers: ObjectApiLocation<ConfigMap>;
   readonly identity: string;
   readonly signal: AbortSignal;
@@ -73,16 +75,16 @@ interface Work {
 }
 
 /**
- * The work of a leader. It is careless on purpose, so that the fence has something to reject: it never calls `term.guard()`, and like
- * many controllers it writes once more when it is told to stop.
+ * The work of the demo's leader: increments a counter in a ConfigMap until leadership ends. The code is careless on purpose, so that the
+ * fence has a write to reject. It never checks that it still leads, and like many controllers it writes once more after it is told to stop.
  */
 async function handOutNumbers({ client, numbers, identity, signal, report }: Work): Promise<void> {
   let last: number | undefined;
   const handOut = async (): Promise<void> => {
     try {
       last ??= Number((await getOrThrow(client, numbers)).data?.['last'] ?? 0);
-      // The writer's identity makes each write a change.
-      // The API server accepts a write that changes nothing from anybody, despite a fence.
+      // Include the writer's identity, so that a former leader's write always changes the ConfigMap. The API server accepts a no-op write
+      // from anybody, even if a fence protects the object.
       const body = { data: { last: String(last + 1), by: identity } };
       await patch(client, numbers, body);
       last += 1;

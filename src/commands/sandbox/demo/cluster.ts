@@ -1,6 +1,6 @@
 /**
- * The Kubernetes objects of the demo. Its pods never run. They exist so that the API server authenticates the name of the pod that
- * writes.
+ * Creates the Kubernetes objects of the demo. The demo's pods never run: they exist so that tokens can be bound to them, which lets the API
+ * server tell lockwarden which pod sent a write.
  */
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -20,21 +20,24 @@ import { formatKubeconfig } from '../kubeconfig.ts';
 
 export const lockwardenNamespace = 'lockwarden-system';
 export const namespace = 'demo';
-/** The name of the candidates' Lease, ServiceAccount and fence. */
+/** The name of the Lease that the demo's candidates compete for. Their ServiceAccount and their fence have the same name. */
 export const lockName = 'orders';
-/** The name of the rogue client's pod and ServiceAccount. */
+/** The name of the pod and ServiceAccount of the demo's rogue client, which tries to steal the lock. */
 export const rogueClientName = 'rogue';
-/** The ConfigMap that the leader writes. */
+/** The name of the ConfigMap in which the demo's leader increments a counter. */
 export const leaderCounterConfigMapName = 'numbers';
 
-/** LIMIT: the longest wait for a policy. It is in force after a second or two, but a busy machine takes longer. */
+/** LIMIT: the demo waits at most this long for a new policy to take effect. That takes a second or two, or longer on a busy machine. */
 const policyTimeoutMs = 30_000;
 
-/** Creates the demo's namespace, the accounts, and the leader's ConfigMap with a fence against the other candidates. */
+/**
+ * Creates the demo's namespace, its ServiceAccounts, the ConfigMap that the leader writes, and a fence that rejects ConfigMap writes by
+ * candidates that do not hold the lock.
+ */
 export async function createDemoObjects(admin: KubeClient): Promise<void> {
   await create(admin, namespaces, { metadata: { name: namespace } });
 
-  // Like many real controllers, both accounts may write all Leases of their namespace.
+  // Like many real controllers, the rogue client and the candidates have RBAC permission to write all Leases in their namespace.
   const leases = { apiGroups: ['coordination.k8s.io'], resources: ['leases'] };
   await createAccount(admin, rogueClientName, [
     { ...leases, verbs: ['get', 'create', 'update', 'patch', 'delete'] },
@@ -57,7 +60,10 @@ export async function createDemoObjects(admin: KubeClient): Promise<void> {
   for (const object of fencePolicyAndBindings(fence)) await createObjectFromManifest(admin, object);
 }
 
-/** Creates an object of any kind. The name of its resource is derived from the kind, which holds for all kinds of the demo. */
+/**
+ * Creates a Kubernetes object of any kind. The resource name is guessed as the lower-case plural of the kind, which is correct for all
+ * kinds in the demo.
+ */
 export async function createObjectFromManifest(
   admin: KubeClient,
   object: KubeObject & JsonObject,
@@ -87,7 +93,10 @@ export async function createPodWithKubeconfig(
   return { identity: name, kubeconfig: await writePodKubeconfig(plane, admin, { pod, account, signal }) };
 }
 
-/** Writes a kubeconfig with the pod's token into the control plane's folder. Resolves to its path once the API server accepts the token. */
+/**
+ * Writes a kubeconfig with a ServiceAccount token bound to `pod` into the control plane's folder. Resolves to the file's path once the API
+ * server accepts the token.
+ */
 export async function writePodKubeconfig(
   { kubeconfig: adminKubeconfig, server, authority }: ControlPlane,
   admin: KubeClient,
@@ -124,7 +133,7 @@ export function reportPodEnded(admin: KubeClient, pod: string): Promise<void> {
   return reportStatus(admin, pod, candidatePlace, 'Failed', { terminated });
 }
 
-/** Writes a pod's status, as the kubelet of its node would. */
+/** Writes the status of a demo pod, as a kubelet would. The embedded control plane runs no containers, so nothing else sets the status. */
 async function reportStatus(
   admin: KubeClient,
   pod: string,
@@ -139,7 +148,10 @@ async function reportStatus(
   await patch(admin, target, { status: { phase, conditions, containerStatuses: [container] } });
 }
 
-/** Creates a policy that releases locks as soon as their leader is known to be dead. Resolves once it is in force. */
+/**
+ * Creates a LockPolicy under which lockwarden releases the demo's lock as soon as its holder is known to be dead. Resolves once lockwarden
+ * has written the policy's Ready condition.
+ */
 export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal): Promise<void> {
   const { kind } = lockPolicyKindDefinition;
   const policies = { ...policyResources[kind], namespace };

@@ -1,4 +1,4 @@
-/** lockwarden's own log during the demo. It goes to a file, so that it does not bury the narration. */
+/** Sends lockwarden's own log to a file during the demo, so that log lines do not bury the demo's explanations in the terminal. */
 import { closeSync, openSync } from 'node:fs';
 import { textAt } from '../../../core/locks/json.ts';
 import { printable } from '../../../text/print/text.ts';
@@ -10,7 +10,10 @@ import {
 } from '../../../reports/records/logger.ts';
 import { writeRejectedLogMessage } from '../../../reports/records/record.ts';
 
-/** Writes the JSON lines of a replica to `file`, and prints warnings and errors as one sentence each. */
+/**
+ * The logger of the demo's lockwarden replica. Writes every log line to `file` as JSON, and also prints each warning and error to the
+ * terminal as one sentence.
+ */
 export class DemoLog {
   readonly file: string;
   readonly log = Object.fromEntries(
@@ -29,7 +32,10 @@ export class DemoLog {
     this.#print = print;
   }
 
-  /** Rejections are not printed until this is called, because the narration quotes them. */
+  /**
+   * Starts printing the log lines about rejected writes to the terminal. They are hidden at first, because the scripted part of the demo
+   * quotes the rejections itself.
+   */
   showRejections(): void {
     this.#showsRejections = true;
   }
@@ -50,8 +56,8 @@ export class DemoLog {
   }
 
   /**
-   * Replaces the warnings about missing permissions.
-   * Every watch logs one once the roles are deleted, with advice that is wrong during an uninstallation.
+   * Prints one short notice in place of lockwarden's warnings about missing RBAC permissions. When the user uninstalls lockwarden, every
+   * watch logs such a warning, with the misleading advice to grant the permission.
    */
   #printLackOfPermission(): void {
     if (this.#hasLackedPermission) return;

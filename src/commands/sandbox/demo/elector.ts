@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import { Subprocess } from '../subprocess.ts';
 
-/** One line of the candidate's output. `at` is RFC 3339 with nanoseconds, by the candidate's clock. */
+/** One JSON line that a candidate process prints about its election. `at` is an RFC 3339 time by the candidate's own clock. */
 export interface CandidateOutputEvent {
   readonly event: 'started' | 'started-leading' | 'stopped-leading' | 'new-leader' | 'number' | 'error';
   readonly at: string;
@@ -9,43 +9,49 @@ export interface CandidateOutputEvent {
   readonly leader?: string;
   readonly message?: string;
   readonly error?: string;
-  /** The number that the leader has handed out. */
+  /** For the event `number`: the counter value that the leader has just written to its ConfigMap. */
   readonly number?: number;
 }
 
-/** Durations are in milliseconds, but client-go records only whole seconds. */
+/** The options for starting a candidate process. Durations are in milliseconds, but a Lease stores its duration in whole seconds. */
 export interface CandidateProcessOptions {
-  /** Path of the program. */
+  /** The path of the candidate's executable. */
   readonly binary: string;
-  /** The program's arguments before the flags. */
+  /** Arguments for the candidate's executable that come before the election flags, such as a script and a subcommand. */
   readonly command?: readonly string[];
   readonly kubeconfig: string;
   readonly namespace: string;
-  /** Name of the Lease. */
+  /** The name of the Lease that the candidate competes for. */
   readonly name: string;
   readonly identity: string;
-  /** Default: 3 s, with a renew deadline of 2 s and a retry period of 250 ms. */
+  /** The candidate's lease duration. Default: 3 s, with a renew deadline of 2 s and a retry period of 250 ms. */
   readonly leaseDurationMs?: number;
   readonly renewDeadlineMs?: number;
   readonly retryPeriodMs?: number;
-  /** Default: false, as in client-go. */
+  /** Whether the candidate releases the Lease when it is stopped, like client-go's `ReleaseOnCancel`. Default: false. */
   readonly releaseOnCancel?: boolean;
-  /** Simulates a bug that lockwarden should reject: treats every lease as this long, whatever its holder wrote. Whole seconds. */
+  /**
+   * Makes the client-go test candidate simulate a bug that lockwarden should reject: it treats every lease as only this long, whatever
+   * duration the holder wrote. Must be whole seconds.
+   */
   readonly impatienceMs?: number;
-  /** The ConfigMap in which the leader keeps the last number that it has handed out. */
+  /** The name of the ConfigMap in which the candidate increments a counter while it leads. */
   readonly numbers?: string;
 }
 
-/** LIMIT: the wait for an event is several times the longest lease duration in the demo and the tests. */
+/**
+ * LIMIT: a wait for an event in a candidate's output fails after this time, which is several times the longest lease duration in the demo
+ * and the tests.
+ */
 const eventTimeoutMs = 30_000;
 
 /**
- * A candidate of a leader election: the demo's (candidate.ts), or client-go's (test/programs/client-go/elector). It exits with 0 if it is
- * stopped, and with 1 if it loses the lock.
+ * A child process that takes part in a leader election: the demo's candidate (candidate.ts), or a client-go program
+ * (test/programs/client-go/elector). The process exits with 0 if it is stopped, and with 1 if it loses the lock.
  */
 export class CandidateProcess extends Subprocess {
   readonly identity: string;
-  /** All events so far. */
+  /** All election events that the candidate process has printed so far, oldest first. */
   readonly events: CandidateOutputEvent[] = [];
   readonly #lines = createInterface({ input: this.child.stdout });
 
@@ -55,7 +61,10 @@ export class CandidateProcess extends Subprocess {
     this.#lines.on('line', (line) => this.events.push(JSON.parse(line) as CandidateOutputEvent));
   }
 
-  /** Resolves to the first past or future event of this kind that matches. Rejects after 30 s, or if the process ends. */
+  /**
+   * Resolves to the candidate's first event, past or future, that has this `kind` and satisfies `matches`. Rejects after 30 s, or if the
+   * candidate process exits.
+   */
   until(
     kind: CandidateOutputEvent['event'],
     matches: (event: CandidateOutputEvent) => boolean = () => true,
@@ -81,12 +90,15 @@ export class CandidateProcess extends Subprocess {
     });
   }
 
-  /** Resolves once the candidate reports `leader` as the leader. */
+  /** Resolves once the candidate process reports that it has seen the identity `leader` become the leader. */
   untilFollowing(leader: string): Promise<CandidateOutputEvent> {
     return this.until('new-leader', (event) => event.leader === leader);
   }
 
-  /** Resolves to the API server's error once a fence rejects one of the candidate's writes. The first `skipped` events do not count. */
+  /**
+   * Waits until a fence rejects one of the candidate's writes, and resolves to the API server's error message. The candidate's first
+   * `skipped` events are ignored.
+   */
   async untilRejected(skipped = 0): Promise<string> {
     const isRejection = (event: CandidateOutputEvent): boolean =>
       event.error?.includes('NotTheHolder') === true && this.events.indexOf(event) >= skipped;

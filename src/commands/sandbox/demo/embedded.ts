@@ -22,31 +22,38 @@ import { runLockwardenReplica } from './replica.ts';
 import { demoElectionDurations, Scenario } from './scenario.ts';
 
 export interface DemoOptions {
-  /** Prints one line of the demo's narration. */
+  /** Prints one line of the text that explains the demo's steps to the user. */
   readonly print: (line: string) => void;
   /** Shows the progress of downloads, builds and startup. */
   readonly progress: ProgressPrinter;
-  /** Prints one warning or error of lockwarden's own log. */
+  /** Prints one warning or error from lockwarden's own log to the terminal. */
   readonly warn: (line: string) => void;
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** Runs after the demo, before the shutdown. Receives the paths of the administrator's kubeconfig and of lockwarden's log. */
+  /**
+   * Called after the scripted demo, while the control plane still runs; the shutdown waits for the returned promise. Receives the paths of
+   * the administrator's kubeconfig and of lockwarden's log.
+   */
   readonly afterwards: (kubeconfig: string, logFile: string, signal: AbortSignal) => Promise<void>;
 }
 
 const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
-/** LIMIT: users do not notice this pause before a candidate is restarted, even if it delays the shutdown. */
+/**
+ * LIMIT: the demo checks this often for candidate processes to restart. Users do not notice the delay, even where it also delays the
+ * shutdown.
+ */
 const restartPauseMs = 500;
 
 /**
- * Starts everything, runs the demo, and always shuts everything down again.
+ * Starts the embedded control plane, the candidates and lockwarden, runs the demo, and always stops all of them again.
  *
- * @throws LockwardenError if the demo is not installed, or the startup or a step fails; the reason of `signal` if it aborts
+ * @throws LockwardenError if the demo's files are not installed, or if the startup or a demo step fails; the abort reason if `signal`
+ * aborts
  */
 export async function runDemo(options: DemoOptions): Promise<void> {
   const binaries = await ensureBinaries(options).finally(options.progress.done);
-  // kubeadm sets this interval too.
-  // Without it, watches of resources that never change get no bookmarks, and are reported as silent.
+  // Make etcd send watch progress notifications every five seconds, as kubeadm does. Otherwise watches of resources that never change get
+  // no bookmarks, and lockwarden reports them as silent.
   const etcdEnv = { ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL: '5s' };
   const plane = await startControlPlane({ binaries, etcdEnv });
   const admin = cluster.clientFromKubeconfig(plane.kubeconfig);
@@ -61,7 +68,8 @@ export async function runDemo(options: DemoOptions): Promise<void> {
 }
 
 async function ensureBinaries({ progress, signal }: DemoOptions): Promise<ControlPlaneBinaries> {
-  // The container image lacks the demo's files: it has only what is needed to protect a cluster.
+  // The demo cannot run from lockwarden's container image, which leaves out the demo's files and has only what is needed to protect a
+  // cluster.
   if (!existsSync(goModuleFolder('kube-apiserver'))) {
     const advice = 'install the npm package or use a checkout, or name a cluster with --kubeconfig';
     throw new LockwardenError('ToolMissing', `the embedded control plane is not part of an image: ${advice}`);
@@ -71,18 +79,24 @@ async function ensureBinaries({ progress, signal }: DemoOptions): Promise<Contro
   return binaries;
 }
 
-/** The command that runs this program. A single executable has its script built in. */
+/**
+ * The command line that starts another lockwarden process: Node and the script, or only the executable if lockwarden is packaged as a
+ * single executable.
+ */
 export function lockwardenCommandLine(): readonly [string, ...string[]] {
   return isSea() ? [process.execPath] : [process.execPath, packageFilePath('bin/lockwarden.js')];
 }
 
-/** The command that runs lockwarden itself as a candidate of the demo (see main.ts). */
+/** The command line that starts a candidate process of the demo: lockwarden itself with the subcommand `demo-candidate` (see main.ts). */
 function candidateProgram(): Pick<CandidateProcessOptions, 'binary' | 'command'> {
   const [binary, ...script] = lockwardenCommandLine();
   return { binary, command: [...script, 'demo-candidate'] };
 }
 
-/** Runs `work` beside `tasks`, and then ends them. A task that fails aborts `stopping` early, with its error. */
+/**
+ * Runs `work` while the background `tasks` run, then stops the tasks by aborting `stopping`, and waits for them. If a task fails earlier,
+ * `stopping` is aborted with the task's error.
+ */
 async function beside(
   tasks: readonly ((signal: AbortSignal) => Promise<void>)[],
   stopping: AbortController,
@@ -99,9 +113,9 @@ async function beside(
 }
 
 /**
- * Restarts candidates that exit after losing the lock, until `signal` aborts. No kubelet would, and the demo leaves
- * only one candidate, so the next loss would leave none. It replaces entries of `electors`, which has the order of
- * `candidates`. A pod that has ended or is deleted is not restarted.
+ * Restarts candidate processes that exit after losing the lock, as a kubelet would, until `signal` aborts. The scripted demo leaves only
+ * one candidate running, so without restarts the next loss would leave none. A candidate whose pod has ended or is deleted is not
+ * restarted. Each new process replaces the old one in `electors`, which has the same order as `candidates`.
  */
 async function restartLosers(
   electors: CandidateProcess[],
@@ -153,7 +167,8 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
       await scenario.run(leader, electors);
       demoLog.showRejections();
       const restarts = [(until: AbortSignal) => restartLosers(electors, candidates, admin, until)];
-      // The end of the restarts must not abort `stopping`, which would count as a failure.
+      // The task that restarts candidates gets its own AbortController, because aborting the demo's controller `stopping` this early would
+      // count as a failure of the demo.
       const restarting = new AbortController();
       const ended = AbortSignal.any([signal, restarting.signal]);
       await beside(restarts, restarting, () => options.afterwards(plane.kubeconfig, demoLog.file, ended));

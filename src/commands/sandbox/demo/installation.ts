@@ -12,10 +12,13 @@ const manifests = [
   'components/failover/fence-reader.yaml',
   'components/failover/release-only.yaml',
 ];
-/** The name of the Deployment, its container and its ServiceAccount. */
+/** The name of lockwarden's Deployment, which is also the name of its container and its ServiceAccount. */
 export const lockwardenDeploymentName = 'lockwarden';
 
-/** Creates the objects of the manifests, and permits early releases in the demo's namespace. */
+/**
+ * Creates the objects of lockwarden's install manifests, and grants lockwarden the permission to release the locks of dead leaders in the
+ * demo's namespace.
+ */
 export async function installLockwarden(admin: KubeClient): Promise<void> {
   const texts = await Promise.all(
     manifests.map((file) => readFile(packageFilePath(`manifests/${file}`), 'utf8')),
@@ -31,7 +34,10 @@ export async function installLockwarden(admin: KubeClient): Promise<void> {
   });
 }
 
-/** Adds the annotation of `kubectl apply`, which warns about each existing object that lacks it. */
+/**
+ * Adds the annotation `last-applied-configuration` to an object, so that a user's later `kubectl apply` of the manifests does not warn that
+ * the annotation is missing.
+ */
 function asApplied(object: KubeObject): KubeObject {
   const annotations = {
     ...object.metadata?.annotations,

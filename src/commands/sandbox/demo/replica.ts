@@ -1,6 +1,6 @@
 /**
- * Runs one replica for as long as lockwarden's Deployment exists. It runs in this process, but has a pod, that pod's token and a log, so
- * that commands find what they would find in a cluster.
+ * Runs one lockwarden replica in the demo, for as long as lockwarden's Deployment exists. The replica runs inside the demo's process, but
+ * has a Pod object, a token bound to that pod and a pod log, so that CLI commands work as in a real cluster.
  */
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -37,11 +37,11 @@ interface ReplicaOptions {
 
 const nodeName = 'sandbox';
 const ownDeployment = { ...deployments, namespace, name: lockwardenDeploymentName };
-/** LIMIT: the Deployment and the pod are polled this often, a delay that users do not notice. */
+/** LIMIT: the demo polls lockwarden's Deployment and pod this often, to stop or start the replica. Users do not notice the delay. */
 const pollMs = 500;
 
 /**
- * Runs the replica, and replaces its pod if that is deleted, also after a new installation.
+ * Runs the demo's lockwarden replica, and starts a new replica with a new pod if the user deletes the pod or reinstalls lockwarden.
  * Resolves after `signal` has aborted and the replica has stopped.
  */
 export async function runLockwardenReplica(options: ReplicaOptions): Promise<void> {
@@ -89,7 +89,7 @@ async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<
   await remove(admin, place, { body: { gracePeriodSeconds: 0 } }).catch(nullOnErrorKind('not-found'));
 }
 
-/** Reads an object; null if it does not exist or is being deleted. */
+/** Reads an object from the API server; null if the object does not exist or is being deleted. */
 async function find<T extends KubeObject>(admin: KubeClient, place: ObjectApiLocation<T>): Promise<T | null> {
   const found = await get(admin, place);
   return found?.metadata?.deletionTimestamp == null ? found : null;
@@ -106,7 +106,8 @@ function configOf({ name }: TokenBoundPod, kubeconfig: string): ServeConfig {
     bindAddress: loopback,
     webhookUrl: `https://${loopback}`,
     inspectRenewals: false,
-    // The grace period is short, because there is no other replica for the API server to move on to.
+    // The demo's replica shuts down quickly. A longer grace period only helps API servers move to another replica, and the demo has just
+    // one.
     shutdownGracePeriod: '200ms',
     logLevel: 'info',
   });
@@ -125,13 +126,16 @@ async function createNode(admin: KubeClient, port: number): Promise<void> {
   });
 }
 
-/** Creates the replica's pod; null if lockwarden is not installed, or its namespace is being deleted. */
+/**
+ * Creates a Pod object for the demo's replica from the template of lockwarden's Deployment. Null if the Deployment is missing, or its
+ * namespace is being deleted.
+ */
 async function createPod(admin: KubeClient, name: string): Promise<TokenBoundPod | null> {
   const deployment = await find(admin, ownDeployment);
   if (deployment === null) return null;
   const template = deployment.spec?.template;
-  // The priority class is removed, because its ResourceQuota admits no pod until a controller has filled in the quota's
-  // status.
+  // Remove the pod's priority class. Its ResourceQuota admits no pod until the quota controller has filled in the quota's status, and the
+  // embedded control plane has no such controller.
   const spec = { ...template?.spec, nodeName, priorityClassName: '' };
   const metadata = { ...template?.metadata, namespace, name };
   const pod = await create(admin, { ...pods, namespace }, { metadata, spec }).catch(

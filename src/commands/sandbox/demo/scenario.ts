@@ -1,6 +1,6 @@
 /**
- * The demo scenario: four candidates and a rogue client compete for a protected lock.
- * Each result is printed only after it was observed, so a demo that finishes has verified its own claims.
+ * The script of the demo: four candidates and a rogue client compete for a lock that lockwarden protects. Each result is printed only after
+ * it was observed, so a demo that finishes has verified everything that it printed.
  */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { KubeError, nullOnErrorKind } from '../../../api-server/errors.ts';
@@ -27,15 +27,24 @@ interface ScenarioOptions {
 type Lease = Readonly<Record<'holder' | 'acquireTime' | 'renewTime', string>>;
 
 /**
- * LIMIT: the demo's lease is long enough to see what happens, and short enough to wait for.
+ * LIMIT: the demo's lease duration, renew deadline and retry period are long enough to see what happens, and short enough to wait for.
  * client-go's defaults are 15, 10 and 2 s.
  */
 export const demoElectionDurations = { leaseDurationMs: 6_000, renewDeadlineMs: 4_000, retryPeriodMs: 1_000 };
-/** LIMIT: with lockwarden's default tolerance, a takeover may be one second early. */
+/**
+ * LIMIT: the earliest time after the last renewal at which the demo accepts an ordinary takeover. By default, lockwarden allows a takeover
+ * up to one second before the lease expires.
+ */
 const earliestTakeoverMs = demoElectionDurations.leaseDurationMs - 1_000;
-/** LIMIT: a takeover and the first renewal after it need little more than one lease. */
+/**
+ * LIMIT: the demo fails if an expected renewal does not happen within this time. Even a takeover and the first renewal after it need little
+ * more than one lease duration.
+ */
 const renewalTimeoutMs = 5 * demoElectionDurations.leaseDurationMs;
-/** LIMIT: lockwarden starts and is called within seconds; a busy machine takes longer. */
+/**
+ * LIMIT: the demo fails if lockwarden does not protect the lock within this time after its installation. That takes seconds, or longer on a
+ * busy machine.
+ */
 const guardedTimeoutMs = 60_000;
 
 const place = { ...leases, namespace, name: lockName };
@@ -44,7 +53,10 @@ type Write = (client: KubeClient, options?: RequestOptions) => Promise<unknown>;
 
 const emptying: Write = (client, options) => patch(client, place, { spec: { holderIdentity: '' } }, options);
 
-/** Its methods throw LockwardenError `ScenarioFailed` at the first unexpected result, or the reason of `signal` if it aborts. */
+/**
+ * Performs and verifies the steps of the demo. The methods throw LockwardenError `ScenarioFailed` at the first unexpected result, or the
+ * abort reason if `signal` aborts.
+ */
 export class Scenario {
   readonly #options: ScenarioOptions;
 
@@ -52,7 +64,10 @@ export class Scenario {
     this.#options = options;
   }
 
-  /** Waits for the first election, which happens before lockwarden runs. Resolves to the leader. */
+  /**
+   * Waits until the demo's candidates have elected their first leader, which happens before lockwarden is installed. Resolves to the
+   * leader's process.
+   */
   async elect(candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
     const leader = candidateHolding(await this.#nextRenewal('a candidate is elected and renews'), candidates);
     for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
@@ -71,7 +86,10 @@ export class Scenario {
     await this.#freeze(third);
   }
 
-  /** Waits until the API server calls lockwarden, and lockwarden has found the leader's pod. Only then is a foreign release rejected. */
+  /**
+   * Waits until lockwarden rejects a dry run in which the rogue client clears the lock's holder. The rejection proves that the API server
+   * calls lockwarden, and that lockwarden has identified the leader's pod.
+   */
   async #untilProtected({ identity }: CandidateProcess): Promise<void> {
     const { rogue, signal } = this.#options;
     const isRejected = async (): Promise<true | null> => {
@@ -152,8 +170,8 @@ export class Scenario {
 
   async #freeze(leader: CandidateProcess): Promise<void> {
     const { identity } = leader;
-    // The leader renews twice more first, because lockwarden can tell that a renewal is late only once it knows how
-    // often they come.
+    // Let the leader renew twice more before freezing it. lockwarden can recognise a renewal as late only after it has learned the leader's
+    // renewal interval.
     await this.#stillLeads(leader, 'a second time');
     await this.#stillLeads(leader, 'a third time');
     leader.pause();
@@ -167,7 +185,7 @@ export class Scenario {
     this.#print(`   ${rejection}`);
   }
 
-  /** Kills the leader, and resolves to the Lease as the leader left it. */
+  /** Kills the leader's process, and resolves to the Lease with that leader's last renewal. */
   async #kill(leader: CandidateProcess): Promise<Lease> {
     await leader.kill();
     const last = await readLease(this.#options.admin);
@@ -192,7 +210,10 @@ export class Scenario {
     });
   }
 
-  /** Resolves to the Lease once an expected holder has renewed it after this call. */
+  /**
+   * Polls the demo's Lease until a holder that satisfies `isExpected` renews it, and resolves to the renewed Lease. Renewals from before
+   * the call do not count.
+   */
   #nextRenewal(what: string, isExpected: (holder: string) => boolean = () => true): Promise<Lease> {
     const { admin, signal } = this.#options;
     let previous: Lease | null = null;
@@ -230,7 +251,7 @@ function creation(holder: string, nowMs: number): Write {
   return (client) => create(client, { ...leases, namespace }, { metadata: { name: lockName }, spec });
 }
 
-/** Replaces the holder without a precondition, as a client with a bug does. */
+/** Builds a patch request that overwrites the Lease's holder without a resourceVersion precondition, as a buggy client would. */
 function theft(holder: string, nowMs: number): Write {
   return (client) => patch(client, place, { spec: acquiredBy(holder, nowMs) });
 }
@@ -245,7 +266,10 @@ function candidateHolding({ holder }: Lease, candidates: readonly CandidateProce
   return found;
 }
 
-/** Requires that lockwarden rejects `write` for `reason`, and returns the message. */
+/**
+ * Sends `write`, and returns lockwarden's rejection message. Fails the demo unless lockwarden rejects the write with the reason code
+ * `reason`.
+ */
 async function requireRejection(reason: ViolationReason, client: KubeClient, write: Write): Promise<string> {
   try {
     await write(client);
@@ -258,8 +282,8 @@ async function requireRejection(reason: ViolationReason, client: KubeClient, wri
 }
 
 /**
- * Requires that lockwarden has rejected no candidate.
- * Candidates report every failed write, and a rejection contains `denied the request`.
+ * Fails the demo if lockwarden has rejected a write of any of these candidates. Candidates print every failed write, and the error of a
+ * webhook's rejection contains `denied the request`.
  */
 function requireNoRejections(candidates: readonly CandidateProcess[]): void {
   for (const { identity, events } of candidates) {
