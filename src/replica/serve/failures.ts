@@ -58,7 +58,8 @@ export class TaskFailureTracker {
   }
 
   /**
-   * The background tasks that are failing on this replica, with their reasons. Each task appears at most once, in the order of `replicaTaskNames`.
+   * The background tasks that are failing on this replica, with their reasons. Each task appears at most once, in the order of
+   * `replicaTaskNames`.
    */
   get current(): readonly ReplicaTaskFailure[] {
     const now = this.#clock.monotonicMs();
