@@ -1,4 +1,7 @@
-/** Extracts the webhook entries, CAs, replicas and leader from the objects of an installation. Pure. */
+/**
+ * Extracts what `lockwarden certs status` needs from lockwarden's own Kubernetes objects: the registered webhooks, the CAs, and
+ * lockwarden's replicas with their leader. Pure.
+ */
 import type { KubeObject, Lease, ObjectMeta, Secret, Webhook } from '../../../api-server/objects.ts';
 import { timestampToUnixMs } from '../../../api-server/unix-ms.ts';
 import { objectAt } from '../../../core/locks/json.ts';
@@ -24,32 +27,41 @@ import {
   type ObjectReadResult,
 } from '../cluster/installation.ts';
 
-/** A webhook entry, with its CA bundle (PEM) and the host name that it calls. */
+/** One webhook of lockwarden's ValidatingWebhookConfiguration, with its CA bundle (PEM) and the host name that the API server calls. */
 export type WebhookEntry = Readonly<Record<'name' | 'bundle' | 'host', string>>;
 
-/** Null means that a value does not exist or may not be read. */
+/**
+ * The certificates, webhooks and replicas of a lockwarden installation, as read from the cluster. A field is null if its object does not
+ * exist or the user may not read it.
+ */
 export interface InstallationCertsInfo extends Pick<
   InstallationCertObjects,
   'namespace' | 'namespaceExists' | 'nowMs'
 > {
-  /** One message for each read that RBAC denied. */
+  /** One error message for each object of the installation that RBAC did not let the user read. */
   readonly rejections: readonly string[];
   readonly entries: readonly WebhookEntry[] | null;
-  /** The source of an external certificate. If there is one, `authority`, `state` and `phase` are null. */
+  /**
+   * Where the serving certificate comes from if lockwarden does not issue it itself; otherwise null. With such a certificate, the fields
+   * about lockwarden's own CA (`authority`, `state` and `phase`) are null.
+   */
   readonly external: string | null;
   readonly authority: CaSecretReadResult | null;
   readonly state: CaSecretState | null;
   readonly phase: RotationPhase | null;
-  /** The latest rotation request, whether or not the leader has handled it. */
+  /** The user's latest request to rotate the certificates, whether or not lockwarden's leader has handled it. */
   readonly request: RotationRequest | null;
   readonly secretWrittenAtMs: number | null;
   readonly replicas: readonly ReplicaReport[] | null;
-  /** The replicas that have reported recently. */
+  /** The status reports of the lockwarden replicas that have reported recently, and so count as alive. */
   readonly alive: readonly ReplicaReport[];
-  /** Those of `alive` that are not shutting down, or all if each one is. After a rollout, old pods report for up to two minutes. */
+  /**
+   * The live replicas that are not shutting down, or all live replicas if every one is. After a rollout, the reports of old pods still
+   * count as recent for up to two minutes.
+   */
   readonly staying: readonly ReplicaReport[];
   readonly leader: ReturnType<typeof leaderOf> | null;
-  /** The report of the replica that leads, which includes its rotation plan. */
+  /** The status report of lockwarden's leading replica, which includes its plan for the next certificate rotation. */
   readonly leading: ReplicaReport | null;
 }
 
@@ -101,7 +113,10 @@ function reportedPhase(leading: ReplicaReport | null): RotationPhase | null {
   return Object.hasOwn(rotationPhases, phase) ? (phase as RotationPhase) : null;
 }
 
-/** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#service-reference */
+/**
+ * SOURCE: the host name by which the API server calls a webhook's Service:
+ * https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#service-reference
+ */
 function entryOf(entry: Webhook): WebhookEntry {
   const { url = '', service } = entry.clientConfig ?? {};
   const host =
@@ -110,10 +125,13 @@ function entryOf(entry: Webhook): WebhookEntry {
   return { name: entry.name ?? '', bundle: caBundleOfWebhook(entry), host };
 }
 
-/** LIMIT: the API server reports its time in whole seconds, and a renewal takes a moment to be written. */
+/**
+ * LIMIT: lockwarden's leader still counts as leading for this long after its lease has expired, because the API server reports its time in
+ * whole seconds, and a renewal takes a moment to be written.
+ */
 const lateMs = 2_000;
 
-/** The holder of the election Lease. It `leads` if it has renewed in time. */
+/** The holder of the Lease by which lockwarden's replicas elect their leader. `leads` is true if the holder has renewed in time. */
 function leaderOf(lease: Lease | null, nowMs: number) {
   const { holder, renewTime, durationSeconds } = leaseRecordFromSpec(lease?.spec);
   const identity = holder || null;
@@ -131,7 +149,10 @@ function writtenAtMs(secret: Secret | null): number | null {
 
 type Stamp = NonNullable<ObjectMeta['managedFields']>[number];
 
-/** The newest time among the matching `managedFields` entries. The API server sets these times. */
+/**
+ * The newest timestamp among the object's `managedFields` entries for which `matches` is true. The API server sets these timestamps, not
+ * the client.
+ */
 function stampedAtMs(object: KubeObject | null, matches: (entry: Stamp) => boolean): number | null {
   const entries = (object?.metadata?.managedFields ?? []).filter(matches);
   const stamps = entries.flatMap((entry) => timestampToUnixMs(entry.time) ?? []);

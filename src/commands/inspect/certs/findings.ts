@@ -1,4 +1,4 @@
-/** Finds problems with a cluster's certificates. Each finding is a sentence with advice. Pure. */
+/** Finds problems with lockwarden's webhook certificates, for `lockwarden certs status`. Each problem is a sentence with advice. Pure. */
 import { caBundleOfSecretState, type CaSecretState } from '../../../certificates/authority-state.ts';
 import { authoritiesMissingFrom, replicasNotServingLeaf, splitBundle } from '../../../certificates/bundle.ts';
 import { commonNameOf } from '../../../certificates/certificate.ts';
@@ -13,21 +13,33 @@ import { formatTimeSpan } from '../../../core/span.ts';
 import { quotedList, shortFingerprint } from './words.ts';
 import { formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/words.ts';
 
-/** LIMIT: replicas load a new leaf within a second. A minute allows for one that is busy or briefly disconnected. */
+/**
+ * LIMIT: a replica that still serves the old certificate is reported only this long after the Secret changed. Replicas load a new
+ * certificate within a second; a minute allows for one that is busy or briefly disconnected.
+ */
 const catchUpMs = 60_000;
-/** LIMIT: the leader retries within five seconds, so a step that is a minute late is failing repeatedly. */
+/**
+ * LIMIT: a step of a certificate rotation is reported once it is this late. The leader retries within five seconds, so a step that is a
+ * minute late is failing repeatedly.
+ */
 const overdueMs = 60_000;
-/** LIMIT: after a switch, replicas report the new leaf within seconds unless one of them is stuck. */
+/**
+ * LIMIT: a replica that does not serve the new certificate is reported this long after the change to a new CA. Replicas report the new
+ * certificate within seconds unless they are stuck.
+ */
 const confirmMs = 5 * 60_000;
 /**
- * LIMIT: an expiry is near a week before it, as in the alert, or in the last quarter of a shorter lifetime. Issuers renew when a third is
- * left, or earlier.
+ * LIMIT: an externally issued certificate is reported as about to expire in its last week, as in the Prometheus alert, or in the last
+ * quarter of its lifetime if that is shorter. Issuers renew when a third is left, or earlier.
  */
 const [nearEndMs, nearEndShare] = [7 * 86_400_000, 1 / 4];
 
 /**
- * `NotStarted`: no replica has ever reported. `Standalone`: none has, but a process outside the cluster has registered itself. `Down`: none
- * has reported lately. `Unread`: the user may not read everything.
+ * The state of lockwarden as `certs status` reports it.
+ * - `NotStarted`: no replica has ever written a status report.
+ * - `Standalone`: no replica has, but a process outside the cluster has registered itself as the webhook.
+ * - `Down`: no replica has reported lately.
+ * - `Unread`: the user may not read all of lockwarden's objects.
  */
 export type CertsInstallationState =
   'NotInstalled' | 'NotStarted' | 'Standalone' | 'Unread' | 'Down' | 'Running';
@@ -66,7 +78,7 @@ export function* certificateProblemsIn(facts: InstallationCertsInfo): Generator<
   } else if (state === 'NotStarted') {
     yield `no replica of lockwarden has ever run in the namespace \`${namespace}\`, or its objects there were deleted; ${standaloneHint}`;
   } else {
-    // Without a replica, the lack of a leader is no finding of its own.
+    // While all replicas are down, the missing leader is only a consequence, and is not reported as a separate problem.
     const checks = [
       aboutTrust,
       aboutAuthority,
@@ -87,7 +99,8 @@ function* aboutTrust({ entries, external, state, nowMs }: InstallationCertsInfo)
     external === null
       ? 'the leader mends this within seconds; when it does not, its log says why'
       : `put the authority of the certificate into \`ca.crt\` of ${external}`;
-  // The next CA is left out, because it may not be published yet.
+  // The webhook's CA bundle need not contain the CA that is prepared for the next rotation, because the leader may not have published it
+  // yet.
   const inUse = state === null ? '' : caBundleOfSecretState({ ...state, next: null }, nowMs);
   for (const { name, bundle } of grouped(entries)) {
     const missing = authoritiesMissingFrom(bundle, inUse).map(commonNameOf);
@@ -114,7 +127,7 @@ function* aboutAuthority(facts: InstallationCertsInfo): Generator<string> {
   yield* aboutLeaf(facts, state);
 }
 
-/** Reasons why API servers would reject the leaf in the Secret. */
+/** Yields the reasons why API servers would reject the serving certificate in lockwarden's Secret. */
 function* aboutLeaf({ entries, nowMs }: InstallationCertsInfo, { leaf }: CaSecretState): Generator<string> {
   if (leaf === null) return;
   const problems = new Map<string, string[]>();
@@ -161,8 +174,8 @@ function* aboutOwn(replica: ReplicaReport, facts: InstallationCertsInfo): Genera
 }
 
 /**
- * The findings about an external certificate. They never advise a restart, because the last good certificate is only in the replica's
- * memory.
+ * Yields the problems of a replica that serves an externally issued certificate. The messages never advise a restart, because the last good
+ * certificate exists only in the replica's memory.
  */
 function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string> {
   const { brought: source = '', servesLeaf, leafNotAfterMs, endsWith, hesitates, failures = [] } = replica;
@@ -212,7 +225,10 @@ function* aboutRotation({ leading, state, phase, alive, nowMs }: InstallationCer
     yield `the rotation has waited for ${formatTimeSpan(waitedMs)} for ${quotedList(names)} to serve the new leaf: see their logs, or restart them`;
 }
 
-/** Merges entries with the same host and CA bundle. The `name` of a result describes its group. */
+/**
+ * Merges the webhooks that have the same host and CA bundle, so that a problem is reported once. The `name` of each result describes the
+ * merged webhooks.
+ */
 function grouped(entries: readonly WebhookEntry[]): readonly WebhookEntry[] {
   const groups = Map.groupBy(entries, ({ host, bundle }) => `${host}\n${bundle}`);
   return [...groups.values()].flatMap((group) => {

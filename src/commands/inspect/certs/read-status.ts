@@ -1,16 +1,21 @@
-/** Reads what `certs status` reports from a cluster. */
+/** Reads the state of lockwarden's webhook certificates from a cluster, for `lockwarden certs status`. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { readInstallationCertObjects } from '../cluster/installation.ts';
 import { findOwnNamespace } from '../cluster/own-namespace.ts';
 import { installationCertsInfoOf } from './facts.ts';
 import { certsStatusOf, type CertsStatus } from './report.ts';
 
-/** @throws KubeError */
+/** @throws KubeError if a request fails for a reason other than RBAC */
 export async function readCertsStatus(client: KubeClient, namespace: string): Promise<CertsStatus> {
   return certsStatusOf(installationCertsInfoOf(await readInstallationCertObjects(client, namespace)));
 }
 
-/** The namespace of lockwarden, if the status is empty because another one was asked about. @throws KubeError */
+/**
+ * The namespace in which lockwarden is installed, if the certificate status is empty because the user named another namespace; otherwise
+ * null.
+ *
+ * @throws KubeError
+ */
 export async function findOtherInstallNamespace(
   client: KubeClient,
   { state, namespace }: CertsStatus,

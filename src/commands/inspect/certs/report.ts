@@ -1,4 +1,4 @@
-/** Builds the report of `lockwarden certs status`. Its keys are a public interface. Pure. */
+/** Builds the report of `lockwarden certs status`. The keys of its JSON output are a public interface. Pure. */
 import { caBundleOfSecretState, type CaSecretState } from '../../../certificates/authority-state.ts';
 import { authoritiesMissingFrom, splitBundle } from '../../../certificates/bundle.ts';
 import { commonNameOf, type Certificate } from '../../../certificates/certificate.ts';
@@ -7,23 +7,31 @@ import type { ReplicaReport } from '../../../stored/presence.ts';
 import type { InstallationCertsInfo, WebhookEntry } from './facts.ts';
 import { certificateProblemsIn, certsInstallationStateOf, type CertsInstallationState } from './findings.ts';
 
-/** The role of a CA in a rotation. `other`: the CA is not in lockwarden's Secret. */
+/**
+ * The role of a CA in lockwarden's certificate rotation. `other`: a webhook's CA bundle contains the CA, but lockwarden's Secret does not.
+ */
 type Role = 'current' | 'next' | 'retired' | 'other';
 
-/** A null field is missing or could not be read. If that matters, `findings` explains it. Times are the API server's. */
+/**
+ * The JSON output of `lockwarden certs status`. A field is null if its object is missing or could not be read; if that matters, `findings`
+ * explains it. Times are by the API server's clock.
+ */
 export interface CertsStatus {
   readonly namespace: string;
   readonly at: string;
   readonly state: CertsInstallationState;
   readonly ok: boolean;
   readonly findings: readonly string[];
-  /** `own`, or the source of an external certificate. */
+  /** Where the serving certificate comes from: `own` if lockwarden issues it, or else the location of the externally issued certificate. */
   readonly source: string;
   readonly leader: ReturnType<typeof leaderOf> | null;
   readonly rotation: ReturnType<typeof rotationOf>;
   readonly authorities: ReturnType<typeof authoritiesOf> | null;
   readonly leaf: ReturnType<typeof leafOf> | null;
-  /** The expiry of the leaf in lockwarden's Secret, or the earliest expiry in the external chains that replicas serve. */
+  /**
+   * When the serving certificate in lockwarden's Secret expires. With externally issued certificates, the earliest expiry in the chains
+   * that the replicas serve.
+   */
   readonly notAfter: string | null;
   readonly entries: readonly ReturnType<typeof entryOf>[] | null;
   readonly replicas: readonly ReturnType<typeof replicaOf>[] | null;

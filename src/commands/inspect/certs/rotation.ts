@@ -1,4 +1,7 @@
-/** Follows a requested rotation. It remembers earlier polls, so that a later rotation is not mistaken for this one. */
+/**
+ * Tracks the progress of a certificate rotation that the user has requested. The tracker remembers earlier polls, so that it does not
+ * mistake a later rotation for the requested one.
+ */
 import type { CaSecretState } from '../../../certificates/authority-state.ts';
 import { replicasNotServingLeaf, bundleContainsAllCas } from '../../../certificates/bundle.ts';
 import { commonNameOf, type Certificate } from '../../../certificates/certificate.ts';
@@ -9,9 +12,12 @@ import type { InstallationCertsInfo } from './facts.ts';
 import { quotedList, shortFingerprint } from './words.ts';
 
 export interface RotationProgress {
-  /** One line for each step that is complete, even if no poll saw it happen. */
+  /** One line of output for each completed step of the certificate rotation, even if no poll saw the step happen. */
   readonly done: readonly string[];
-  /** The text to print after "waiting for"; null once the rotation is confirmed. */
+  /**
+   * What the certificate rotation still waits for, as text to print after "waiting for". Null once every replica serves the new
+   * certificate.
+   */
   readonly waitsFor: string | null;
 }
 
@@ -24,7 +30,7 @@ export class RotationTracker {
     this.#request = request;
   }
 
-  /** @throws LockwardenError if another request has replaced this one */
+  /** @throws LockwardenError if another rotation request has replaced the tracked request before the leader handled it */
   update(facts: InstallationCertsInfo): RotationProgress {
     const { state, request, leader, leading } = facts;
     const { what, token } = this.#request;
@@ -42,7 +48,7 @@ export class RotationTracker {
     const { current, next, retired, confirmedAtMs } = state;
     const isInUse = (ca?: Certificate): boolean =>
       [current, ...retired].some((each) => each !== null && each.certificate.pem === ca?.pem);
-    // Once the new CA is in use, a CA that is prepared after it belongs to another rotation.
+    // Keep tracking the new CA once it is in use: a CA that is prepared after that belongs to a later rotation.
     if (!isInUse(this.#newAuthority)) this.#newAuthority = (next ?? current)?.certificate;
     const ca = this.#newAuthority;
     if (ca === undefined) return { done: [], waitsFor: 'an authority that can be used' };
@@ -84,7 +90,10 @@ function pendingReplicas({ alive }: InstallationCertsInfo, { leaf }: CaSecretSta
   return names.length === 0 ? null : `${quotedList(names)} to serve the new leaf`;
 }
 
-/** A wait for a step that only a leader can take. */
+/**
+ * The progress of a rotation whose next step only lockwarden's leader can take. If no replica leads, the result says that it waits for a
+ * leader instead.
+ */
 function waitForLeader(
   { leader }: InstallationCertsInfo,
   done: readonly string[],

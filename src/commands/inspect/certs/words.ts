@@ -1,7 +1,10 @@
-/** Formats certificates and names for display. */
+/** Formats certificate fingerprints and lists of names for display. */
 import { joinAsEnglishList } from '../../../text/print/words.ts';
 
-/** LIMIT: 64 bits distinguish a cluster's leaves, and leave room for other columns. */
+/**
+ * LIMIT: a fingerprint is shown with 16 hex digits. These 64 bits tell a cluster's certificates apart, and leave room for the table's other
+ * columns.
+ */
 export function shortFingerprint(fingerprint: string): string {
   return fingerprint.slice(0, 16);
 }

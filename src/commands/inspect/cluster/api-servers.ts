@@ -1,6 +1,6 @@
 /**
- * Checks whether each API server calls lockwarden, by trying to steal the canary (lockwarden's test Lease) on new connections. Also says
- * how the results limit protection.
+ * Checks whether each API server calls lockwarden's webhook, by trying to steal a test Lease (the canary) in dry runs on several new
+ * connections. Also says whether the results mean that thefts can pass.
  */
 import type { KubeClient } from '../../../api-server/client.ts';
 import type { MonotonicClock } from '../../../runtime/ports.ts';
@@ -18,24 +18,33 @@ import type { ApiServerHealthReport } from '../../../enforcement/stand-in/server
 import { describeFailedWebhookCall } from './failed-call.ts';
 
 /**
- * A fault of some API servers. Thefts pass with `Uncalled` and `ClocksDiffer`. With `StaleView` and `Unproven`, it is not known whether
- * they do.
+ * A fault that affects some of the cluster's API servers. Thefts pass if one does not call the webhook (`Uncalled`) or their clocks differ
+ * (`ClocksDiffer`). It is unknown whether thefts pass if a replica's watch of Leases lags (`StaleView`) or not every server was seen to
+ * call the webhook (`Unproven`).
  */
 export interface ApiServerFault {
   readonly kind: 'Uncalled' | 'ClocksDiffer' | 'StaleView' | 'Unproven';
   readonly why: string;
 }
 
-/** LIMIT: a load balancer that chooses at random misses one of two servers once in 256 times. Replicas look for longer. */
+/**
+ * LIMIT: the command opens this many connections to reach every API server. A load balancer that chooses at random then misses one of two
+ * servers once in 256 times. lockwarden's replicas search for longer.
+ */
 const connections = 8;
 
 /**
- * What the command's own probes of the API servers have found. `uncalled`: the call of the webhook failed on every connection.
- * `intermittent`: some calls fail on any of them, as when a replica hangs. Null: nothing, as for a user who may not probe.
+ * The result of the command's check whether each API server calls the webhook: a report per server, or one of these values.
+ * - `uncalled`: the webhook call failed on every connection.
+ * - `intermittent`: calls fail now and then regardless of the server, as when a replica hangs.
+ * - Null: no result, as for a user who may not make the dry runs.
  */
 export type ApiServerWebhookCallResult = ApiServerHealthReport | 'uncalled' | 'intermittent' | null;
 
-/** Probes the API servers, each on a new connection. Never rejects with a KubeError. */
+/**
+ * Sends dry-run thefts of lockwarden's test Lease on several new connections, to see which API servers call the webhook. Never rejects with
+ * a KubeError.
+ */
 export async function checkApiServersCallWebhook(
   client: KubeClient,
   namespace: string,
@@ -86,12 +95,15 @@ async function ask(connection: ApiServerProbeConnection, attempt: CanaryLeaseThe
   const { name, offsetMs } = await connection.meet();
   if (name === null || offsetMs === null) return [];
   const first = await connection.probe(attempt);
-  // One call may be lost to a replica that has just ended.
+  // Retry a failed webhook call once, because a single call may have gone to a replica that has just stopped.
   const { outcome } = isFailedWebhookCall(first.outcome) ? await connection.probe(attempt) : first;
   return [{ connection, name, offsetMs, outcome }];
 }
 
-/** The worst gap; null if every API server is proven, or there is no report. Pure. */
+/**
+ * The worst fault in a report about the API servers. Null if all were seen to call the webhook and nothing else is wrong, or if there is no
+ * report. Pure.
+ */
 export function worstApiServerFaultOf(report: ApiServerHealthReport | null): ApiServerFault | null {
   if (report === null) return null;
   const { count, proven, uncalled, clockSkewMs, isViewStale } = report;

@@ -1,4 +1,7 @@
-/** Sums up a snapshot for every command: its rows, its causes, and the answer whether the cluster is protected. Pure. */
+/**
+ * Turns the data read from a cluster into what all commands show: one table row per lock, the cluster's problems, and whether its locks are
+ * protected against theft. Pure.
+ */
 import { formatTimeSpan } from '../../../core/span.ts';
 import type { ProtectionCounts } from '../../../enforcement/claims/protection.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
@@ -18,25 +21,32 @@ import { countLocksByProtection, type LockCountsByProtection } from './survey.ts
 
 export interface ProtectionVerdict extends LockCountsByProtection {
   /**
-   * `yes` only if every theft of every election lock is rejected, apart from locks that are excluded on purpose or have no lease duration.
+   * Whether the cluster is protected. `yes` only if every theft of every election lock is rejected, apart from locks that are excluded on
+   * purpose or have no lease duration.
    */
   readonly answer: IsProtectedAnswer;
   readonly sentence: string;
-  /** False if something that the states of the locks depend on could not be read. */
+  /** False if the protection of some lock is uncertain, because an object that it depends on could not be read. */
   readonly isCertain: boolean;
-  /** Whether the installation and its policies let no theft pass. A lock may still be exposed by the way its holder writes. */
+  /**
+   * Whether lockwarden's installation and policies let no theft pass. A single lock may still be open to theft because of the way its
+   * holder writes it.
+   */
   readonly isEnforced: boolean;
-  /** The change that would make the default `Enforcing`, if lockwarden runs and it is milder. */
+  /** The change that would make lockwarden reject thefts by default. Null unless lockwarden runs and its default is known to be milder. */
   readonly remedy: string | null;
 }
 
 export interface ClusterAssessment {
   readonly rows: readonly LockRow[];
   readonly lockedOut: readonly LockWithRejectedCandidates[];
-  /** What is wrong with the cluster, the worst first. */
+  /** The problems of the cluster, the worst first. */
   readonly causes: readonly ClusterProblem[];
   readonly verdict: ProtectionVerdict;
-  /** The first line: the answer, and the worst cause that lets no theft pass. */
+  /**
+   * The first line that `lockwarden status` prints: whether the cluster is protected, followed by the worst problem that is not about
+   * theft.
+   */
   readonly headline: string;
   readonly tone: 'good' | 'doubtful' | 'bad';
   readonly next: string;
@@ -76,7 +86,7 @@ export function assessCluster(
     lockedOut: evidence.lockedOut,
     causes,
     verdict,
-    // Nothing may distract from a lock without a leader.
+    // If lockwarden's rejections leave a lock without a leader, the headline says only that, and omits whether the cluster is protected.
     headline: [notable?.kind === 'LockedOut' ? null : answer, notable?.headline]
       .filter((each) => each != null)
       .join(' '),
@@ -87,7 +97,10 @@ export function assessCluster(
 
 const graveKinds = ['LockedOut', 'Terminating', 'SharedIdentity'] as const;
 
-/** The first line for a protected cluster. It names the exceptions, so that nothing below it takes it back. */
+/**
+ * The first line of `lockwarden status` for a protected cluster. It counts the unprotected locks and those with problems, so that the lines
+ * below do not contradict it.
+ */
 function protectedSentence(
   { snapshot, survey, rows }: ClusterProblemInputs,
   notable: ClusterProblem | undefined,
@@ -107,7 +120,10 @@ function protectedSentence(
     .join(' ');
 }
 
-/** A caveat to print after the number of protected locks, if the first line doubts the protection of all locks. Empty otherwise. */
+/**
+ * A caveat to print after the number of protected locks, if a problem of the cluster puts the protection of all locks in doubt. Otherwise
+ * the empty string.
+ */
 export function protectedLockCountCaveat(
   causes: readonly ClusterProblem[],
   counts: ProtectionCounts,
@@ -117,19 +133,22 @@ export function protectedLockCountCaveat(
     : '';
 }
 
-/** The worst cause that belongs in the first line although it lets no theft pass. */
+/** The worst problem of the cluster that lets no theft pass, but still belongs in the first line of `lockwarden status`. */
 export function worstNonTheftProblem(causes: readonly ClusterProblem[]): ClusterProblem | undefined {
   return causes.find(({ answer, headline }) => answer === null && headline !== null);
 }
 
-/** The worst cause that limits the protection of all locks. Commands about some locks show the other causes in their rows. */
+/**
+ * The worst problem of the cluster that weakens the protection of all locks, or null. Problems of single locks are skipped, because
+ * commands show them with each lock.
+ */
 export function worstProblemForAllLocks(causes: readonly ClusterProblem[]): ClusterProblem | null {
   return (
     causes.find(({ answer, kind }) => answer !== null && kind !== 'MildDefault' && kind !== 'Exposed') ?? null
   );
 }
 
-/** Whether `status` exits with 1. */
+/** Whether `lockwarden status` exits with code 1 because of these problems. */
 export function shouldStatusCommandFail(
   causes: readonly ClusterProblem[],
   isEnforcingWanted: boolean,

@@ -1,7 +1,7 @@
 /**
- * Ranks what is wrong with a cluster. Pure.
+ * Finds the problems of a cluster, such as a webhook that is not called, and ranks them by severity. Pure.
  *
- * INVARIANT: no command has an order of its own. Their first lines, next steps and exit codes all come from this list.
+ * INVARIANT: no command ranks problems by itself. The headlines, advice and exit codes of all commands come from this ranking.
  */
 import { describeLock } from '../../../core/lock.ts';
 import {
@@ -45,17 +45,20 @@ export const protectionAnswerLabels: Readonly<Record<IsProtectedAnswer, string>>
 
 export interface ClusterProblem {
   readonly kind: keyof typeof ranking;
-  /** Whether the cluster is protected if this is the worst cause. Null if it lets no theft pass. */
+  /** Whether the cluster is protected against theft if this problem is its worst one. Null if the problem lets no theft pass. */
   readonly answer: Exclude<IsProtectedAnswer, 'yes'> | null;
-  /** A sentence for the first line. Null if it is not worth one. */
+  /** The sentence about this problem in the first line of a command's output. Null if the problem is too minor for that line. */
   readonly headline: string | null;
-  /** The details of the cause, as a clause of a sentence. */
+  /** The details of the problem, as a clause for use in a sentence. */
   readonly why: string;
-  /** The next step, as a sentence. */
+  /** A sentence that tells the user what to do about the problem. */
   readonly remedy: string;
-  /** When `status` exits with 1 because of this cause: always, with --enforcing, or never. */
+  /** When `lockwarden status` exits with code 1 because of this problem: always, only with --enforcing, or never. */
   readonly fails: 'always' | 'enforcing' | 'never';
-  /** What `status --wait` waits for, as a noun. Absent if it does not wait for the end of this cause. */
+  /**
+   * The words that `lockwarden status --wait` prints after "waiting for" while this problem lasts. Absent if the command does not wait for
+   * the problem to end.
+   */
   readonly awaited?: string;
 }
 
@@ -64,13 +67,16 @@ export interface ClusterProblemInputs {
   readonly rows: readonly LockRow[];
   readonly survey: LockCountsByProtection;
   readonly lockedOut: readonly LockWithRejectedCandidates[];
-  /** Only `status` reads the certificates. */
+  /** Whether lockwarden's certificates have problems. Always false for commands other than `status`, which do not read the certificates. */
   readonly hasCertificateFindings: boolean;
 }
 
 type Found = (Pick<ClusterProblem, 'remedy'> & Partial<Omit<ClusterProblem, 'kind'>>) | null;
 
-/** The checks for each cause, the worst first. A cause that explains others comes before them, so that its remedy replaces theirs. */
+/**
+ * One check for each kind of cluster problem, the worst first. A problem that explains others comes before them, so that the user gets its
+ * advice instead of theirs.
+ */
 const ranking = {
   LockedOut: rejectedCandidatesProblem,
   Terminating: terminating,
@@ -127,7 +133,7 @@ export function rejectedCandidatesProblem({
   };
 }
 
-/** Replicas can create nothing in a namespace that is being deleted, and nobody can stop the deletion. */
+/** Reports that lockwarden's namespace is being deleted. Replicas can create nothing there, and nobody can stop the deletion. */
 function terminating({ snapshot: { objects, own } }: ClusterProblemInputs): Found {
   if (
     foundObjectOrNull(objects.namespaceObject)?.status?.phase !== 'Terminating' ||
@@ -187,7 +193,7 @@ function notCalled(evidence: ClusterProblemInputs): Found {
         }),
     why,
     fails: 'always',
-    // Waiting does not grant a permission.
+    // `status --wait` does not wait if RBAC has denied a read, because waiting will not grant the permission.
     ...((kind !== 'Unread' || doubt?.kind !== 'Denied') && { awaited: awaited + firstFailure(failures) }),
   };
 }
@@ -274,8 +280,8 @@ function serverLetsPass({ snapshot }: ClusterProblemInputs): Found {
 }
 
 /**
- * Reports a lock whose pods share an identity. Protection against theft does not prevent that, so the first line must not look as if all
- * were well.
+ * Reports a lock that several pods hold under the same identity. Protection against theft does not prevent that split brain, so the first
+ * line of `status` must not look as if all were well.
  */
 function sharedIdentity({ snapshot, rows }: ClusterProblemInputs): Found {
   const [first, ...others] = rows.filter(({ findings }) =>
@@ -302,7 +308,10 @@ function unread({ snapshot }: ClusterProblemInputs): Found {
   return { ...words, why: `an API server asks lockwarden, but ${doubt.why}`, fails: 'enforcing' };
 }
 
-/** Reports that the pods of holders could not be read. The settings are known, so --enforcing is met. */
+/**
+ * Reports that the command could not read which pods hold the locks. This does not fail `status --enforcing`, because the enforcement
+ * settings are known.
+ */
 function holdersUnread({ snapshot, rows }: ClusterProblemInputs): Found {
   if (!isEnforcementStateKnown(snapshot) || rows.every(({ protection }) => protection !== null)) return null;
   const error = snapshot.context.limits.find(
@@ -334,7 +343,10 @@ function mildDefault({ snapshot, survey }: ClusterProblemInputs): Found {
   };
 }
 
-/** The change that makes the default `Enforcing`. Null unless lockwarden runs, and the default is known to be milder. */
+/**
+ * Says how to make lockwarden reject thefts by default. Null unless lockwarden runs, and its default is known to be milder than
+ * `Enforcing`.
+ */
 export function howToEnforceByDefault(
   { own, context, ownNamespace }: ClusterSnapshot,
   { byDefault }: LockCountsByProtection,
@@ -350,7 +362,8 @@ export function howToEnforceByDefault(
   if (store.enforcement === 'Deny') return 'change the ClusterLockPolicy that covers all namespaces';
   if (store.labelsOf(ownNamespace)[enforcementLabel] === undefined)
     return 'start the replicas without --enforcement (the Helm value auditOnly)';
-  // A label that was set by hand survives an apply of other manifests, so the command that removes it is spelled out.
+  // Print the command that removes the namespace's enforcement label, because a label that was set by hand survives applying other
+  // manifests.
   return `kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
 }
 
@@ -384,12 +397,16 @@ function serverInDoubt({ snapshot }: ClusterProblemInputs, kind: 'StaleView' | '
   };
 }
 
-/** A replica answers, but the stand-in rejects until that replica has renewed the heartbeat. */
+/**
+ * Reports that the webhook answers, but no replica renews the heartbeat Lease. The stand-in takes that for an outage, and keeps rejecting
+ * writes until the Lease is renewed.
+ */
 function noHeartbeat({ snapshot }: ClusterProblemInputs): Found {
   const { obstacle, standIn, servers, failures, lastProof } = snapshot.own;
-  // A replica that stops releases the heartbeat, and answers for some more seconds.
+  // A replica that is shutting down releases the heartbeat Lease, but answers admission requests for a few more seconds.
   const isReleased = lastProof?.replica === '';
-  // If an API server lets thefts pass, the heartbeat is released on purpose, or follows another clock.
+  // An API server that skips the webhook, or whose clock differs, is reported separately. The heartbeat Lease is then released on purpose,
+  // or dated by another clock.
   if (
     obstacle !== null ||
     faultLetsTheftsPass(worstApiServerFaultOf(servers)) ||
@@ -415,7 +432,8 @@ function exposed({ survey }: ClusterProblemInputs): Found {
   const stealable = [...new Set(survey.exposed.flatMap(({ locks }) => locks))];
   const [first] = stealable;
   if (first === undefined) return null;
-  // No setting helps a lock that is exposed by the way its holder writes.
+  // A lock that can be stolen because of the way its holder writes does not fail `status --enforcing`, because no setting of lockwarden
+  // would help.
   const isByHolders = survey.exposed.every(({ cause }) => gapCausesInLockOrHolder.includes(cause));
   const clause = `${countWithNoun(stealable.length, 'lock')} can be stolen`;
   return {
@@ -426,17 +444,26 @@ function exposed({ survey }: ClusterProblemInputs): Found {
   };
 }
 
-/** LIMIT: a bypass puts the protection in doubt for long enough that the person on call sees it. */
+/**
+ * LIMIT: after a theft that never reached the webhook, the cluster counts as only partly protected for this long, so that the person on
+ * call sees it.
+ */
 const distrustMs = 600_000;
 
-/** The writes of the past hour that ended a live lease although no replica had allowed them, newest first. */
+/**
+ * The writes of the past hour that ended an unexpired lease without having been allowed by a lockwarden replica, and so must have bypassed
+ * the webhook. Newest first.
+ */
 export function recentWebhookBypassesIn({
   objects: { bypasses, nowMs },
 }: ClusterSnapshot): readonly WriteThatBypassedWebhook[] {
   return bypasses.kind === 'found' ? recentWebhookBypasses(bypasses.object, nowMs) : [];
 }
 
-/** Reports a write that bypassed lockwarden. It outweighs successful probes of the canary, which may reach another API server. */
+/**
+ * Reports a write to a lock that bypassed lockwarden's webhook. Such a write outweighs successful test calls of the webhook, which may go
+ * through another API server.
+ */
 function bypassed({ snapshot }: ClusterProblemInputs): Found {
   const [last] = recentWebhookBypassesIn(snapshot);
   if (last === undefined) return null;
@@ -456,8 +483,8 @@ function bypassesUnread({
 }
 
 /**
- * Reports an API server whose cache of Leases is frozen. The webhook still rejects every theft, so this changes neither the answer nor the
- * exit code.
+ * Reports an API server whose admission policies see an outdated cache of Leases, which breaks the stand-in and fences. The webhook still
+ * rejects every theft, so the cluster stays protected, and the exit code is unchanged.
  */
 function frozenView({ snapshot: { own } }: ClusterProblemInputs): Found {
   if (own.standIn !== 'Frozen' && own.standIn !== 'Stuck') return null;
@@ -475,7 +502,7 @@ function frozenView({ snapshot: { own } }: ClusterProblemInputs): Found {
   };
 }
 
-/** The first thing that is left to do in a protected cluster. */
+/** Advice on the most urgent minor problem, such as an invalid policy, for a cluster that has no worse one. */
 function chore({ snapshot, rows, survey, hasCertificateFindings }: ClusterProblemInputs): Found {
   const { own, context, ownNamespace } = snapshot;
   const [policy] = [

@@ -1,5 +1,6 @@
 /**
- * The time in a cluster whose API servers' clocks differ. A command talks to one of them, and the times in managedFields may be another's.
+ * Estimates the time in a cluster whose API servers' clocks differ. A command talks to one API server, but another one may have written the
+ * timestamps in managedFields.
  */
 import type { Lease } from '../../../api-server/objects.ts';
 import type { ServerTimeSample } from '../../../api-server/server-time.ts';
@@ -7,21 +8,27 @@ import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/ti
 import { readApiServerReportAnnotation } from '../../../enforcement/stand-in/server-report.ts';
 import type { LockHistoryStore } from '../../history/lock-store.ts';
 
-/** Bounds on the clocks of all API servers while one of them shows `own`. Null unless the heartbeat says that they differ. Pure. */
+/**
+ * The range of times that the cluster's API servers may show while one of them shows `own`. Null unless replicas have noted in the
+ * heartbeat Lease that the clocks differ. Pure.
+ */
 function allClocks(heartbeat: Lease | null, own: Interval): Interval | null {
   const report = readApiServerReportAnnotation(heartbeat, own.min);
   if (report?.clockSkewMs == null) return null;
   const skewMs = report.clockSkewMs.max;
-  // The report in the heartbeat is dated by the slowest clock.
+  // Replicas date their report about the API servers by the slowest clock, so no clock can be earlier than that date.
   return { min: Math.min(own.min, Math.max(own.min - skewMs, report.atMs)), max: own.max + skewMs };
 }
 
-/** The time of the slowest API server, by which replicas date their reports. */
+/**
+ * The time on the slowest API server's clock while the command's API server shows `ownMs`. Replicas date their status reports by the
+ * slowest clock.
+ */
 export function slowestApiServerTimeMs(heartbeat: Lease | null, ownMs: number): number {
   return allClocks(heartbeat, { min: ownMs, max: ownMs })?.min ?? ownMs;
 }
 
-/** Tells `locks` whether the clocks differ. One that is ahead would make healthy locks look expired. */
+/** Tells the lock store how far the API servers' clocks differ. Otherwise a clock that is ahead would make healthy locks look expired. */
 export function recordApiServerClockSkew(
   locks: LockHistoryStore,
   heartbeat: Lease | null,

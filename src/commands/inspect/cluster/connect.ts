@@ -1,4 +1,4 @@
-/** Connects a command to the cluster that its flags name. */
+/** Connects a command to the cluster that its --kubeconfig and --context flags select. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
@@ -13,7 +13,7 @@ export function kubeconfigOf({ kubeconfig, context }: KubeconfigFlags): KubeConf
   return loadKubeconfig({ file: kubeconfig, context });
 }
 
-/** Closes the client's connections when `use` has ended. */
+/** Runs `use` with a new Kubernetes client, and closes the client's connections afterwards. */
 export async function withKubeClient<T>(
   config: KubeConfig,
   use: (client: KubeClient) => Promise<T>,

@@ -1,11 +1,17 @@
-/** Words a failed call of the webhook for the user of a command. Pure. */
+/** Explains to the user of a command why the API server's call of lockwarden's webhook failed. Pure. */
 import { printable } from '../../../text/print/text.ts';
 import { canaryFailureAdviceFor } from '../../../stored/canary-outcome.ts';
 
-/** LIMIT: the API server names the webhook and its URL before the cause, which takes about 250 characters. */
+/**
+ * LIMIT: the API server's error message is cut to this many characters. The message begins with about 250 characters for the webhook's name
+ * and URL, and the cause must still fit.
+ */
 const detailMax = 600;
 
-/** The remedy for a failed call of the webhook, with the API server's message. `detail` is absent if only the cause was stored. */
+/**
+ * Advice for a failed call of the webhook, followed by the API server's error message (`detail`). The message is absent if replicas stored
+ * only the kind of failure.
+ */
 export function describeFailedWebhookCall({
   cause,
   detail,

@@ -1,4 +1,7 @@
-/** Reads the admission policies of a cluster, and the facts from which `explain` and `fence prove` find the gaps of a fence. */
+/**
+ * Reads a cluster's ValidatingAdmissionPolicies, and the Leases, pods and namespaces from which `lockwarden explain` and `lockwarden fence
+ * prove` find the weaknesses of a fence.
+ */
 import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../../api-server/objects.ts';
 import {
   admissionPolicies,
@@ -43,8 +46,10 @@ export async function readAdmissionPolicies(
 }
 
 /**
- * Reads the facts about a Lease that show the gaps of its fence. `unread` describes each gap that the user's permissions may hide. @throws
- * KubeError
+ * Reads what is needed to find the weaknesses of a Lease's fence: the holder's pod, and the live Leases of the namespace. `unread` has a
+ * message for each check that the user's permissions prevent.
+ *
+ * @throws KubeError
  */
 export async function readLeaseInfoForFenceCheck(
   client: KubeClient,
@@ -77,12 +82,12 @@ export async function readLeaseInfoForFenceCheck(
   };
 }
 
-/** Finds which of the namespaces in the entries of fences do not exist. @throws KubeError */
+/** Finds out which of the namespaces that the fences list under `writes` do not exist. @throws KubeError */
 export async function findMissingFenceNamespaces(
   client: KubeClient,
   fences: readonly LockFence[],
 ): Promise<{ readonly lacksNamespace: (name: string) => boolean; readonly unread: readonly string[] }> {
-  // The namespace of a fence has its lock, so it exists.
+  // A fence's own namespace needs no check: the fence's lock is in it, so it exists.
   const names = fences.flatMap(({ namespace, writes }) =>
     writes.flatMap((entry) => entry.namespaces?.filter((name) => name !== namespace) ?? []),
   );
@@ -101,7 +106,8 @@ export async function findMissingFenceNamespaces(
 export async function readFenceNamesByLock(
   client: KubeClient,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  // The bindings are not selected by label, because a kustomization may have replaced the labels.
+  // List all ValidatingAdmissionPolicyBindings instead of selecting the fences' by label, because a kustomization may have replaced the
+  // labels.
   const bindings = await listWithoutPaging(client, admissionPolicyBindings).catch(
     nullOnErrorKind('not-found'),
   );
@@ -112,7 +118,7 @@ export async function readFenceNamesByLock(
     const lock = describeLock({ kind: 'Lease', namespace, name });
     const fenceName = spec.policyName.replace(fencePolicyNamePrefix, '').replace('.', '/');
     const fence = `lockfence/${fenceName} (${String(spec.validationActions?.[0])})`;
-    // A fence may have several bindings.
+    // A fence may have several ValidatingAdmissionPolicyBindings, but is listed only once.
     fences.set(lock, [...new Set([...(fences.get(lock) ?? []), fence])]);
   }
   return fences;

@@ -1,4 +1,7 @@
-/** Reads the objects that show whether lockwarden is called, is suspended, works, and has its stand-in in place. It stores nothing. */
+/**
+ * Reads the Kubernetes objects that show lockwarden's health: whether API servers call the webhook, whether lockwarden is suspended,
+ * whether its replicas work, and whether the stand-in is installed. All writes here are dry runs or access reviews.
+ */
 import { configMaps, namespaces, subjectAccessReviews } from '../../../api-server/resources.ts';
 import { create, get } from '../../../api-server/requests.ts';
 import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
@@ -44,32 +47,47 @@ import { resultOrKubeError } from './read.ts';
 import type { BestEffortClusterReader } from './reading.ts';
 
 export interface LockwardenHealthObjects {
-  /** lockwarden's own namespace, as the command was told. */
+  /** The namespace in which the command expects lockwarden to be installed. */
   readonly namespace: string;
-  /** The API server's time after the last read, in Unix milliseconds. */
+  /** The API server's time after the last of lockwarden's objects was read, in Unix milliseconds. */
   readonly nowMs: number;
   readonly namespaceObject: ObjectReadResult<Namespace>;
   readonly configuration: ObjectReadResult<WebhookConfiguration>;
   readonly suspension: ObjectReadResult<RoleBinding>;
   readonly standIn: readonly ObjectReadResult<AdmissionObject>[];
-  /** The ConfigMaps in which the replicas report themselves, the candidates that they reject, and the writes that bypassed them. */
+  /**
+   * The three ConfigMaps in which lockwarden's replicas report their own status, the candidates that they keep rejecting, and the writes
+   * that bypassed the webhook.
+   */
   readonly roster: ObjectReadResult<ConfigMap>;
   readonly lockouts: ObjectReadResult<ConfigMap>;
   readonly bypasses: ObjectReadResult<ConfigMap>;
   readonly heartbeat: ObjectReadResult<Lease>;
   readonly installations: InstallationConflict | null;
-  /** The command's own attempt on the canary, and the warnings in its answer. Null if the user may make none. */
+  /**
+   * The result of the command's own dry-run theft of lockwarden's test Lease, which shows whether the webhook is called, and the warnings
+   * in the response. Null if the user may not make that dry run.
+   */
   readonly canary: 'proven' | CanaryCheckFailure | null;
   readonly canaryWarnings: readonly string[];
   readonly ownFindings: ApiServerWebhookCallResult;
-  /** Whether the stand-in has failed to show that it sees the heartbeat. Only `status` asks it. */
+  /**
+   * Whether the stand-in was tested and did not show that it sees the current heartbeat Lease, by which it detects an outage of lockwarden.
+   * Only `lockwarden status` makes this test.
+   */
   readonly isStandInUnproven?: boolean;
-  /** The failures of replicas that the command has found by itself. */
+  /**
+   * Failures of lockwarden's replicas that the command has detected itself, such as lost permissions, as opposed to those that replicas
+   * report.
+   */
   readonly foundFailures: readonly ReplicaTaskFailure[];
   readonly limits: readonly UnreadData[];
 }
 
-/** Reads lockwarden's own objects. Call it after all other reads, because the heartbeat is out of date after ten seconds. */
+/**
+ * Reads the objects that show whether lockwarden works. Call this after all other reads, because one of the objects is the heartbeat Lease,
+ * which expires ten seconds after its last renewal.
+ */
 export async function readLockwardenHealthObjects(
   reading: BestEffortClusterReader,
   ownFindings: ApiServerWebhookCallResult = null,
@@ -80,7 +98,8 @@ export async function readLockwardenHealthObjects(
   const readStandIn = (object: AdmissionObject) =>
     reading.object('whether the stand-in is in place is not known', admissionObjectPlaceOf(object));
   const objects = await allValues({
-    // A dry run on the canary tells about this moment, unlike the heartbeat.
+    // A dry-run theft of lockwarden's test Lease shows whether the webhook is called right now. The heartbeat Lease shows only that it was
+    // called seconds ago.
     canary: new CanaryLeaseClient(client, namespace).probe((each) => canaryWarnings.push(...each)),
     namespaceObject: resultOrKubeError(get(client, { ...namespaces, name: namespace })).then((read) =>
       toObjectReadResult(read),
@@ -106,7 +125,7 @@ export async function readLockwardenHealthObjects(
   return { ...objects, ...found, namespace, nowMs: reading.time().dateMs, limits: reading.takeLimits() };
 }
 
-/** `Promise.all` for the values of an object. */
+/** Like `Promise.all`, but awaits the values of an object instead of an array. */
 async function allValues<T extends object>(reads: T): Promise<{ [Key in keyof T]: Awaited<T[Key]> }> {
   const entries = Object.entries(reads).map(async ([key, read]) => [key, (await read) as unknown] as const);
   return Object.fromEntries(await Promise.all(entries)) as { [Key in keyof T]: Awaited<T[Key]> };
@@ -114,7 +133,10 @@ async function allValues<T extends object>(reads: T): Promise<{ [Key in keyof T]
 
 const secondInstallation = 'whether there is a second installation is not known';
 
-/** Marks the objects as unread while the API server does not answer. The last known state must not be shown as the present one. */
+/**
+ * Marks all of lockwarden's own objects as unreadable, for use while the API server does not answer. The last known state must not be shown
+ * as the present one.
+ */
 export function markHealthObjectsUnread(
   last: LockwardenHealthObjects,
   error: KubeError,
@@ -135,7 +157,10 @@ export function markHealthObjectsUnread(
   };
 }
 
-/** A second installation takes the ClusterRoleBinding from the first. The replicas notice that they lack permissions, but cannot see why. */
+/**
+ * Detects that a second installation has taken over lockwarden's ClusterRoleBinding. The first installation's replicas notice that they
+ * lack permissions, but cannot see why.
+ */
 async function findLostBinding(
   client: KubeClient,
   configuration: WebhookConfiguration | null,
@@ -146,7 +171,7 @@ async function findLostBinding(
     foundObjectOrNull(await readObjectIfPermitted(client, clusterRoleBindingApiLocation))?.subjects ?? [];
   const account = subjects.find((each) => each.kind === 'ServiceAccount');
   if (account === undefined || subjects.some((each) => each.namespace === serving)) return [];
-  // Another binding may grant the same permissions.
+  // Ask the API server whether the replicas have really lost their permissions, because another ClusterRoleBinding may grant the same ones.
   const spec = {
     user: `system:serviceaccount:${serving}:${account.name ?? ''}`,
     groups: ['system:serviceaccounts', `system:serviceaccounts:${serving}`, 'system:authenticated'],
@@ -159,8 +184,8 @@ async function findLostBinding(
 }
 
 /**
- * Tries a replica's write of its report as a dry run. A replica that can neither write its report nor answer the canary has no way to say
- * why, and the dry run may meet the same cause.
+ * Tries, as a dry run, the ConfigMap write by which replicas report their status. A replica that can neither make that write nor be called
+ * as a webhook has no way to say why, and the dry run may fail for the same reason.
  */
 export async function dryRunReplicaStatusWrite(
   client: KubeClient,
@@ -176,7 +201,7 @@ export async function dryRunReplicaStatusWrite(
     return [];
   } catch (error) {
     if (!(error instanceof KubeError)) throw error;
-    // The user's own permissions say nothing about the replicas.
+    // An RBAC denial is about the command's user, and says nothing about why the replicas cannot write.
     const isCause =
       (error.kind === 'forbidden' && error.missing === null) || isRejectedByOtherAdmission(error.message);
     return isCause

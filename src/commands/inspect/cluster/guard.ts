@@ -1,4 +1,7 @@
-/** Derives from lockwarden's objects whether the API server calls it, whether it is suspended, and what fails. Pure. */
+/**
+ * Derives lockwarden's health from its own Kubernetes objects: whether API servers call the webhook, whether lockwarden is suspended, and
+ * which tasks of its replicas fail. Pure.
+ */
 import { parseTimestampMs } from '../../../core/locks/recorded-time.ts';
 import { formatTimeSpan } from '../../../core/span.ts';
 import { leaseRecordFromSpec, type LeaseRecord } from '../../../election/record.ts';
@@ -50,31 +53,42 @@ import { describeUnreadData } from './limits.ts';
 import { ownNamespaceInWebhookSelector } from './own-namespace.ts';
 import { policiesUnreadMessage, type LoadedPolicies } from './policies.ts';
 
-/** The last time that a replica has proven that an API server asks lockwarden. */
+/** The last time at which a replica confirmed, with a dry run, that an API server calls lockwarden's webhook. */
 export interface WebhookCallProof {
   readonly at: string;
   readonly ageMs: number;
   readonly replica: string;
 }
 
-/** Why the API server is not known to call lockwarden. `why` is a sentence, and `awaited` names what `status --wait` waits for. */
+/**
+ * The reason why no API server is known to call lockwarden's webhook. `why` explains it to the user, and `awaited` is the text that `status
+ * --wait` prints after "waiting for".
+ */
 export interface WebhookNotCalledReason {
   readonly kind: 'NotInstalled' | 'TurnedOff' | 'Elsewhere' | 'Starting' | 'Down' | 'Unread';
   readonly why: string;
   readonly awaited: string;
-  /** Set if only the probe of the canary is known to fail. API servers may then call lockwarden all the same. */
+  /**
+   * Set if the only known failure is in the requests by which replicas test that the webhook is called. API servers may then be calling the
+   * webhook all the same.
+   */
   readonly isUnprovable?: true;
 }
 
 /**
- * The state of the stand-in, the admission policy that rejects thefts while lockwarden is down. `Off`: it is not wanted, or has nothing to
- * reject. `Missing`: it is wanted, and its objects do not exist. `Frozen`: an API server has a frozen view of Leases, and the stand-in does
- * nothing there. `Stuck`: the same, but the stand-in is always active there.
+ * The state of the stand-in, the admission policy that rejects thefts while lockwarden is down.
+ * - `Off`: the stand-in is turned off, or has nothing to reject.
+ * - `Missing`: the stand-in is turned on, but its objects do not exist.
+ * - `Frozen`: an API server's cache of Leases is not being updated, and the stand-in does nothing on that server.
+ * - `Stuck`: the same outdated cache, but the stand-in is always active on that server.
  */
 export type StandInState =
   'Ready' | 'Unproven' | 'Awake' | 'Off' | 'Missing' | 'Frozen' | 'Stuck' | 'Unknown';
 
-/** Why the protection that follows from the objects may be wrong. `Unreported`: no replica has said lately whether it works. */
+/**
+ * A reason why the protection that a command derives from lockwarden's objects may be wrong, such as a denied read. `Unreported`: no
+ * replica has written a status report lately.
+ */
 export interface ProtectionUnknownReason {
   readonly kind: 'Denied' | 'ReadFailed' | 'Unreported' | 'ReplicaFails';
   readonly why: string;
@@ -83,14 +97,17 @@ export interface ProtectionUnknownReason {
 export interface LockwardenHealth {
   readonly state: WebhookNotCalledReason['kind'] | 'Suspended' | 'Running';
   readonly installation: InstallationState;
-  /** Why no API server is known to call lockwarden; null if one does. */
+  /** Why no API server is known to call lockwarden's webhook; null if at least one does. */
   readonly obstacle: WebhookNotCalledReason | null;
   readonly lastProof: WebhookCallProof | null;
-  /** The findings about single API servers. Null if there are none, or if there is an obstacle. */
+  /**
+   * The report on which API servers call the webhook, and whether their clocks agree. Null if there is no report, or if no API server is
+   * known to call the webhook.
+   */
   readonly servers: ApiServerHealthReport | null;
   readonly suspension: Suspension | null;
   readonly standIn: StandInState;
-  /** The tasks that fail, one for each replica and task. */
+  /** The failing tasks of lockwarden's replicas, with one item per replica and task. */
   readonly failures: readonly ReplicaTaskFailure[];
   readonly doubt: ProtectionUnknownReason | null;
 }
@@ -101,7 +118,8 @@ export function lockwardenHealthOf(
 ): LockwardenHealth {
   const { nowMs } = objects;
   const facts = guardFactsOf(objects, policies.store);
-  // One API server that calls is enough here. The findings about the others limit the protection.
+  // The webhook counts as called if at least one API server calls it. API servers that do not call it are reported separately, as weakening
+  // the protection.
   const { webhook } = installationStateOf({ ...facts, servers: null });
   const isCalled = webhook === 'called';
   const failures = failuresOf(objects, isCalled);
@@ -133,15 +151,17 @@ function guardFactsOf(objects: LockwardenHealthObjects, store: PolicyStore): Ins
     configuration: configuration.kind === 'unread' ? 'unread' : foundObjectOrNull(configuration),
     heartbeat: record,
     notedSkewMs: annotatedClockSkewMs(heartbeat),
-    // Findings are made only while some API server calls lockwarden. The command may have met the one that does not.
+    // A report about single API servers exists only while at least one of them calls the webhook. The command's own dry run may just have
+    // reached the server that does not.
     isProven:
       canary === 'proven' || ownReport !== null || hasUncalled ? true : failedCallIn(objects) && false,
-    // A finding about one particular API server is more useful than "intermittent".
+    // If one particular API server is known not to call the webhook, report that server instead of the vaguer "calls fail intermittently".
     isIntermittent:
       !hasUncalled && (ownFindings === 'intermittent' || hasIntermittentCallFailures(heartbeat, nowMs)),
     isUncalledEverywhere: ownFindings === 'uncalled',
     isSuspended: objects.suspension.kind === 'found' && installedIn(objects) === objects.namespace,
-    // Without its parameter, the heartbeat, the stand-in rejects nothing. A thief can choose an API server whose view of it is frozen.
+    // The stand-in gives no protection if its parameter object, the heartbeat Lease, is missing. Nor does it if one API server's cache of
+    // that Lease is outdated, because a thief can choose that server.
     standIn:
       record === null || frozenLeaseViewsNotedIn(heartbeat).length > 0
         ? null
@@ -156,7 +176,10 @@ function installedIn({ configuration, namespace }: LockwardenHealthObjects): str
   return ownNamespaceInWebhookSelector(foundObjectOrNull(configuration)) ?? namespace;
 }
 
-/** Why the command's own attempt on the canary was not rejected. Null if it was, or if it proves nothing. */
+/**
+ * Why the webhook did not answer the command's dry-run theft of lockwarden's test Lease. Null if the webhook answered, or if the failure
+ * says nothing about the webhook.
+ */
 function failedCallIn({ canary }: LockwardenHealthObjects): CanaryCheckFailure | null {
   return canary !== null && canary !== 'proven' && provesWebhookIsNotWorking(canary) ? canary : null;
 }
@@ -166,7 +189,7 @@ export function reportsOfLiveReplicas({
   heartbeat,
   nowMs,
 }: LockwardenHealthObjects): readonly ReplicaReport[] {
-  // The replicas' reports are dated by the slowest API server's clock.
+  // Subtract the known skew between the API servers' clocks, because replicas date their status reports by the slowest clock.
   return recentlyReportingReplicas(
     readReplicaReports(foundObjectOrNull(roster)),
     nowMs - annotatedClockSkewMs(foundObjectOrNull(heartbeat)),
@@ -183,7 +206,10 @@ function failuresOf(objects: LockwardenHealthObjects, isCalled: boolean): readon
   return [...new Map(all.map((each) => [`${each.replica} ${each.task}`, each])).values()];
 }
 
-/** An admission rule that stops the command's attempt on the canary usually stops those of the replicas too. */
+/**
+ * Reports a failure if another admission controller has rejected the command's dry run on lockwarden's test Lease, because that controller
+ * usually rejects the replicas' dry runs too.
+ */
 function rejectionOf(attempt: CanaryCheckFailure | 'proven' | null): readonly ReplicaTaskFailure[] {
   if (attempt === null || attempt === 'proven' || !isRejectedByOtherAdmission(attempt.detail)) return [];
   return [{ replica: replicaNameForCommandDryRun, task: 'Canary', reason: attempt.detail }];
@@ -200,7 +226,7 @@ function standInState(
   { standIn: objects, heartbeat, isStandInUnproven }: LockwardenHealthObjects,
   isAsleep: boolean,
 ): StandInState {
-  // Replicas that want no stand-in keep no heartbeat.
+  // A missing heartbeat Lease means that the stand-in is turned off: replicas keep that Lease only for the stand-in.
   if (heartbeat.kind === 'missing') return 'Off';
   if ([heartbeat, ...objects].some(({ kind }) => kind === 'unread')) return 'Unknown';
   const found = objects.map(foundObjectOrNull).filter((each) => each !== null);
@@ -231,7 +257,10 @@ function doubtIfUnread(question: string, read: ObjectReadResult<unknown>): Prote
   };
 }
 
-/** A fresh heartbeat proves little without the configuration, because replicas also renew it while they are turned off. */
+/**
+ * Says why lockwarden's state is uncertain if the heartbeat Lease, the suspension or the webhook configuration could not be read. A fresh
+ * heartbeat alone proves little, because replicas also renew it while the webhook configuration is deleted.
+ */
 function doubtOfObjects({
   heartbeat,
   suspension,
@@ -254,7 +283,8 @@ function doubtOfReplicas(
   const why = whySettingsMayBeStale(failures);
   if (why !== null) return { kind: 'ReplicaFails', why };
   if (canary === 'proven' || reportsOfLiveReplicas(objects).length > 0) return null;
-  // A standalone process keeps no list of replicas.
+  // An empty ConfigMap of replica reports is no cause for doubt, because a single lockwarden process without leader election writes no
+  // report.
   if (readReplicaReports(foundObjectOrNull(roster)).length === 0)
     return doubtIfUnread('whether the replicas work', roster);
   return {
@@ -283,7 +313,8 @@ function obstacleOf(
       why: `lockwarden is installed in \`${installedIn(objects)}\`, not in \`${namespace}\``,
     };
   const isEmpty = heartbeat.kind === 'missing';
-  // A tenant may not read where lockwarden is, but sees that the own namespace has none of its objects.
+  // A tenant may not read the webhook configuration, which says where lockwarden is installed. But a namespace that has none of
+  // lockwarden's objects must be the wrong one.
   if (
     isEmpty &&
     objects.roster.kind === 'missing' &&

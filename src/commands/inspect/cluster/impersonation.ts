@@ -1,4 +1,7 @@
-/** Reads whether the ServiceAccount of a fence may impersonate, from the sources that the user's permissions allow. */
+/**
+ * Finds out whether the ServiceAccount that a fence restricts may impersonate other users, which would let it evade the fence. Uses
+ * whichever sources the command's user may read.
+ */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import { KubeError, nullOnErrorKind } from '../../../api-server/errors.ts';
@@ -25,8 +28,9 @@ export const impersonationUnknownMessage =
   'whether its ServiceAccount may impersonate, which no fence covers, is not known, because the roles and bindings of the cluster could not be listed';
 
 /**
- * Whether the fenced ServiceAccount may impersonate; null if that is not known. Only the roles show permissions for single names in any
- * namespace, so without them the answer is never false. With `config`, a user who may not list them asks as the ServiceAccount.
+ * Whether the fenced ServiceAccount may impersonate other users; null if that is not known. The result is false only if the cluster's roles
+ * and bindings could be listed, because only they show permissions for single names in any namespace. If they could not, and `config` is
+ * given, a SelfSubjectRulesReview is sent as the ServiceAccount.
  */
 export async function canFencedAccountImpersonate(
   client: KubeClient,
@@ -35,14 +39,14 @@ export async function canFencedAccountImpersonate(
 ): Promise<boolean | null> {
   const byRoles = await isGrantedByRoles(client, fence).catch(unanswered);
   if (byRoles === true) return true;
-  // A cluster may have other authorizers than RBAC.
+  // Send SubjectAccessReviews too, because an authorizer other than RBAC may grant the permission to impersonate.
   const byReview = await checkImpersonationPermission(client, fence).catch(unanswered);
   if (byReview === true) return true;
   if (byRoles === false || config === undefined) return byRoles;
   return (await isInOwnRules(config, fence).catch(unanswered)) === true ? true : null;
 }
 
-/** Turns a failed request into null, so that it does not hide the other gaps of a fence. */
+/** Turns a failed request into null ("not known"), so that the other weaknesses of the fence are still reported. */
 function unanswered(error: unknown): null {
   if (error instanceof KubeError) return null;
   throw error;
@@ -67,7 +71,7 @@ async function isGrantedByRoles(client: KubeClient, fence: FencedServiceAccount)
 
 function isBoundBy({ metadata, subjects = [] }: RoleBinding, fence: FencedServiceAccount): boolean {
   const { user, groups } = fencedServiceAccountUserOf(fence);
-  // A ServiceAccount without a namespace is in that of its RoleBinding.
+  // A ServiceAccount subject that names no namespace is in the namespace of its RoleBinding.
   return subjects.some(({ kind, name = '', namespace = metadata?.namespace ?? '' }) => {
     if (kind === 'Group') return groups.includes(name);
     return user === (kind === 'ServiceAccount' ? `system:serviceaccount:${namespace}:${name}` : name);
@@ -81,7 +85,7 @@ async function isInOwnRules(config: KubeConfig, fence: FencedServiceAccount): Pr
   try {
     for (const namespace of namespacesOfFence(fence)) {
       const { status } = await create(client, selfSubjectRulesReviews, { spec: { namespace } });
-      // The review does not say which binding a rule comes from.
+      // Treat each rule as cluster-wide, because a SelfSubjectRulesReview does not say which binding grants a rule.
       if (status?.resourceRules?.some((rule) => allowsImpersonation(rule, 'cluster')) === true) return true;
     }
     return false;

@@ -1,4 +1,7 @@
-/** Reads the objects that hold the state of an installation. If RBAC denies a read, the reason is returned instead. */
+/**
+ * Reads the Kubernetes objects that hold the state of a lockwarden installation. If RBAC denies a read, the reason is returned instead of
+ * the object.
+ */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
 import type { ConfigMap, Lease, Secret, WebhookConfiguration } from '../../../api-server/objects.ts';
@@ -13,7 +16,10 @@ import { replicasConfigMapName } from '../../../stored/presence.ts';
 import { slowestApiServerTimeMs } from './clocks.ts';
 import { resultOrKubeError } from './read.ts';
 
-/** An object, or the reason why there is none. `failure` is absent if RBAC denied the read. */
+/**
+ * The result of reading one Kubernetes object: found, missing, or unreadable with the reason. `failure` is the error of a request that
+ * failed for a reason other than RBAC.
+ */
 export type ObjectReadResult<T> =
   | { readonly kind: 'found'; readonly object: T }
   | { readonly kind: 'missing' }
@@ -21,15 +27,18 @@ export type ObjectReadResult<T> =
 
 export interface InstallationCertObjects {
   readonly namespace: string;
-  /** The API server's time, in Unix milliseconds. If clocks differ, the slowest counts, as for the replicas. */
+  /**
+   * The API server's time, in Unix milliseconds. If the API servers' clocks differ, this is the slowest one, which lockwarden's replicas
+   * use too.
+   */
   readonly nowMs: number;
   readonly namespaceExists: boolean;
   readonly configuration: ObjectReadResult<WebhookConfiguration>;
-  /** The Secret with the certificates. */
+  /** The Secret with lockwarden's CA and serving certificate. */
   readonly secret: ObjectReadResult<Secret>;
-  /** The ConfigMap in which replicas report. */
+  /** The ConfigMap in which each of lockwarden's replicas reports its status. */
   readonly replicas: ObjectReadResult<ConfigMap>;
-  /** The Lease of the leader. */
+  /** The Lease by which lockwarden's replicas elect their leader. */
   readonly lease: ObjectReadResult<Lease>;
 }
 
@@ -79,7 +88,7 @@ export function heartbeatLeaseApiLocation(namespace: string): ObjectApiLocation<
   return { ...leases, namespace, name: heartbeatLeaseName };
 }
 
-/** Every user may read `/version`, and its answer has a date. */
+/** Reads the API server's time from the Date header of `/version`, which every user may request. */
 export async function readServerTimeMs(client: KubeClient): Promise<number> {
   const { dateMs } = await client.request({ method: 'GET', path: '/version' });
   if (dateMs === null) throw missingDateHeaderError();

@@ -1,4 +1,7 @@
-/** Collects the locks without lease semantics from lists and watches, and reads the rest: the data of ConfigMaps, and the pods of holders. */
+/**
+ * Collects the locks that have no lease duration and never expire, such as leader-for-life ConfigMaps, from lists and watches. Then reads
+ * what those leave out: the data of ConfigMaps, and the pods of the holders.
+ */
 import { lockApiLocation, type LockObject } from '../../../api-server/lock-resources.ts';
 import { readPodByName } from '../../../api-server/pod-reports.ts';
 import type { PodRef } from '../../../core/facts.ts';
@@ -21,35 +24,47 @@ import { countWithNoun } from '../../../text/print/words.ts';
 import { forEachListedObject, type ClientAndNamespaces } from './read.ts';
 import type { BestEffortClusterReader } from './reading.ts';
 
-/** What is needed to check such a lock, beyond the object itself. */
+/** The information, besides the lock object, that is needed to check whether the holder of a lock without a lease duration still runs. */
 export interface DurationlessLockInputs {
-  /** The pod that replicas saw take a Lease. */
+  /** The pod that lockwarden's replicas saw acquire this Lease, or null. */
   holderPodOf(lock: LockRef): PodRef | null;
-  /** The API server's time. */
+  /** The API server's current time, in Unix milliseconds. */
   readonly nowMs: number;
 }
 
 interface Candidate {
   readonly lock: LockRef;
-  /** A ConfigMap has only its metadata, until `isWhole`. */
+  /** The object that may be a lock. A ConfigMap has only its metadata here until it has been fetched in full (`isWhole`). */
   readonly object: LockObject;
   readonly isWhole: boolean;
 }
 
-/** LIMIT: each lock takes up to two small requests. */
+/** LIMIT: at most this many locks without a lease duration are checked, because each takes up to two small requests. */
 const locksMax = 200;
-/** LIMIT: a ConfigMap has a role for each singleton of an application. */
+/**
+ * LIMIT: the pods of at most this many holders are read for one lock. A ConfigMap may hold several elections, one for each singleton of an
+ * application.
+ */
 const holdersMax = 20;
-/** LIMIT: more than twice the usual time between Pekko's heartbeats. The next pod may go on under the same address. */
+/**
+ * LIMIT: a holder whose pod has ended is reported only if its Lease was not written for this long, because the next pod may continue under
+ * the same address. This is more than twice the usual interval between Pekko's renewals.
+ */
 const quietMs = 30_000;
 
 export class DurationlessLockCollector {
   readonly #candidates = new Map<string, Candidate>();
-  /** The keys of the possible locks that were seen since the last list of their kind ended. */
+  /**
+   * The keys of the possible locks that were seen since the last complete list of their kind. After the next list, locks that are not in
+   * this set count as deleted.
+   */
   readonly #seen = new Set<string>();
   #found: ReadonlyMap<string, DurationlessLock> = new Map();
 
-  /** Takes any object of a list or a watch, which show only the metadata of ConfigMaps. */
+  /**
+   * Remembers an object from a list or a watch if it may be a lock without a lease duration. Lists and watches show only the metadata of
+   * ConfigMaps.
+   */
   saw(lock: LockRef, object: LockObject, isWhole = !hasRecordInAnnotation(lock.kind)): void {
     if (mayBeDurationlessLock(lock.kind, object)) {
       this.#candidates.set(describeLock(lock), { lock, object, isWhole });
@@ -62,18 +77,21 @@ export class DurationlessLockCollector {
     this.#seen.delete(describeLock(lock));
   }
 
-  /** Ends the list of a kind. Known locks that were not in it are gone. */
+  /** Call this when a list of one kind of object is complete. It forgets the known locks of that kind that the list did not contain. */
   listed(kind: LockKind): void {
     for (const [key, { lock }] of this.#candidates)
       if (lock.kind === kind && !this.#seen.delete(key)) this.gone(lock);
   }
 
-  /** The locks as of the last `read`, by `describeLock`. */
+  /** The locks without a lease duration, as of the last call of `read`, keyed by `KIND/NAMESPACE/NAME`. */
   get found(): ReadonlyMap<string, DurationlessLock> {
     return this.#found;
   }
 
-  /** Reads the data of these locks and the pods of their holders. A request that fails must not keep ordinary locks from being shown. */
+  /**
+   * Reads the data of the collected locks that have no lease duration, and the pods of their holders. A failed request only causes a
+   * warning, so that ordinary locks are still shown.
+   */
   async read(reading: BestEffortClusterReader, context: DurationlessLockInputs): Promise<void> {
     const found = new Map<string, DurationlessLock>();
     const candidates = [...this.#candidates];
@@ -103,7 +121,10 @@ export class DurationlessLockCollector {
     if (beyond > 0) reading.note(tooMany);
   }
 
-  /** Reads the whole object. It is listed by its name, which needs no other permission than the list that found it. */
+  /**
+   * Fetches a lock's whole object, not just its metadata. It uses a list filtered by name, because the user is known to have the permission
+   * `list`, but may lack `get`.
+   */
   async #whole({ client }: ClientAndNamespaces, candidate: Candidate): Promise<LockObject | null> {
     const { lock, object, isWhole } = candidate;
     if (isWhole) return object;
@@ -111,7 +132,7 @@ export class DurationlessLockCollector {
     const listed: LockObject[] = [];
     await forEachListedObject(client, resource, (each) => listed.push(each.object));
     const [whole = null] = listed;
-    // A watch may have shown a newer version meanwhile.
+    // Keep the fetched object only if the watch has not delivered a newer version during the request.
     if (whole !== null && this.#candidates.get(describeLock(lock)) === candidate)
       this.#candidates.set(describeLock(lock), { lock, object: whole, isWhole: true });
     return whole;
@@ -119,7 +140,7 @@ export class DurationlessLockCollector {
 }
 
 interface Unread extends HolderWithPodState {
-  /** The uid of the pod, if another pod of that name would not be the holder. */
+  /** The uid of the holder's pod. Null if the lock names its holder by pod name, so that any pod of that name counts as the holder. */
   readonly uid: string | null;
 }
 
@@ -132,7 +153,7 @@ function withPod(holder: DurationlessLockHolder, { namespace }: LockRef, judged:
   return { ...unread, pod, uid: judged.uid };
 }
 
-/** @throws KubeError */
+/** Reads the pod of a lock's holder, and adds whether the pod still runs or how it has ended. @throws KubeError */
 async function withEnd(
   { client }: ClientAndNamespaces,
   holder: Unread,

@@ -1,25 +1,28 @@
-/** Describes the facts that a command could not read. Pure. */
+/** Formats the warnings about data that a command could not read from the cluster. Pure. */
 import type { KubeError, MissingPermission } from '../../../api-server/errors.ts';
 import { joinAsEnglishList } from '../../../text/print/words.ts';
 
 export interface UnreadData {
-  /** What is not known as a result, as a clause of a sentence. */
+  /** What the command does not know because it could not read the data, as a clause such as "fences are not known". */
   readonly consequence: string;
-  /** The request that was denied or has failed. Null if the consequence has its own reason. */
+  /** The error of the request that was denied or has failed. Null if no request failed, and `consequence` gives the reason itself. */
   readonly error: KubeError | null;
 }
 
-/** A limit as one sentence, as JSON outputs have it. */
+/** One sentence about data that a command could not read, as it appears in JSON output. */
 export function describeUnreadData({ consequence, error }: UnreadData): string {
   return error === null ? consequence : `${consequence}: ${error.message}`;
 }
 
-/** Keeps the first limit of each consequence. Many requests may have the same one, as when no pod may be read. */
+/**
+ * Removes duplicate warnings about unreadable data, and keeps the first of each. Many requests can fail with the same consequence, as when
+ * the user may read no pod.
+ */
 export function distinctUnreadData(limits: readonly UnreadData[]): readonly UnreadData[] {
   return firstOfEach(limits, ({ consequence, error }) => `${consequence} ${error?.missing?.resource ?? ''}`);
 }
 
-/** For people: one line for all missing permissions, and one for each other reason. */
+/** Formats the warnings about unreadable data for text output: one line for all missing permissions, and one line for each other error. */
 export function unreadDataWarningLines(limits: readonly UnreadData[]): readonly string[] {
   const byReason = firstOfEach(limits, ({ consequence, error }) => error?.message ?? consequence);
   const permissions = byReason.flatMap(({ error }) => error?.missing ?? []);

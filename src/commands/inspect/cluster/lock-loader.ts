@@ -1,4 +1,4 @@
-/** Loads locks with the pods of their holders. Every command that shows locks gets them from here. */
+/** Loads a cluster's locks, and the pods of their holders. Every command that shows locks uses this loader. */
 import { KubeError } from '../../../api-server/errors.ts';
 import { listPages } from '../../../api-server/list.ts';
 import { lockApiLocation, lockResources, type LockObject } from '../../../api-server/lock-resources.ts';
@@ -31,11 +31,11 @@ export class LockLoader {
   readonly leaseless = new DurationlessLockCollector();
   readonly pods = new HolderPodLoader();
   /**
-   * For each kind, the moment up to which `locks` has all writes.
-   * INVARIANT: locks are judged as of that moment, so that none seems to expire during slow reads or a lost connection.
+   * For each kind of lock, the moment up to which the loader has seen all writes.
+   * INVARIANT: expiry is evaluated as of that moment, so that no lock seems to expire during slow reads or a lost connection.
    */
   readonly seenAt: Record<LockKind, MonotonicMs>;
-  /** The kinds that could not be listed. */
+  /** The kinds of lock (Lease, ConfigMap, Endpoints) that could not be listed. */
   unlisted: readonly LockKind[] = [];
 
   constructor(reading: BestEffortClusterReader, locks = new LockHistoryStore()) {
@@ -45,7 +45,7 @@ export class LockLoader {
     locks.addClockSample(reading.time());
   }
 
-  /** Bounds on the API server's time when the Leases were last seen. */
+  /** Lower and upper bounds on the API server's time at the last moment when the loaded Leases were known to be current. */
   now(): Interval {
     const now = this.locks.serverTimeAt(this.seenAt.Lease);
     if (now === null) throw missingDateHeaderError();
@@ -56,7 +56,7 @@ export class LockLoader {
     return currentHoldersOfLocks(this.locks, this.now());
   }
 
-  /** Resolves to the first error if no kind of lock can be listed, and otherwise to null. */
+  /** Lists the locks of all kinds. Resolves to the first error if no kind can be listed, and otherwise to null. */
   async list(reading: BestEffortClusterReader): Promise<KubeError | null> {
     const results = await Promise.all(
       lockKinds.map((kind) => reading.settle(lockKindNotListedMessage(kind), this.listKind(reading, kind))),
@@ -65,7 +65,7 @@ export class LockLoader {
     return this.unlisted.length === lockKinds.length ? (results[0] ?? null) : null;
   }
 
-  /** @throws KubeError */
+  /** Lists the locks of one kind into the loader's store. @throws KubeError */
   async listKind(
     { client, clock, namespace: scope }: ClientAndNamespaces,
     kind: LockKind,
@@ -82,38 +82,50 @@ export class LockLoader {
     this.leaseless.listed(kind);
   }
 
-  /** Loads one object, even if it is no lock, and needs no permission to list. @throws KubeError */
+  /** Loads one object by name, even if it is not a lock, so that the user needs no permission to list. @throws KubeError */
   async get({ client, clock }: ClientAndNamespaces, lock: LockRef): Promise<void> {
     const object = await get(client, lockApiLocation(lock));
-    // The shared facts may tell about a lock that was deleted.
+    // Add the lock's name to the store even if the object does not exist, because replicas may still remember the holder of a deleted lock.
     this.locks.open(lock);
     if (object === null) return;
     this.locks.found(lock, object, clock.monotonicMs());
     this.leaseless.saw(lock, object, true);
   }
 
-  /** Adds the facts that replicas have shared, such as which pod took which lock. @throws KubeError */
+  /**
+   * Adds what lockwarden's replicas have recorded about the locks in their shared ConfigMaps, such as which pod acquired which lock.
+   * @throws KubeError
+   */
   async addFacts(scope: ClientAndNamespaces, only?: LockRef): Promise<void> {
     const at = scope.clock.monotonicMs();
     for (const { lock, facts } of await readLockFactsFromConfigMaps(scope, only))
       this.locks.applyFacts(lock, facts, at);
   }
 
-  /** Finds the pods of the holders. Call it after the locks are loaded, so that the pod of a new holder is already in the list. */
+  /**
+   * Finds the pods that hold the locks. Call this after loading the locks, so that the list of pods already contains the pod of a new
+   * holder.
+   */
   async findPods(reading: BestEffortClusterReader, holders = this.holders()): Promise<void> {
-    // A watch of pods follows one list, which must not be replaced by a wider one.
+    // While pods are being watched, do not list them again: a list of more namespaces would replace the one that the watch updates.
     await (this.pods.isWatched ? this.pods.readNodes(reading, holders) : this.pods.find(reading, holders));
     if (this.pods.error !== null) reading.note('whether pods run is not known', this.pods.error);
   }
 
-  /** Adds the locks without lease semantics. Call it after `addFacts`, because only the shared facts name the pods of some of them. */
+  /**
+   * Adds the locks that have no lease duration. Call this after `addFacts`, because for some of these locks only the replicas' records say
+   * which pod is the holder.
+   */
   async addLeaseless(reading: BestEffortClusterReader): Promise<void> {
     const holderPodOf = (lock: LockRef) => this.locks.holderPod(lock);
     await this.leaseless.read(reading, { nowMs: this.now().min, holderPodOf });
   }
 }
 
-/** Reads the facts that replicas have shared, such as which pod acquired which lock. With `only`, reads just the shard of that lock. */
+/**
+ * Reads what lockwarden's replicas have recorded about locks in their shared ConfigMaps, such as which pod acquired which lock. With
+ * `only`, reads just the ConfigMap that covers that lock.
+ */
 export async function readLockFactsFromConfigMaps(
   scope: ClientAndNamespaces,
   only?: LockRef,

@@ -1,4 +1,4 @@
-/** Watches the locks of a cluster into a `LockStore`, and knows up to which moment the store is complete. */
+/** Watches the locks of a cluster to keep a `LockHistoryStore` up to date, and tracks up to which moment the store has seen all writes. */
 import type { KubeError } from '../../../api-server/errors.ts';
 import { lockResources, type LockObject } from '../../../api-server/lock-resources.ts';
 import { timerSleep, type Logger } from '../../../runtime/ports.ts';
@@ -19,20 +19,22 @@ import type { ClientAndNamespaces } from './read.ts';
 
 export const silentLogger: Logger = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
-/** LIMIT: a watch that has reconnected gets the events that it has missed at once. */
+/** LIMIT: a watch counts as up to date this long after it has reconnected, because the API server sends the missed events at once. */
 const catchUpMs = 2_000;
 
 export interface LockWatchEventReceiver {
-  /** Receives the lists and the API server's time. */
+  /** The store that receives the listed locks, and samples of the API server's time. */
   readonly locks: LockHistoryStore;
-  /** Receives the locks without lease semantics, if they are wanted. */
+  /** The collector for locks that have no lease duration. Absent if the caller does not need those locks. */
   readonly leaseless?: DurationlessLockCollector;
-  /** Receives each write, and must pass it on to `locks`. */
+  /**
+   * Called for each write to a lock that the watch shows. The receiver must apply the write to its lock store, because the watch does not.
+   */
   wrote(seen: ObservedLockWrite): void;
 }
 
 export class LockStoreWatches {
-  /** Rejects with a KubeError when no kind of lock can be watched any more. */
+  /** A promise that rejects with a KubeError when the watches of all kinds of lock have failed for good. */
   readonly failed: Promise<never>;
   readonly #samples: ServerTimeSampler;
   readonly #watches: readonly KindWatch[];
@@ -45,11 +47,11 @@ export class LockStoreWatches {
     this.failed = Promise.all(this.#watches.map(({ ended }) => ended.promise)).then(([error]) => {
       throw error ?? new RangeError('there is no kind of lock');
     });
-    // Prevent an unhandled rejection: `stop` may be called before anybody awaits this promise.
+    // Prevent an unhandled rejection: the watches may fail or be stopped while nobody awaits the promise `failed`.
     this.failed.catch(() => undefined);
   }
 
-  /** The kinds that are watched, although a watch may be interrupted. */
+  /** The kinds of lock that were listed and are still being watched, including those whose watch is interrupted at present. */
   get kinds(): readonly LockKind[] {
     return this.#watches.filter(({ isListed, isEnded }) => isListed && !isEnded).map(({ kind }) => kind);
   }
@@ -58,7 +60,7 @@ export class LockStoreWatches {
     return this.#watches.some(({ error, isEnded }) => error !== null && !isEnded);
   }
 
-  /** The kinds that cannot be watched at present. */
+  /** One warning for each kind of lock that cannot be watched at present. */
   get limits(): readonly UnreadData[] {
     return this.#watches.flatMap(({ kind, error, isEnded }) =>
       error === null
@@ -72,7 +74,7 @@ export class LockStoreWatches {
     );
   }
 
-  /** Sentences about the writes that may have been missed since the start. */
+  /** One sentence for each kind of lock whose watch may have missed writes, because it was interrupted or never finished its list. */
   get gaps(): readonly string[] {
     return this.#watches.flatMap(({ kind, isListed, isEnded, interruptions }) => {
       if (isEnded || (isListed && interruptions === 0)) return [];
@@ -81,7 +83,9 @@ export class LockStoreWatches {
     });
   }
 
-  /** The kinds whose watches have shown all writes up to `at`, provided that the API server answered then. */
+  /**
+   * The kinds of lock whose watches have delivered all writes up to the time `at`, provided that the API server was reachable at that time.
+   */
   currentAt(at: MonotonicMs): readonly LockKind[] {
     return this.#watches
       .filter(({ watch, error }) => {
@@ -105,7 +109,7 @@ class KindWatch {
   readonly ended = Promise.withResolvers<KubeError>();
   isListed = false;
   isEnded = false;
-  /** Why the watch is not connected. */
+  /** The error that has disconnected the watch; null while it is connected. */
   error: KubeError | null = null;
   interruptions = 0;
 
@@ -132,7 +136,7 @@ class KindWatch {
     receiver: LockWatchEventReceiver,
   ): WatchEventHandler<LockObject> {
     const { locks, leaseless } = receiver;
-    /** An object that has lost its record is still known as a lock, so the store must hear of it. */
+    /** Whether the lock store must be told of this object. That includes a known lock whose leader annotation has just been removed. */
     const isForStore = (lock: LockRef, object: LockObject): boolean =>
       mayBeLock(kind, object) || locks.get(lock) !== null;
     const wrote = (
@@ -172,7 +176,7 @@ class KindWatch {
         if (this.isListed && error.kind !== 'forbidden') return;
         this.isEnded = true;
         this.ended.resolve(error);
-        // A watch cannot be awaited from its own sink.
+        // Do not await `stop` here: it waits for the watch, which is running this callback.
         void this.watch.stop();
       },
     };

@@ -1,4 +1,4 @@
-/** Finds the locks that have no leader because of lockwarden. Pure. */
+/** Finds the locks that have no leader because lockwarden rejects their candidates. Pure. */
 import { parseLockRef, describeLock } from '../../../core/lock.ts';
 import {
   describeLockoutOrigin,
@@ -13,11 +13,14 @@ import type { ClusterSnapshot } from './snapshot.ts';
 export interface LockWithRejectedCandidates {
   readonly lock: string;
   readonly message: string;
-  /** A sentence that ends with the one command that ends the lockout. */
+  /** Advice for the user, as a sentence that ends with the command that lets the rejected candidates take the lock again. */
   readonly remedy: string;
 }
 
-/** Replicas report the candidates that they reject. While none answers, the API server rejects those of locks that fail closed. */
+/**
+ * The locks that have no leader because their candidates are rejected: by lockwarden's replicas, which report such candidates, or by the
+ * API server, if the webhook is down and the lock's policy has `failurePolicy: Fail`.
+ */
 export function locksWithRejectedCandidates(
   snapshot: ClusterSnapshot,
   rows: readonly LockRow[],
@@ -34,7 +37,8 @@ export function locksWithRejectedCandidates(
       message: `lockwarden rejects its candidate ${each.requester} (${each.reason}, ${each.policy})${describeLockoutOrigin(each.reason)}`,
       remedy: lockoutRemedy(each),
     }));
-  // A candidate keeps its connection, so it stays locked out although another API server may call lockwarden.
+  // Assume that the candidate's API server cannot reach the webhook even if another one can: a candidate keeps its connection, so it keeps
+  // being rejected.
   const uncalled = {
     ...snapshot,
     own: { ...snapshot.own, installation: { ...installation, isPartlyCalled: false } },
@@ -54,7 +58,7 @@ export function locksWithRejectedCandidates(
   return [...rejected, ...closed];
 }
 
-/** The locks of one namespace, or of all if it is null, that have no leader because of lockwarden. */
+/** The locks that have no leader because lockwarden rejects their candidates, in one namespace, or in all if `namespace` is null. */
 export function locksWithRejectedCandidatesIn(
   snapshot: ClusterSnapshot,
   rows: readonly LockRow[],
@@ -65,10 +69,13 @@ export function locksWithRejectedCandidatesIn(
   );
 }
 
-/** LIMIT: the age of a renewal and the time of a rejection are each known to a second or two. */
+/** LIMIT: the margin for comparing the time of a lock's last renewal with that of a rejection. Each is known only to a second or two. */
 const impreciseMs = 3_000;
 
-/** Whether the lock was renewed after the last rejection. The replica that reported the lockout may have ended before the lockout did. */
+/**
+ * Whether a lock was renewed after a candidate's last reported rejection, and so has a leader again. The report may be outdated, because
+ * the replica that wrote it may have stopped.
+ */
 function wasRenewedSince({ refusedAtMs }: Lockout, live: LockRow | undefined, nowMs: number): boolean {
   return live !== undefined && (live.renewedAgoMs?.min ?? 0) <= nowMs - refusedAtMs + impreciseMs;
 }

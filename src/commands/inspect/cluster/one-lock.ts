@@ -1,4 +1,4 @@
-/** Reads one lock, the facts that replicas have shared about it, and the API server's time. */
+/** Reads one lock, what lockwarden's replicas have recorded about it, and the API server's time. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { HolderProcessChecker } from '../../../api-server/holder-processes.ts';
 import { lockApiLocation, type LockObject } from '../../../api-server/lock-resources.ts';
@@ -35,33 +35,39 @@ import { readLockFactsFromConfigMaps } from './lock-loader.ts';
 import { warningIfForbidden, type ClientAndNamespaces } from './read.ts';
 
 export interface FetchedLockWithHolder {
-  /** The lock's object as the API server sent it; null if there is none. */
+  /** The lock's Kubernetes object as the API server sent it; null if it does not exist. */
   readonly object: LockObject | null;
   readonly state: LockState | null;
-  /** The lock as a replica that has just started would remember it. */
+  /** The lock's state as a lockwarden replica would know it right after starting, without having watched any renewal. */
   readonly memory: LockMemory;
   /** The pod that lockwarden saw acquire the lock, even if the lock was deleted since. Null if unknown. */
   readonly holderPod: PodRef | null;
-  /** The state of the holder's process in that pod. */
+  /** Whether the process that holds the lock still runs, according to the status of its pod. */
   readonly holderProcess: HolderProcessState;
-  /** The state of that pod. Null if it is not known. */
+  /** The status of the holder's pod. Null if it is not known. */
   readonly holderReport?: PodProcessStatus | null;
-  /** What lockwarden remembers of the lock's last holder, if the lock was deleted. */
+  /**
+   * What lockwarden remembers of a deleted or released lock's last holder, so that it can keep protecting that holder's lease. Null if it
+   * remembers nothing.
+   */
   readonly tombstone: LeaseTombstone | null;
-  /** Bounds on the API server's time, in Unix milliseconds. */
+  /** Lower and upper bounds on the API server's time when the lock was read, in Unix milliseconds. */
   readonly now: Interval;
-  /** A message about data that could not be read, or null. */
+  /** A warning if the user may not read what lockwarden's replicas have recorded about the lock; otherwise null. */
   readonly caveat: string | null;
 }
 
-/** Reads one lock and the state of its holder, for a command that writes it next. @throws KubeError */
+/**
+ * Reads one lock and finds out whether its holder's process still runs, for a command that is about to write the lock. @throws KubeError
+ */
 export async function fetchLockWithHolder(
   scope: ClientAndNamespaces,
   lock: LockRef,
 ): Promise<FetchedLockWithHolder> {
   const { client, clock } = scope;
   const locks = new LockHistoryStore();
-  // All reads run at once, because each round trip gives a renewal more time to conflict with a release.
+  // Send all reads at once. Each extra round trip gives the holder more time to renew, which would make the command's release fail with a
+  // conflict.
   const readingFacts = readLockFactsFromConfigMaps(scope, lock);
   const [object, [caveat = null], sample, heartbeat] = await Promise.all([
     get(client, lockApiLocation(lock)),
@@ -85,7 +91,7 @@ export async function fetchLockWithHolder(
 
 export type LockWithHolderProcess = Omit<FetchedLockWithHolder, 'object' | 'now' | 'caveat'>;
 
-/** Asks the cluster about the process that holds a loaded lock, or that held it before its deletion. */
+/** Looks up the pod that holds a lock, or held it before the lock was deleted, and whether the holder's process still runs. */
 export async function lookUpHolderProcess(
   client: KubeClient,
   locks: LockHistoryStore,
@@ -94,7 +100,7 @@ export async function lookUpHolderProcess(
 ): Promise<LockWithHolderProcess> {
   const history = locks.open(lock);
   const state = history.last?.state ?? null;
-  // A tombstone is among the facts about a write, so ask about a write that changes nothing.
+  // The store tells the last holder of a deleted lock only in answer to a write, so make up a write that changes nothing.
   const operation = state === null ? 'CREATE' : 'UPDATE';
   const write: LockWrite = {
     operation,
@@ -116,7 +122,10 @@ export async function lookUpHolderProcess(
   return { state, memory: history.memory, holderPod, holderProcess, holderReport, tombstone };
 }
 
-/** The kind of another lock that the holder of a Lease has under its name. A lock that cannot be read counts as absent. */
+/**
+ * Finds out whether a Lease's holder also holds a ConfigMap or Endpoints lock of the same name, as client-go's multi-locks do, and returns
+ * that kind. A lock that cannot be read counts as absent.
+ */
 export async function findLegacyKindOfMultiLock(
   client: KubeClient,
   lock: LockRef,

@@ -16,10 +16,10 @@ import { isNamespaceMissing } from './read.ts';
 export const clusterRoleBindingApiLocation = { ...clusterRoleBindings, name: 'lockwarden' };
 
 /**
- * Resolves to null if lockwarden is not installed, or the user may not read where.
+ * Finds the namespace in which lockwarden is installed. Resolves to null if lockwarden is not installed, or the user may not read where.
  *
- * INVARIANT: only objects that tenants cannot write are trusted. A search for Deployments or Services by label would let a tenant attract
- * the commands, and the tokens that `review --live` sends.
+ * INVARIANT: only objects that tenants cannot write are trusted. A search for Deployments or Services by label would let a tenant redirect
+ * the commands to its own pods, and collect the tokens that `review --live` sends.
  *
  * @throws KubeError if the API server does not answer
  */
@@ -27,8 +27,8 @@ export async function findOwnNamespace(client: KubeClient): Promise<string | nul
   const { registered, bound } = await readNamespaces(client);
   const conflict = await conflictOf(client, { registered, bound });
   if (conflict?.isRegisteredGone === true) return conflict.bound;
-  // The registered replicas come first, because only they can reject writes. The binding exists before the first replica starts, and after
-  // the webhook configuration is deleted in an emergency.
+  // Prefer the namespace in the webhook configuration, because only the replicas there can reject writes. The ClusterRoleBinding is the
+  // fallback: it exists before the first replica starts, and after the webhook configuration is deleted in an emergency.
   return registered ?? bound[0] ?? null;
 }
 
@@ -37,17 +37,23 @@ export function namespaceOfWebhookService(configuration: WebhookConfiguration | 
   return configuration?.webhooks?.[0]?.clientConfig?.service?.namespace ?? null;
 }
 
-/** A second installation takes over the ClusterRoleBinding, but its replicas leave the webhook configuration to the first. */
+/**
+ * Two installations of lockwarden in different namespaces. The second one takes over the ClusterRoleBinding, but its replicas leave the
+ * webhook configuration to the first.
+ */
 export interface InstallationConflict {
-  /** The namespace that the webhook configuration belongs to. */
+  /** The namespace of the installation that the webhook configuration points to. */
   readonly registered: string;
-  /** The namespace that the ClusterRoleBinding is for. */
+  /** The namespace of the ServiceAccount that lockwarden's ClusterRoleBinding names. */
   readonly bound: string;
-  /** Whether the namespace `registered` was deleted. */
+  /** Whether the namespace that the webhook configuration points to has been deleted. */
   readonly isRegisteredGone: boolean;
 }
 
-/** Resolves to null if the two objects agree, or the user may not read both. @throws KubeError */
+/**
+ * Detects a second installation of lockwarden. Resolves to null if the webhook configuration and the ClusterRoleBinding name the same
+ * namespace, or the user may not read both. @throws KubeError
+ */
 export async function findInstallationConflict(client: KubeClient): Promise<InstallationConflict | null> {
   return conflictOf(client, await readNamespaces(client));
 }
@@ -77,15 +83,18 @@ async function conflictOf(
   return { registered, bound: bound[0], isRegisteredGone: await isNamespaceMissing(client, registered) };
 }
 
-/** A process that serves outside the cluster has no binding, but it has a canary in its namespace. */
+/**
+ * Reads lockwarden's namespace from the namespaceSelector of the webhook for its test Lease. This also works for a process that runs
+ * outside the cluster, which has neither a Service nor a ClusterRoleBinding.
+ */
 export function ownNamespaceInWebhookSelector(configuration: WebhookConfiguration | null): string | null {
   const entry = configuration?.webhooks?.find(({ name }) => name === canaryLeaseWebhookName);
   return entry?.namespaceSelector?.matchExpressions?.[0]?.values?.[0] ?? null;
 }
 
 /**
- * `findOwnNamespace` before a command starts. Without a usable cluster it resolves to null, so that the command checks its usage first and
- * reports the failure in its own way.
+ * Finds lockwarden's namespace before a command starts. Resolves to null if the cluster is not usable, so that the command can check its
+ * flags first, and then report the failure in its own way.
  *
  * @throws KubeError if the API server is overloaded: the command's next request may succeed, and must not go to a guessed namespace
  */
@@ -102,7 +111,8 @@ export async function findOwnNamespaceIfReachable(flags: KubeconfigFlags): Promi
 const overloads: readonly KubeError['kind'][] = ['timeout', 'throttled', 'server-error'];
 
 /**
- * For commands that write into lockwarden's namespace. Elsewhere, `-n` names the namespace of a lock, so it is easily given by mistake.
+ * Checks that `namespace` is lockwarden's, before a command writes into it. Users easily give a wrong one, because in other commands `-n`
+ * names the namespace of a lock.
  *
  * @throws LockwardenError `UsageInvalid` if lockwarden is known to be installed in another namespace
  */

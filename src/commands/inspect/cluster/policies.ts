@@ -20,18 +20,26 @@ import { forEachListedObject, resultOrKubeError, type ClientAndNamespaces } from
 export interface LoadedPolicies {
   readonly store: PolicyStore;
   readonly statuses: readonly ReportedPolicyStatus[];
-  /** The requests that were denied or have failed. If there are any, `store` may lack policies or labels. */
+  /**
+   * The errors of the requests for policies and namespace labels that were denied or have failed. If there are any, the loaded policies may
+   * be incomplete.
+   */
   readonly errors: readonly KubeError[];
 }
 
 export const policiesUnreadMessage = 'what policies say is not complete';
 
-/** @param isOfOneNamespace whether only the labels of the scope's namespace matter. Then no permission to list namespaces is needed. */
+/**
+ * Reads the policies and namespace labels, and returns the errors of failed requests instead of throwing them.
+ *
+ * @param isOfOneNamespace whether only the labels of the command's namespace matter. Then no permission to list namespaces is needed.
+ */
 export async function readPoliciesCollectingErrors(
   { client, namespace, ownNamespace }: Omit<ClientAndNamespaces, 'clock'>,
   isOfOneNamespace = false,
 ): Promise<LoadedPolicies> {
-  // The webhook configuration records the default enforcement that the replicas were started with.
+  // Read lockwarden's webhook configuration too, because it records the `--enforcement` flag of the replicas, which is the default for all
+  // policies.
   const configuration = toObjectReadResult(await resultOrKubeError(get(client, webhookConfigurationPlace)));
   const store = new PolicyStore(ownNamespace, enforcementFlagOf(foundObjectOrNull(configuration)));
   const statuses: ReportedPolicyStatus[] = [];
@@ -42,7 +50,7 @@ export async function readPoliciesCollectingErrors(
   const all = { ...namespaces, metadataOnly: true };
   const reads = [
     ...listPolicies(client, namespace, store, statuses),
-    // A label of lockwarden's namespace sets the default enforcement.
+    // Read the labels of lockwarden's own namespace too, because one of them sets the cluster's default enforcement.
     ...(isOfOneNamespace && namespace !== null
       ? [namespace, ownNamespace].map(readLabels)
       : [forEachListedObject(client, all, ({ name, object }) => store.putNamespace(name, labelsOf(object)))]),
@@ -55,9 +63,10 @@ export async function readPoliciesCollectingErrors(
 }
 
 /**
- * Returns the policies unless a request for them has failed. A verdict by only some of them would be wrong, and the user can try again.
+ * Returns the loaded policies, or throws if a request for them has failed: a result based on only some policies would be wrong, and the
+ * user can try again.
  *
- * @throws KubeError unless RBAC has denied the request
+ * @throws KubeError for any failure other than an RBAC denial
  */
 export function throwIfPolicyReadFailed(policies: LoadedPolicies): LoadedPolicies {
   const failure = policies.errors.find(({ kind }) => kind !== 'forbidden');
@@ -65,7 +74,10 @@ export function throwIfPolicyReadFailed(policies: LoadedPolicies): LoadedPolicie
   return policies;
 }
 
-/** Reads as much as RBAC allows. `caveats` describes the rest. @throws KubeError if a request fails */
+/**
+ * Reads the policies that RBAC lets the user read. `caveats` has a warning for each denied request. @throws KubeError if a request fails
+ * for another reason
+ */
 export async function readPolicies(
   client: KubeClient,
   namespace: string | null,
@@ -80,7 +92,10 @@ export async function readPolicies(
   };
 }
 
-/** A policy whose condition `LocksOut` says that a holder could not take its lock again. */
+/**
+ * A policy that would reject a lock's present holder if that holder had to acquire the lock again, according to the policy's status
+ * condition `LocksOut`.
+ */
 export interface PolicyRejectingCurrentHolder {
   readonly policy: string;
   readonly message: string;
@@ -110,12 +125,15 @@ export function invalidPoliciesIn({ store }: LoadedPolicies): readonly InvalidPo
     }));
 }
 
-/** Only lockwarden can ask about its own permissions, so it reports a missing one in the status of a policy. */
+/**
+ * Whether lockwarden lacks the RBAC permission to release the locks of dead holders in a namespace. Only lockwarden can check its own
+ * permissions, so it reports this in the status of policies.
+ */
 export function lacksPermissionToReleaseLocks({ statuses }: LoadedPolicies, namespace: string): boolean {
   return statuses.some(({ releaseDeniedIn }) => releaseDeniedIn.includes(namespace));
 }
 
-/** The status that replicas have written for a policy, and the time of its creation. */
+/** The status that lockwarden's replicas have written for a policy, and the policy's creation time. */
 export interface ReportedPolicyStatus {
   readonly policy: string;
   readonly createdMs: number | null;

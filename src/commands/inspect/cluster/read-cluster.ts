@@ -1,4 +1,7 @@
-/** Reads the parts of a snapshot, in this order: the locks, their context, the findings, and lockwarden's own objects. */
+/**
+ * Reads everything that a command needs from a cluster into one snapshot, in this order: the locks; their policies, fences and holders; the
+ * evidence of problems; and lockwarden's own objects.
+ */
 import { fetchServiceAccountUserOfPod } from '../../../api-server/holder-requester.ts';
 import { resolveHolderPod } from '../../../core/holder-pod.ts';
 import { describeLock, type LockRef, type Requester } from '../../../core/lock.ts';
@@ -31,20 +34,26 @@ import {
 export type SnapshotLockDetails = Pick<ClusterSnapshot, 'lockLimits' | 'context' | 'findings'>;
 
 /**
- * LIMIT: each holder's ServiceAccount takes one request. For further locks, any exempt ServiceAccount of the namespace counts as the
- * holder's.
+ * LIMIT: the ServiceAccounts of at most this many holders are read, because each takes a request. For further locks, any exempt
+ * ServiceAccount of the namespace is assumed to be the holder's.
  */
 const accountsMax = 200;
-/** LIMIT: each namespace takes one request. For the locks of further namespaces, an early release is not promised. */
+/**
+ * LIMIT: for at most this many namespaces, the command reads whether the early release of dead holders' locks has been stopped, because
+ * each takes a request. For further namespaces, it does not predict an early release.
+ */
 const releaseStopsMax = 100;
 
 export interface SnapshotWithLockLoader {
   readonly snapshot: ClusterSnapshot;
-  /** The loader of the snapshot's locks, which a watch can keep up to date. */
+  /** The loader that has read the snapshot's locks. A watch can keep updating it. */
   readonly loader: LockLoader;
 }
 
-/** Reads a snapshot with all findings. @throws KubeError if no kind of lock can be listed, or a request for policies fails */
+/**
+ * Reads a full snapshot of a cluster, including the costly search for problems of locks. @throws KubeError if no kind of lock can be
+ * listed, or a request for policies fails
+ */
 export async function readClusterSnapshot(scope: ClientAndNamespaces): Promise<SnapshotWithLockLoader> {
   const reading = await BestEffortClusterReader.begin(scope);
   const { client, namespace } = reading;
@@ -58,7 +67,10 @@ export async function readClusterSnapshot(scope: ClientAndNamespaces): Promise<S
   return { snapshot: await completeSnapshotWithHealth(reading, loader, parts), loader };
 }
 
-/** Reads what belongs to the locks that `loader` has got. `only` is the one lock that a command is about. */
+/**
+ * Reads the policies, fences, holders and evidence of problems for the locks that `loader` has loaded. Set `only` if the command is about a
+ * single lock.
+ */
 export async function readSnapshotLockDetails(
   reading: BestEffortClusterReader,
   loader: LockLoader,
@@ -74,7 +86,10 @@ export async function readSnapshotLockDetails(
   };
 }
 
-/** Completes a snapshot with lockwarden's own objects. They come last, because the heartbeat is out of date after ten seconds. */
+/**
+ * Completes a snapshot of the cluster with the objects that show lockwarden's health. They are read last, because the heartbeat Lease
+ * expires ten seconds after its last renewal.
+ */
 export async function completeSnapshotWithHealth(
   reading: BestEffortClusterReader,
   loader: LockLoader,
@@ -94,7 +109,11 @@ export async function completeSnapshotWithHealth(
   return snapshotWithHealthObjects({ ...loaded, ...parts, ownNamespace: reading.ownNamespace }, objects);
 }
 
-/** A snapshot without locks and policies, for commands that poll. @throws KubeError if a request fails, so that they wait for the API server */
+/**
+ * Reads a snapshot with only lockwarden's health, without locks and policies, for commands that poll.
+ *
+ * @throws KubeError if a request fails, so that the polling command keeps waiting for the API server
+ */
 export async function readHealthOnlySnapshot(scope: ClientAndNamespaces): Promise<ClusterSnapshot> {
   const reading = await BestEffortClusterReader.begin(scope);
   const parts = {
@@ -139,7 +158,8 @@ const accountsUnread = 'the ServiceAccounts of holders are not known';
 const stopsUnread = 'whether early releases are stopped is not known';
 
 /**
- * Reads the ServiceAccounts of holders. They matter if a policy exempts one, and for the policy that Apache Camel needs. @throws KubeError
+ * Reads the ServiceAccounts of the holders' pods where they matter: if a policy exempts a ServiceAccount, or to print the exemption that
+ * Apache Camel's election needs. @throws KubeError
  */
 async function readAccounts(
   { client }: BestEffortClusterReader,
@@ -158,10 +178,11 @@ async function readAccounts(
   const accounts = new Map<string, Requester>();
   for (const holder of loader.holders().filter(matters).slice(0, accountsMax)) {
     const listed = loader.pods.index.resolve(holder);
-    // A printed policy may exempt this account, so it must not belong to another team's pod that only has the same name.
+    // The command may print a policy that exempts this ServiceAccount, so do not take it from another team's pod that merely has the
+    // holder's name.
     const isKnown = listed !== null && !isPodGuessedAcrossNamespaces(listed, holder.lock.namespace);
     const known = holder.judged?.pod ?? (isKnown ? { ...listed, uid: '' } : null);
-    // A user who may not list pods may still get the one that the identity suggests.
+    // If pods could not be listed, guess the pod's name from the holder's identity: the user may still have the permission `get`.
     const pod = resolveHolderPod(holder.lock, holder.identity, known);
     const account = pod && (await fetchServiceAccountUserOfPod(client, pod));
     if (account !== null) accounts.set(describeLock(holder.lock), account);
@@ -169,7 +190,10 @@ async function readAccounts(
   return accounts;
 }
 
-/** @throws KubeError */
+/**
+ * Reads, for each namespace where a policy releases dead holders' locks early, whether and why those releases have been stopped. @throws
+ * KubeError
+ */
 async function readReleaseStops(
   { client, ownNamespace }: BestEffortClusterReader,
   loader: LockLoader,

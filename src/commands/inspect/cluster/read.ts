@@ -1,4 +1,4 @@
-/** Reads from a cluster for a user who may lack permissions. */
+/** Helpers for reading from a cluster on behalf of a user who may lack some permissions. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { isKubeErrorOfKind, isObjectNotFoundError, KubeError } from '../../../api-server/errors.ts';
 import { listPages } from '../../../api-server/list.ts';
@@ -13,12 +13,12 @@ import { replicaSelector } from '../../../stored/names.ts';
 export interface ClientAndNamespaces {
   readonly client: KubeClient;
   readonly clock: Clock;
-  /** The namespace of the locks; null: all namespaces. */
+  /** The namespace whose locks the command is about; null means all namespaces. */
   readonly namespace: string | null;
   readonly ownNamespace: string;
 }
 
-/** Resolves to the KubeError instead of rejecting with it, for a read whose failure is an answer too. */
+/** Resolves to the result of a request, or to its KubeError instead of rejecting, for callers that handle the failure as a value. */
 export function resultOrKubeError<T>(read: Promise<T>): Promise<T | KubeError> {
   return read.catch((error: unknown) => {
     if (error instanceof KubeError) return error;
@@ -26,13 +26,18 @@ export function resultOrKubeError<T>(read: Promise<T>): Promise<T | KubeError> {
   });
 }
 
-/** Resolves to null if the request is denied or fails, for a read that only adds a hint. */
+/**
+ * Resolves to the result of a request, or to null if it is denied or fails. Meant for optional data that only adds a hint to the output.
+ */
 export async function nullOnKubeError<T>(read: Promise<T>): Promise<T | null> {
   const result = await resultOrKubeError(read);
   return result instanceof KubeError ? null : result;
 }
 
-/** Calls `visit` for each object. A kind that the API server does not serve counts as empty. @throws KubeError */
+/**
+ * Lists a resource page by page, and calls `visit` for each object. A resource that the API server does not serve counts as empty. @throws
+ * KubeError
+ */
 export async function forEachListedObject<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
@@ -45,7 +50,10 @@ export async function forEachListedObject<T>(
   }
 }
 
-/** Resolves to one caveat that starts with `consequence` if RBAC denies the read, else to none. */
+/**
+ * Awaits a request. Resolves to a list with one warning, which starts with `consequence`, if RBAC denies the request, and to an empty list
+ * if it succeeds.
+ */
 export async function warningIfForbidden(
   consequence: string,
   read: Promise<unknown>,
@@ -59,20 +67,23 @@ export async function warningIfForbidden(
   }
 }
 
-/** True only if the API server says so. This is for a hint, so a request that is denied or fails is no error. */
+/**
+ * Whether the API server says that the namespace does not exist. A denied or failed request gives false, because the result is only used
+ * for a hint.
+ */
 export async function isNamespaceMissing(client: KubeClient, namespace: string): Promise<boolean> {
   return isObjectNotFoundError(
     await resultOrKubeError(getOrThrow(client, { ...namespaces, name: namespace })),
   );
 }
 
-/** The heartbeat of a pod's node. Null if there is none. @throws KubeError */
+/** Reads the Lease that the kubelet of a pod's node renews. Null if the pod has no node, or the Lease does not exist. @throws KubeError */
 export async function readNodeLease(client: KubeClient, pod: Pod | null | undefined): Promise<Lease | null> {
   const name = pod?.spec?.nodeName;
   return name ? get(client, { ...leases, namespace: nodeLeaseNamespace, name }) : null;
 }
 
-/** The pods of lockwarden. @throws KubeError */
+/** Lists the pods of lockwarden's replicas. @throws KubeError */
 export async function listReplicaPods(client: KubeClient, ownNamespace: string): Promise<readonly Pod[]> {
   const replicas: Pod[] = [];
   const resource = { ...pods, namespace: ownNamespace, labelSelector: replicaSelector };

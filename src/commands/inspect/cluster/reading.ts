@@ -1,4 +1,7 @@
-/** One pass over a cluster. It fetches each object once, and turns a request that is denied or fails into a limit. */
+/**
+ * One best-effort pass of reads from a cluster. It fetches each object at most once, and turns a denied or failed request into a warning
+ * for the user instead of an exception.
+ */
 import { get } from '../../../api-server/requests.ts';
 import type { KubeClient, KubeResponse } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
@@ -13,14 +16,23 @@ import { resultOrKubeError, type ClientAndNamespaces } from './read.ts';
 export class BestEffortClusterReader implements ClientAndNamespaces {
   readonly client: KubeClient;
   readonly clock: Clock;
-  /** The namespace of the locks; null for all. `status` narrows it for a user who may not list the locks of all namespaces. */
+  /**
+   * The namespace whose locks are read; null means all. `lockwarden status` narrows it for a user who may not list the locks of all
+   * namespaces.
+   */
   namespace: string | null;
   readonly ownNamespace: string;
   readonly #time: ServerTimeSample;
-  /** The reads so far, in the order of their requests and not of their answers, so that two runs print the same. */
+  /**
+   * One slot per request, which gets a warning if the request fails. Slots are in the order of sending, not of the responses, so that two
+   * runs print their warnings in the same order.
+   */
   readonly #attempts: { limit?: UnreadData }[] = [];
 
-  /** Asks for the time, which every user may do. @throws KubeError if the API server does not answer */
+  /**
+   * Starts a pass of reads by asking the API server for its time, which every user may do. @throws KubeError if the API server does not
+   * answer
+   */
   static async begin({
     client,
     clock,
@@ -41,7 +53,7 @@ export class BestEffortClusterReader implements ClientAndNamespaces {
     this.#time = time;
   }
 
-  /** The API server's time at this moment: the first answer, plus the time that has passed since. */
+  /** Estimates the API server's current time: the time in its first response, plus the time that has passed since. */
   time(): ServerTimeSample {
     const { sentAt, receivedAt, dateMs } = this.#time;
     const now = this.clock.monotonicMs();
@@ -49,13 +61,13 @@ export class BestEffortClusterReader implements ClientAndNamespaces {
     return { sentAt: monotonicMs(sentAt + passedMs), receivedAt: now, dateMs: Math.floor(dateMs + passedMs) };
   }
 
-  /** Resolves to null if a request is denied or fails. `consequence` then becomes a limit. */
+  /** Awaits a request. If it is denied or fails, resolves to null, and records `consequence` as a warning for the user. */
   async attempt<T>(consequence: string, read: Promise<T>): Promise<T | null> {
     const result = await this.settle(consequence, read);
     return result instanceof KubeError ? null : result;
   }
 
-  /** Like `attempt`, for a caller that keeps the reason. */
+  /** Awaits a request. If it is denied or fails, resolves to the KubeError, and records `consequence` as a warning for the user. */
   async settle<T>(consequence: string, read: Promise<T>): Promise<T | KubeError> {
     const slot: { limit?: UnreadData } = {};
     this.#attempts.push(slot);
@@ -72,13 +84,19 @@ export class BestEffortClusterReader implements ClientAndNamespaces {
     this.#attempts.push({ limit: { consequence, error } });
   }
 
-  /** The limits since the last call. Each part of a snapshot keeps its own, because a watch reads the parts at different times. */
+  /**
+   * Returns and clears the warnings about unreadable data since the last call. Each part of a snapshot keeps its own warnings, because a
+   * watching command refreshes the parts at different times.
+   */
   takeLimits(): readonly UnreadData[] {
     return distinctUnreadData(this.#attempts.splice(0).flatMap(({ limit }) => limit ?? []));
   }
 }
 
-/** Repeats the first answer to a GET of one path. The pages of lists have a query, and are not kept, because they may be large. */
+/**
+ * Wraps a client so that repeated GETs of one path reuse the first response. Requests with a query, such as pages of lists, are not cached,
+ * because they may be large.
+ */
 function askingOnce(client: KubeClient): KubeClient {
   const answers = new Map<string, Promise<KubeResponse>>();
   return {

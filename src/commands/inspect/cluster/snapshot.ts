@@ -1,4 +1,7 @@
-/** All that a command has read from a cluster: each object, or the reason why it could not be read. Pure functions decide from it. */
+/**
+ * A snapshot of all that a command has read from a cluster: each object, or the reason why it could not be read. Pure functions compute the
+ * command's output from the snapshot.
+ */
 import type { KubeError } from '../../../api-server/errors.ts';
 import type { LockKind, Requester } from '../../../core/lock.ts';
 import type { DurationlessLock } from '../../../core/locks/leaseless-holders.ts';
@@ -18,35 +21,49 @@ import type { LoadedPolicies } from './policies.ts';
 export interface ClusterSnapshot {
   readonly ownNamespace: string;
   readonly locks: LockHistoryStore;
-  /** For each kind, the moment as of which its locks are judged. */
+  /** For each kind of lock, the moment up to which the snapshot has seen all writes. Expiry is evaluated as of that moment. */
   readonly seenAt: Readonly<Record<LockKind, MonotonicMs>>;
-  /** Whether all kinds of lock were listed, in all namespaces that the command is about. */
+  /** Whether the command could list all kinds of lock (Leases, ConfigMaps and Endpoints), in all namespaces that it was asked about. */
   readonly hasAllLocks: boolean;
   readonly pods: PodIndex;
-  /** False while the watch of pods is interrupted. */
+  /** Whether the snapshot's pods are up to date. False while the watch of pods is interrupted. */
   readonly arePodsCurrent: boolean;
   readonly context: PoliciesFencesAndHolders;
   readonly findings: EvidenceForLockFindings;
   readonly objects: LockwardenHealthObjects;
-  /** The state of lockwarden, as it follows from `objects`. */
+  /** lockwarden's health, such as whether its webhook is called, as derived from lockwarden's own Kubernetes objects. */
   readonly own: LockwardenHealth;
-  /** What the lists and watches of locks could not read. `limitsOf` adds the same for the other parts. */
+  /** Warnings about locks that could not be listed or watched. `unreadDataOfSnapshot` adds those of the snapshot's other parts. */
   readonly lockLimits: readonly UnreadData[];
 }
 
-/** The inputs of the rows of locks, besides the locks themselves. The maps are by `describeLock`. */
+/**
+ * The data besides the lock objects that is needed to describe locks: policies, fences, and details of holders. Maps of locks are keyed by
+ * `KIND/NAMESPACE/NAME`.
+ */
 export interface PoliciesFencesAndHolders {
   readonly policies: LoadedPolicies;
-  /** Whether the facts that replicas share were read. Without them, the pod of every holder seems to be unknown to lockwarden. */
+  /**
+   * Whether the command could read the ConfigMaps in which replicas record which pod acquired which lock. Without them, lockwarden would
+   * wrongly seem to know the pod of no holder.
+   */
   readonly hasFacts: boolean;
-  /** The fences of each lock. Null if they could not be read. */
+  /** The names of the fences of each lock. Null if fences could not be read. */
   readonly fences: ReadonlyMap<string, readonly string[]> | null;
   readonly leaseless: ReadonlyMap<string, DurationlessLock>;
-  /** The users that holders write as, where that matters. */
+  /**
+   * For each lock, the Kubernetes user that its holder writes as. Read only for locks where it matters, as when a policy exempts a
+   * ServiceAccount.
+   */
   readonly accounts: ReadonlyMap<string, Requester>;
-  /** By namespace, why early releases are stopped, or null. A namespace is absent if that was not read. */
+  /**
+   * For each namespace, why the early release of dead holders' locks has been stopped, or null if it has not. A namespace is absent if that
+   * was not read.
+   */
   readonly releaseStops: ReadonlyMap<string, string | null>;
-  /** The state of each holder's process. Only `explain` reads it, because each lock takes several requests. */
+  /**
+   * For each lock, whether its holder's process still runs. Only `lockwarden explain` reads this, because each lock takes several requests.
+   */
   readonly holderDetails?: ReadonlyMap<string, HolderProcessDetails>;
   readonly limits: readonly UnreadData[];
 }
@@ -58,20 +75,26 @@ export interface HolderProcessDetails extends Pick<
   readonly process: HolderProcessState;
 }
 
-/** The evidence from Events, pods and other webhooks. The maps are by `describeLock`. */
+/**
+ * The problems of locks that were found in Events, pods and other programs' webhooks. The maps are keyed by the lock's
+ * `KIND/NAMESPACE/NAME`.
+ */
 export interface EvidenceForLockFindings {
   readonly diagnosed: ReadonlyMap<string, LockDiagnosis>;
-  /** Why nobody needs a lock any more. */
+  /** For each lock that seems abandoned, the reason, such as a deleted workload. */
   readonly abandoned: ReadonlyMap<string, string>;
   readonly hazards: ReadonlyMap<string, ElectionRiskMessages>;
   readonly sharedIdentities: ReadonlyMap<string, string>;
-  /** The risks that no request can reveal, as clauses of a sentence. */
+  /**
+   * The risks to elections that the command cannot check through the API, such as webhooks that are loaded from files. Each is a clause for
+   * use in a sentence.
+   */
   readonly blindSpots: readonly string[];
   readonly limits: readonly UnreadData[];
 }
 
 export interface LockDiagnosis {
-  /** The incidents after which nobody has led. */
+  /** The diagnosed losses of this lock's leader after which no new leader has taken over. */
   readonly open: readonly LockLossIncident[];
   readonly restarts: string | null;
 }
@@ -100,7 +123,9 @@ export function unreadDataOfSnapshot({
   return distinctUnreadData([...lockLimits, ...context.limits, ...findings.limits, ...objects.limits]);
 }
 
-/** The state of lockwarden always follows from its objects, so both change together. */
+/**
+ * Sets lockwarden's own Kubernetes objects in a snapshot, and derives lockwarden's health from them again, so that the two always agree.
+ */
 export function snapshotWithHealthObjects(
   snapshot: Omit<ClusterSnapshot, 'objects' | 'own'>,
   objects: LockwardenHealthObjects,
@@ -108,7 +133,7 @@ export function snapshotWithHealthObjects(
   return { ...snapshot, objects, own: lockwardenHealthOf(objects, snapshot.context.policies) };
 }
 
-/** The first request for a policy or an object of lockwarden that has failed although RBAC allows it. */
+/** The first error, other than an RBAC denial, from reading the policies or lockwarden's own objects. Null if there was none. */
 export function firstNonRbacReadError({ objects, context }: ClusterSnapshot): KubeError | null {
   const errors = [...objects.limits.map(({ error }) => error), ...context.policies.errors];
   return errors.find((error) => error !== null && error.kind !== 'forbidden') ?? null;

@@ -1,4 +1,4 @@
-/** Counts the locks by their protection. A lock whose protection is not known is in no count. Pure. */
+/** Counts a cluster's locks by how well they are protected against theft. Locks whose protection is not known are not counted. Pure. */
 import { emptyLockMemory } from '../../../core/lock-memory.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { builtInDefaults } from '../../../core/settings.ts';
@@ -18,23 +18,29 @@ import { builtInSettings } from '../../../policy/built-in.ts';
 import type { LockRow } from './rows/lock-rows.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
-/** The locks that can be stolen for one cause. The text is about the first of them. */
+/** A group of locks that can all be stolen for the same reason. The explanatory text is worded for the first lock of the group. */
 export interface StealableLockGroup extends ProtectionGapDescription {
   readonly cause: ProtectionGap['cause'];
   readonly locks: readonly string[];
 }
 
 export interface LockCountsByProtection {
-  /** The state of a Lease that no policy singles out by its name or namespace. */
+  /** The cluster's default protection: that of a Lease that no policy selects by name or namespace. */
   readonly byDefault: ProtectionState;
   readonly locks: ProtectionCounts;
-  /** Of `locks`, those that the built-in defaults exclude on purpose. */
+  /** The number of locks that the built-in defaults exclude on purpose, by protection state. These locks are in the total (`locks`) too. */
   readonly leftOut: ProtectionCounts;
-  /** Of `leftOut`, the locks of add-ons in `kube-system`, which a policy could protect. */
+  /** The names of the excluded locks that belong to add-ons in `kube-system`, and that a policy could protect. */
   readonly addOns: readonly string[];
-  /** Of `locks`, those without a lease duration or renew time, so that there is nothing to enforce. */
+  /**
+   * The number of locks that have no lease duration or renew time, so that there is nothing to enforce. These locks are in the total
+   * (`locks`) too.
+   */
   readonly leaseless: ProtectionCounts;
-  /** The locks that can be stolen, by cause. Empty while lockwarden is suspended or not called, because that is then the one cause. */
+  /**
+   * The locks that can be stolen, grouped by the reason. Empty while lockwarden is suspended or its webhook is not called, because that one
+   * reason then applies to all locks.
+   */
   readonly exposed: readonly StealableLockGroup[];
 }
 
@@ -79,11 +85,12 @@ export function countLocksByProtection(
   };
 }
 
-/** An ordinary lock. No namespace can have this name, so only policies for all namespaces cover it. */
+/** A made-up Lease for finding the default protection. No namespace can have this name, so only policies for all namespaces cover it. */
 const anyLock = { kind: 'Lease', namespace: '-', name: '-' } as const;
 
 function defaultIn({ own: { installation }, context }: ClusterSnapshot): ProtectionState {
-  // A provider may restrict the webhook to namespaces with some label, which the made-up one lacks. Failures say nothing about the default.
+  // To find the default protection, pretend that the webhook matches the made-up Lease and that no replica fails. A provider may restrict
+  // webhooks to namespaces with some label, which the made-up namespace lacks.
   const selectsAll = {
     ...installation,
     failures: [],

@@ -8,11 +8,15 @@ import type { ClusterSnapshot } from './snapshot.ts';
 
 export interface UnmatchedPolicy {
   readonly policy: string;
-  /** The lock that the policy may be meant for. */
+  /** An existing lock whose name or namespace is close to one in the policy, which suggests a typo. Null if there is none. */
   readonly nearest: string | null;
 }
 
-/** @param namespace the one namespace whose locks were listed, or null */
+/**
+ * Finds the policies that match none of `locks`.
+ *
+ * @param namespace the only namespace whose locks were listed, or null if those of all namespaces were
+ */
 export function unmatchedPoliciesIn(
   { context, hasAllLocks, locks: listed }: ClusterSnapshot,
   locks: readonly LockRef[],
@@ -20,7 +24,8 @@ export function unmatchedPoliciesIn(
 ): readonly UnmatchedPolicy[] {
   if (!hasAllLocks || listed.evictions > 0) return [];
   const { store, errors } = context.policies;
-  // A ClusterLockPolicy may match a lock of any namespace, and select it by the labels of that namespace.
+  // Check ClusterLockPolicies only if the locks and labels of all namespaces were read, because such a policy may match a lock anywhere,
+  // and select by namespace labels.
   const seesCluster = namespace === null && errors.length === 0;
   const byNamespace = Map.groupBy(locks, (lock) => lock.namespace);
   return [...store.policies].flatMap(({ ref, inForce }) => {
@@ -36,7 +41,7 @@ export function describeUnmatchedPolicy({ policy, nearest: lock }: UnmatchedPoli
   return `${policy} matches no lock${lock === null ? ' yet' : `; did you mean \`${lock}\`?`}`;
 }
 
-/** A lock that the policy would match, but for a typo in its name or in its namespace. */
+/** Finds a lock that the policy would match if it had no typo in a lock name or a namespace. */
 function meantBy(
   { scope, spec }: Policy,
   locks: readonly LockRef[],

@@ -1,4 +1,7 @@
-/** Keeps a snapshot up to date, for `locks --watch` and the page. Locks and pods are watched, and the other parts are read again. */
+/**
+ * Keeps a snapshot of a cluster up to date, for `lockwarden locks --watch` and the web page of `lockwarden ui`. Locks and pods are watched,
+ * and everything else is polled.
+ */
 import { isTransientError, KubeError } from '../../../api-server/errors.ts';
 import type { Pod } from '../../../api-server/objects.ts';
 import { timerSleep } from '../../../runtime/ports.ts';
@@ -25,15 +28,21 @@ import {
   type ClusterSnapshot,
 } from './snapshot.ts';
 
-/** LIMIT: reading the policies and shared facts takes a few small requests, and they rarely change. */
+/**
+ * LIMIT: how often the policies, fences and the replicas' records about locks are read again. That takes a few small requests, and they
+ * rarely change.
+ */
 const contextEveryMs = 10_000;
-/** LIMIT: reading the findings lists Events, which is too much for every redraw. */
+/** LIMIT: how often the search for problems of locks is repeated. It lists Events, which is too costly for every redraw. */
 const findingsEveryMs = 30_000;
 
 export interface ClusterWatchOptions {
-  /** How often lockwarden's own objects are read. */
+  /** How often to read again the objects that show lockwarden's health, such as its webhook configuration. */
   readonly objectsEveryMs: number;
-  /** Receives each write, and must pass it on to the locks of the snapshot. */
+  /**
+   * Called for each write to a lock that the watch shows. The callback must apply the write to the snapshot's lock store, because the watch
+   * does not.
+   */
   readonly wrote: (seen: ObservedLockWrite) => void;
 }
 
@@ -70,20 +79,23 @@ export class WatchedCluster {
     this.#watches = new LockStoreWatches(scope, { locks: loader.locks, leaseless: loader.leaseless, wrote });
   }
 
-  /** Rejects when no kind of lock can be watched any more. */
+  /** A promise that rejects when the watches of all kinds of lock have failed for good. */
   get failed(): Promise<never> {
     return this.#watches.failed;
   }
 
-  /** False while the last snapshot shows the locks as they were before the connection was lost. */
+  /**
+   * Whether the last snapshot is current. False while the connection to the API server is lost, and the locks are shown as they were last
+   * seen.
+   */
   get isLive(): boolean {
     return this.#isAnswered && !this.#watches.isInterrupted;
   }
 
-  /** The next snapshot. Never rejects with a KubeError. One call must end before the next begins. */
+  /** Returns an up-to-date snapshot of the cluster. Never rejects with a KubeError. Calls must not overlap. */
   async next(): Promise<ClusterSnapshot> {
     const at = this.#scope.clock.monotonicMs();
-    // A watch can be silent for a long time before it fails, so only an answer shows that the connection works.
+    // Send a request to test the connection, because a broken watch can stay silent for a long time before it fails.
     const reading = await resultOrKubeError(BestEffortClusterReader.begin(this.#scope));
     this.#isAnswered = !(reading instanceof KubeError);
     const read =
@@ -104,7 +116,8 @@ export class WatchedCluster {
   }
 
   #withoutAnswer(error: KubeError): ClusterSnapshot {
-    // The watches may hang like this request. Ending them makes them catch up before they count again.
+    // After a request has timed out, the watches may be hanging too. Reconnecting makes them catch up before their locks count as current
+    // again.
     if (error.kind === 'timeout') this.#scope.client.reconnect?.(error);
     this.#readAt.objects = -Infinity;
     return snapshotWithHealthObjects(this.#snapshot, markHealthObjectsUnread(this.#snapshot.objects, error));
@@ -124,7 +137,10 @@ export class WatchedCluster {
       : snapshotWithHealthObjects({ ...last, context, findings }, last.objects);
   }
 
-  /** Without its policies, a lock would get false findings. So a failed read keeps the last ones, and its errors put them in doubt. */
+  /**
+   * Reads the policies, fences and holders again. After a transient error, it keeps the previous policies and marks them as uncertain,
+   * because a lock without its policies would be reported with false problems.
+   */
   async #readContext(reading: BestEffortClusterReader): Promise<PoliciesFencesAndHolders> {
     const context = await readPoliciesFencesAndHolders(reading, this.#loader);
     const { errors } = context.policies;
@@ -149,7 +165,7 @@ export class WatchedCluster {
       pods.remove(pod);
       workloads?.remove(pod);
     };
-    // The first list replaces the known pods, because some may be gone by now.
+    // Collect the pods of the watch's first list, to replace the pods that were listed earlier: some of those may be gone by now.
     let firstList: PodRef[] | null = [];
     return {
       listed: (page) => {

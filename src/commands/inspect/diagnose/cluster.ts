@@ -1,4 +1,7 @@
-/** Reads evidence from a cluster: locks, Events, pods, nodes and logs. Each denied read becomes a caveat. */
+/**
+ * Reads the evidence for `lockwarden diagnose` from a cluster: locks, Events, pods, nodes and logs. Each read that RBAC denies becomes a
+ * warning in the report.
+ */
 import type { Pod } from '../../../api-server/objects.ts';
 import { get } from '../../../api-server/requests.ts';
 import { configMaps } from '../../../api-server/resources.ts';
@@ -67,44 +70,50 @@ import { readWorkloadOfPod } from './workloads.ts';
 
 export interface ClusterDiagnosisOptions extends ClientAndNamespaces {
   readonly isWanted: (lock: string) => boolean;
-  /** Whether one lock is asked about by its name. */
+  /** Whether the user has named a single lock to diagnose. */
   readonly isNamed: boolean;
   readonly sinceAgoMs: number;
 }
 
-/** LIMIT: each pod that has lost a lock costs a request for its node, and one for its workload. */
+/** LIMIT: the node and the workload are read for at most this many pods that have lost a lock, because each pod costs two requests. */
 const podsMax = 100;
-/** LIMIT: a client that keeps both locks writes them within a moment of each other. */
+/**
+ * LIMIT: a ConfigMap or Endpoints lock counts as left behind if the Lease of the same name was renewed this much later. A client that still
+ * uses both locks writes them within a moment of each other.
+ */
 const movedMs = 5_000;
 
 export class ClusterEvidenceReader {
   readonly caveats: string[] = [];
   readonly logs: PodLogSearch;
-  /** The times in which lockwarden's records would show every loss. */
+  /** The periods for which lockwarden's logs and stored records would show every loss of a leader. Null until they have been read. */
   coverage: ReportTimeCoverage | null = null;
-  /** The API server's time. */
+  /** The API server's time when the locks were listed, in Unix milliseconds. */
   nowMs = 0;
-  /** The holder of each lock that is asked about. */
+  /** The identity of the present holder of each lock that is being diagnosed; null for a free lock. */
   readonly holders = new Map<string, string | null>();
   readonly leasesMs = new Map<string, number | null>();
-  /** The incidents that the present state of a lock shows by itself. */
+  /**
+   * The outages that the present state of a lock shows without any log, such as a broken leader annotation, or a never-expiring lock whose
+   * holder is gone.
+   */
   readonly stuck: LockLossIncident[] = [];
-  /** The locks, with the facts that replicas have shared. It may have more locks than are asked about. */
+  /** All loaded locks, with what lockwarden's replicas have recorded about them. The store may have more locks than are being diagnosed. */
   readonly locks: LockHistoryStore;
-  /** By `NAMESPACE/NAME`: all pods of each namespace that has a lock or a candidate. */
+  /** All pods of each namespace that has a diagnosed lock or one of its candidates, keyed by `NAMESPACE/NAME`. */
   readonly pods: ReadonlyMap<string, Pod>;
   readonly #reading: BestEffortClusterReader;
   readonly #loader: LockLoader;
-  /** The pod of each lock's present holder. */
+  /** The pod of each diagnosed lock's present holder, as `NAMESPACE/NAME`; null if the lock is free or the pod is not known. */
   readonly #presentPods = new Map<string, string | null>();
-  /** The locks of other namespaces that the pods of the one in question hold, or have held. */
+  /** The locks in other namespaces that pods of the diagnosed namespace hold, or have held. */
   readonly #elsewhere = new Set<string>();
   #looksElsewhere = false;
   readonly #namespaces: NamespacePodAndEventReader;
   readonly #workloads = new Map<Pod, WorkloadObject | null>();
   readonly #question: ClusterDiagnosisOptions;
   readonly #evidence: DiagnosisEvidence;
-  /** Whether lockwarden has pods. Null if they may not be listed. */
+  /** Whether any pod of lockwarden exists. Null if the user may not list them. */
   #hasReplicas: boolean | null = null;
 
   constructor(
@@ -122,7 +131,7 @@ export class ClusterEvidenceReader {
     this.logs = new PodLogSearch(question, evidence);
   }
 
-  /** @throws KubeError if no kind of lock can be listed */
+  /** Reads all evidence for the diagnosis from the cluster. @throws KubeError if no kind of lock can be listed */
   async read(): Promise<void> {
     await this.#readLocks();
     this.#evidence.findPod = this.#loader.pods.finder(this.locks, this.#loader.now());
@@ -160,17 +169,19 @@ export class ClusterEvidenceReader {
     return this.#loader.unlisted;
   }
 
-  /** Whether `pods` has all pods of a namespace, which may be none. */
+  /** Whether the pods of a namespace have been listed, even if the list was empty. */
   hasListed(namespace: string): boolean {
     return this.#namespaces.hasListed(namespace);
   }
 
-  /** Whether a lock is asked about, or belongs to the pods of the namespace that is. */
+  /**
+   * Whether the diagnosis includes a lock: the user asked about it, or it is in another namespace but used by pods of the diagnosed one.
+   */
   covers(lock: string): boolean {
     return this.#question.isWanted(lock) || this.#elsewhere.has(lock);
   }
 
-  /** The pod that lost the lock. If that is gone, the present holder's stands in for it. */
+  /** The pod that lost the lock, with its workload. If that pod is gone, the pod of the present holder is returned instead. */
   candidateOf(loss: LockLoss): CandidatePodWithWorkload | null {
     const pod = this.#podOf(loss);
     return pod === undefined ? null : { pod, workload: this.#workloads.get(pod) ?? null };
@@ -233,13 +244,15 @@ export class ClusterEvidenceReader {
     this.leasesMs.set(describeLock(lock), record?.leaseDurationMs ?? null);
     addEvidenceFromLockObject(this.#evidence, lock, last.state, this.nowMs);
     const broken = incidentForUnparsableLockRecord(lock, last, this.nowMs);
-    // A program that has moved to a Lease leaves its old lock behind.
+    // Do not report a broken ConfigMap or Endpoints lock if the Lease of the same name was renewed later: the program has migrated to the
+    // Lease, and left the old lock behind.
     const renewedMs = this.locks.get({ ...lock, kind: 'Lease' })?.record?.renewTime?.at ?? 0;
     if (broken !== null && renewedMs <= Date.parse(broken.time) + movedMs) this.stuck.push(broken);
   }
 
   async #readFacts(): Promise<void> {
-    // Identities name the pods of most other locks, and most clusters have no such Lease.
+    // Warn about unreadable records of the replicas only if a diagnosed Lease has no duration, which is rare. For most other locks, the
+    // holder's identity already names the pod.
     const isNeeded = [...this.locks.all()].some(
       ({ lock, record }) =>
         lock.kind === 'Lease' &&
@@ -260,7 +273,10 @@ export class ClusterEvidenceReader {
     await this.logs.readReplicas(replicas.map(summarizePodForLogSearch), this.nowMs);
   }
 
-  /** Reads the lockouts that replicas report. A user who may not read them still has the logs of their own pods. */
+  /**
+   * Reads the replicas' reports of candidates that lockwarden keeps rejecting. A failure is ignored, because the logs of the user's own
+   * pods show the same rejections.
+   */
   async #readLockouts(): Promise<void> {
     const { client, ownNamespace } = this.#question;
     const read = await nullOnKubeError(
@@ -270,13 +286,13 @@ export class ClusterEvidenceReader {
       (this.#evidence.lockouts ??= []).push(lockoutFromReplicaReport(each, null));
   }
 
-  /** When the lock's present holder last renewed it; null if it has none. */
+  /** When the lock's present holder last renewed it; null if the lock has no holder. */
   renewedMsOf(lock: string): number | null {
     const { last, record } = this.locks.get(parseLockRef(lock)) ?? {};
     return last == null || record?.holder == null ? null : serverTimeOfLastRenewal(last.state);
   }
 
-  /** The incidents that replicas have kept, which outlive their logs. */
+  /** Reads the losses of leaders that lockwarden's replicas have stored in a ConfigMap, which outlives their logs. */
   async #readSummary(): Promise<void> {
     const { ownNamespace, sinceAgoMs } = this.#question;
     const { observed, coverage, isFound, caveats } = await readStoredLockLosses(this.#question, {
@@ -292,7 +308,10 @@ export class ClusterEvidenceReader {
       );
   }
 
-  /** Resolves the pods of these holders, includes their locks if the pods are in the namespace, and reads the namespaces of both. */
+  /**
+   * Finds the pods of `holders`, and adds a lock of another namespace to the diagnosis if its holder runs in the diagnosed one. Then reads
+   * the pods and Events of the namespaces involved.
+   */
   async #findPods(holders: readonly HolderPodClues[]): Promise<void> {
     const { namespace, ownNamespace } = this.#question;
     const asked = holders.filter(({ lock }) => this.#isAsked(lock));
@@ -324,7 +343,10 @@ export class ClusterEvidenceReader {
       this.#presentPods.set(lock, pods.ofHolder({ lock, holder, atMs: renewals.get(lock) ?? this.nowMs }));
   }
 
-  /** Whether a lock would be asked about if it were in the namespace. */
+  /**
+   * Whether a lock of another namespace matches the user's query apart from its namespace, so that it should be diagnosed if a pod of the
+   * diagnosed namespace uses it.
+   */
   #mayInclude(lock: LockRef): boolean {
     const { namespace, ownNamespace, isWanted } = this.#question;
     if (!this.#looksElsewhere || this.covers(describeLock(lock)) || !mayBeElectionLock(lock, ownNamespace))
@@ -339,7 +361,10 @@ export class ClusterEvidenceReader {
     if (history !== null) this.#addLock(history);
   }
 
-  /** Logs also name locks that are free now, that may not be listed, or whose identities name no pod. */
+  /**
+   * Adds the locks of other namespaces that the logs of the diagnosed namespace's pods mention. This finds locks that are free now, that
+   * the user may not list, or whose holder's identity names no pod.
+   */
   #includeMentioned(): void {
     if (!this.#looksElsewhere) return;
     const { losses, acquisitions, facts } = evidenceWithPodNamesCorrected(
@@ -373,7 +398,10 @@ export class ClusterEvidenceReader {
     return this.losses().flatMap(({ pod }) => pod ?? []);
   }
 
-  /** Any pod in the scope may be a candidate. Outside it, only the workloads of its locks are. */
+  /**
+   * Searches the logs of pods for leader elections. In the diagnosed namespace any pod may be a candidate; elsewhere, only workloads that
+   * hold or have lost a diagnosed lock are searched.
+   */
   async #searchLogs(): Promise<void> {
     const { namespace } = this.#question;
     const { sketches, caveats } = await this.#namespaces.sketchPods(namespace === null);
@@ -390,7 +418,7 @@ export class ClusterEvidenceReader {
     await this.#readPods([...this.logs.electingNamespaces]);
   }
 
-  /** Only the namespace of a former holder shows whether its workload still has pods, or has got a lock there. */
+  /** Lists the pods in the namespaces of former holders, to see whether their workloads still have pods, or hold a lock there instead. */
   async #readFormerHolders(): Promise<void> {
     const namespaces = new Set(this.#losers().flatMap((pod) => (pod.includes('/') ? pod.split('/', 1) : [])));
     const unread = [...namespaces].filter((each) => !this.hasListed(each));

@@ -1,4 +1,4 @@
-/** Reads evidence from the logs and audit logs that a user gives. */
+/** Reads the evidence for `lockwarden diagnose` from the log files and audit logs that the user names. */
 import { createReadStream } from 'node:fs';
 import { parseLockRef, describeLock, hasRecordInAnnotation } from '../../../core/lock.ts';
 import type { ConsecutiveLockWritesByClient } from '../../../reports/diagnosis/audited-locks.ts';
@@ -37,11 +37,16 @@ export interface LogFileReadResult {
   readonly seen: TimePeriod[];
   readonly writers: ConsecutiveLockWritesByClient[];
   readonly caveats: string[];
-  /** The times in which two pods worked at once. Null without an audit log. */
+  /** The periods in which two pods of one workload were writing at once, according to the audit log. Null if no audit log was given. */
   overlaps: ConcurrentPodWritesDetector | null;
-  /** Whether a lock is asked about, or belongs to the pods of the namespace that is. */
+  /**
+   * Whether the diagnosis includes a lock: the user asked about it, or it is in another namespace but used by pods of the diagnosed one.
+   */
   readonly covers: (lock: string) => boolean;
-  /** Caveats for an audit log that has no request for such a lock. */
+  /**
+   * Warnings for an audit log that shows none of the locks that the user asked about. The report drops them if other evidence confirms the
+   * lock's name.
+   */
   readonly doubts: string[];
 }
 
@@ -179,7 +184,10 @@ async function readAudit(
   reading.caveats.push(...caveats.filter((each) => each !== false));
 }
 
-/** The ConfigMaps and Endpoints objects that an event writes without showing them. Only its record shows that such an object is a lock. */
+/**
+ * The ConfigMaps and Endpoints objects that an audit event writes without including their content. Without the leader annotation, it is
+ * unknown whether such an object is a lock.
+ */
 function hiddenRecordsIn(event: AuditEvent): readonly string[] {
   const writes = extractLockWritesFromAuditEvent(event);
   if (typeof writes === 'string') return [];
@@ -190,7 +198,10 @@ function hiddenRecordsIn(event: AuditEvent): readonly string[] {
   );
 }
 
-/** Two empty periods, at the start and at the end of a log. A report then knows which time the log is about, but counts none of it as seen. */
+/**
+ * Two periods of length zero, at the start and the end of an incomplete audit log. They tell the report which time the log spans, without
+ * counting any of that time as covered.
+ */
 function emptyPeriodsAround({ fromMs, toMs }: TimePeriod): readonly TimePeriod[] {
   return [fromMs, toMs].map((atMs) => ({ fromMs: atMs, toMs: atMs }));
 }

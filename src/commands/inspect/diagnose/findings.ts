@@ -1,4 +1,7 @@
-/** Adds the findings of `locks` to a diagnosis, so that a user need not know which of the two commands to ask. */
+/**
+ * Adds the problems that `lockwarden locks` finds to the report of `lockwarden diagnose`, so that a user need not know which of the two
+ * commands to run.
+ */
 import { KubeError } from '../../../api-server/errors.ts';
 import { parseLockRef } from '../../../core/lock.ts';
 import { isLockwardensOwnLock } from '../../../core/neighbours.ts';
@@ -21,7 +24,10 @@ interface ClusterProblems {
   readonly caveats: readonly string[];
 }
 
-/** Reads the locks again, because the logs may have taken most of a minute. A failure costs only the findings. */
+/**
+ * Finds the present problems of the diagnosed locks. It reads the locks again, because reading logs may have taken most of a minute. If
+ * that fails, the rest of the diagnosis is still reported.
+ */
 export async function readCurrentLockProblems(
   scope: ClientAndNamespaces,
   cluster: ClusterEvidenceReader,
@@ -42,7 +48,8 @@ export async function readCurrentLockProblems(
 }
 
 /**
- * Reads the locks in `asked` and finds their problems. They may include locks that the namespace's pods hold elsewhere. @throws KubeError
+ * Lists the locks of the diagnosed namespace, fetches those of `asked` that are in other namespaces, and finds the problems of all of them.
+ * @throws KubeError
  */
 async function readLocks(
   scope: ClientAndNamespaces,
@@ -61,14 +68,17 @@ async function readLocks(
   });
   const { locks, seenAt, pods } = loader;
   const seen = { ownNamespace, locks, seenAt, pods: pods.index, arePodsCurrent: true, context, findings };
-  // No finding depends on the other parts of the context, such as fences.
+  // Warn about unreadable policies, but not about other data that is read with them, such as fences: no problem of a lock depends on that
+  // data.
   const ofPolicies = context.limits.filter(({ error: each }) =>
     context.policies.errors.some((one) => one === each),
   );
   return { problems: problemsOfAllLocks(seen), limits: [...lockLimits, ...ofPolicies, ...findings.limits] };
 }
 
-/** The logs of waiting pods show rivals that `locks` cannot see. */
+/**
+ * Finds the locks that two different workloads compete for. The logs of waiting candidates show cases that `lockwarden locks` cannot see.
+ */
 export function findWorkloadsSharingOneLock(
   evidence: DiagnosisEvidence,
   cluster: ClusterEvidenceReader | null,
@@ -88,7 +98,7 @@ export function findWorkloadsSharingOneLock(
 
 const isVacancy = ({ ongoing, abandoned }: LockLossIncident): boolean => ongoing || abandoned !== undefined;
 
-/** For each finding, the incidents that say the same, with a cause. */
+/** For each kind of lock problem, a test whether a diagnosed loss of the leader already reports the same thing, together with its cause. */
 const repeatedBy: Readonly<Partial<Record<FindingCode, (incident: LockLossIncident) => boolean>>> = {
   expired: isVacancy,
   'no-candidate': isVacancy,
@@ -98,7 +108,7 @@ const repeatedBy: Readonly<Partial<Record<FindingCode, (incident: LockLossIncide
   unreadable: ({ cause }) => cause === 'BrokenRecord',
 };
 
-/** Keeps the first problem of each lock and code, unless an incident says the same. */
+/** Removes duplicate problems of a lock, and those that a diagnosed loss of its leader already reports. */
 export function withoutAlreadyReportedProblems(
   problems: readonly LockProblem[],
   { incidents, abandoned }: Pick<LockLossDiagnosis, 'incidents' | 'abandoned'>,

@@ -1,9 +1,12 @@
-/** Limits the number of reads that run at once. */
+/** Limits the number of requests that `lockwarden diagnose` runs at once. */
 
-/** LIMIT: reading a log takes a kubelet up to a second. */
+/** LIMIT: this many requests run at once, because a kubelet takes up to a second to serve one log. */
 const readsAtOnce = 16;
 
-/** Works through the items, a few at a time. It stops at the first error, and rejects with it when all work has ended. */
+/**
+ * Calls `work` for each item, a few at a time. After the first error it starts no further item, and rejects with that error once the
+ * running calls have ended.
+ */
 export async function forEachConcurrently<Item>(
   items: readonly Item[],
   work: (item: Item) => Promise<unknown>,

@@ -1,19 +1,22 @@
-/** Orders pods by how likely their logs explain a missing leader. A program that has never got its lock shows nowhere else. Pure. */
+/**
+ * Ranks pods by how likely their logs explain a missing leader. Logs must be searched because a program that has never acquired its lock
+ * leaves no other trace. Pure.
+ */
 import type { Pod } from '../../../api-server/objects.ts';
 import { workloadKeyFromPodName } from '../../../reports/diagnosis/abandoned.ts';
 import { parseOptionalTimestampMs, namespacedPodName } from '../../../reports/diagnosis/pod-facts.ts';
 
-/** One run of a container, which has a log of its own. */
+/** The current or the previous run of a container. Each run has its own log. */
 export interface ContainerRun {
   readonly container: string;
   readonly isPrevious: boolean;
-  /** When the container started. Null unless it still runs. */
+  /** When this run of the container started. Null if the run has ended. */
   readonly runsSinceMs: number | null;
 }
 
-/** All that is kept of a pod, because a cluster may have very many. */
+/** The few fields of a pod that decide whether its log is searched. Whole Pods are not kept, because a cluster may have very many. */
 export interface PodSummaryForLogSearch {
-  /** `NAMESPACE/NAME` */
+  /** The pod's `NAMESPACE/NAME`. */
   readonly key: string;
   readonly namespace: string;
   readonly workload: string;
@@ -25,22 +28,22 @@ export interface PodSummaryForLogSearch {
   readonly hasOwnAccount: boolean;
 }
 
-/** What the locks show about pods, which are named `NAMESPACE/NAME`. */
+/** The pods that hold or have lost a diagnosed lock, each as `NAMESPACE/NAME`, and the namespaces of those locks. */
 export interface CurrentAndFormerHolderPods {
   readonly losers: readonly string[];
   readonly holders: readonly string[];
   readonly lockNamespaces: readonly string[];
-  /** The namespaces with a lock whose holder names no pod. */
+  /** The namespaces that have a held lock whose holder could not be matched to a pod. */
   readonly unclearNamespaces: readonly string[];
 }
 
 export interface LikelyCandidatePod extends PodSummaryForLogSearch {
   readonly mayHold: boolean;
-  /** A pod of its workload holds a lock, or has lost one. */
+  /** Whether any pod of this pod's workload holds a lock, or has lost one. */
   readonly isOfElection: boolean;
 }
 
-/** Matches names about an election, but not `selector`, which contains `elect` too. */
+/** Matches the flags and environment variables that are about leader election, but not `selector`, which contains `elect` too. */
 const electionWord = /leader|(?<!s)elect/i;
 const controllerWord =
   /operator|controller|manager|provisioner|scheduler|autoscaler|ingress|injector|\bcsi\b/;
@@ -68,12 +71,15 @@ export function summarizePodForLogSearch(pod: Pod): PodSummaryForLogSearch {
   };
 }
 
-/** The workload of a pod, judged by the pod's name, because the pod that lost a lock may be gone. */
+/** The workload of a pod, guessed from the pod's name, because the pod that lost a lock may be gone. */
 function workloadOfPod(key: string): string {
   return workloadKeyFromPodName(key) ?? key;
 }
 
-/** While a container waits for its restart, its current log is the previous one. */
+/**
+ * The container runs of a pod that have a log. A container that waits for its restart has only a previous run, because its current log is
+ * the same as the previous one.
+ */
 function runsOf({ status }: Pod): readonly ContainerRun[] {
   return (status?.containerStatuses ?? []).flatMap(({ name: container = '', state, lastState }) => {
     const runsSinceMs =
@@ -85,10 +91,16 @@ function runsOf({ status }: Pod): readonly ContainerRun[] {
   });
 }
 
-/** LIMIT: an election has a leader and a standby or two. The further pods of a large workload wait until each workload has had its turn. */
+/**
+ * LIMIT: the logs of this many pods of a workload with an election are read first, enough for a leader and a standby or two. Its further
+ * pods wait until each other workload has had one log read.
+ */
 const podsOfElection = 3;
 
-/** The pods that have a log, the most likely first. Replicas mostly log the same, so each workload gets one turn before any gets a second. */
+/**
+ * Sorts the pods that have a log, with the likeliest candidates of an election first. Pods of one workload mostly log the same, so one pod
+ * of each workload comes before a second pod of any.
+ */
 export function likelyCandidatesFirst(
   pods: readonly PodSummaryForLogSearch[],
   known: CurrentAndFormerHolderPods,
@@ -102,7 +114,10 @@ export function likelyCandidatesFirst(
     new Set(known.losers.map(workloadOfPod)),
     new Set(known.holders.map(workloadOfPod)),
   ];
-  /** Each sign outweighs all later ones together. A setting or a name is suspect only if the workload has no lock to show for it. */
+  /**
+   * The signs that a pod's log is worth reading, strongest first; each outweighs all later ones together. An election flag or a
+   * controller-like name counts only if the pod's workload holds no lock.
+   */
   const signsOf = (pod: PodSummaryForLogSearch): readonly boolean[] => [
     losers.has(pod.key),
     losing.has(pod.workload),

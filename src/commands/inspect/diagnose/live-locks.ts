@@ -1,4 +1,6 @@
-/** Reads what a remedy depends on, for the locks that have lost a leader. */
+/**
+ * Reads the policies, fences and permissions that the advice of `lockwarden diagnose` depends on, for the locks that have lost a leader.
+ */
 import type { KubeClient } from '../../../api-server/client.ts';
 import type { ObjectApiLocation } from '../../../api-server/paths.ts';
 import { summarizePodProcesses } from '../../../api-server/pod-reports.ts';
@@ -22,7 +24,10 @@ import { nullOnKubeError } from '../cluster/read.ts';
 import type { ClusterEvidenceReader } from './cluster.ts';
 import { forEachConcurrently } from './for-each.ts';
 
-/** LIMIT: each namespace takes eight requests. The remedies in further ones say that their policies were not read. */
+/**
+ * LIMIT: the policies of at most this many namespaces are read, because each takes eight requests. For further namespaces, the advice says
+ * that their policies were not read.
+ */
 const namespacesMax = 100;
 const suspended = 'lockwarden is suspended';
 
@@ -49,7 +54,10 @@ export async function readLockSettingsForRemedies(
   };
 }
 
-/** Those of the `locks` whose former leaders a fence is known to stop. A leader that impersonates passes every fence. */
+/**
+ * Picks the locks that have a fence that is known to reject a former leader's writes. A fence does not count if the leader's ServiceAccount
+ * may impersonate, because impersonation evades every fence.
+ */
 async function readFencedLocks(client: KubeClient, locks: ReadonlySet<string>): Promise<ReadonlySet<string>> {
   const admission = locks.size === 0 ? null : await nullOnKubeError(readAdmissionPolicies(client));
   const fenced = new Set<string>();
@@ -77,8 +85,8 @@ function holderPodIn(cluster: ClusterEvidenceReader, loss: LockLoss): CurrentLoc
 }
 
 /**
- * Reads the conditions for early releases in a namespace. Null if they cannot be read: the diagnosis is still useful then, and its remedy
- * promises nothing.
+ * Reads whether lockwarden may release dead holders' locks early in a namespace: the policies, a suspension, and lockwarden's permissions.
+ * Null if the policies cannot be read; the diagnosis is still useful then, but its advice does not promise an early release.
  *
  * @throws KubeError
  */

@@ -10,7 +10,7 @@ import type { HolderPodClues } from '../cluster/pods/holder.ts';
 import { forEachListedObject, nullOnKubeError, type ClientAndNamespaces } from '../cluster/read.ts';
 import type { BestEffortClusterReader } from '../cluster/reading.ts';
 
-/** Adds the Leases of other namespaces to `locks`. */
+/** Adds the Leases outside the diagnosed namespace to the store `locks`. If they cannot all be listed, it tries those of `kube-system`. */
 export async function listLeasesInOtherNamespaces(
   reading: BestEffortClusterReader,
   locks: LockHistoryStore,
@@ -26,7 +26,10 @@ export async function listLeasesInOtherNamespaces(
     await nullOnKubeError(forEachListedObject(client, { ...leases, namespace: addOnNamespace }, add));
 }
 
-/** The holders whose pods are in the scope's namespace. Only those that resemble one of its pods cost a list of all pods. */
+/**
+ * Picks the holders whose pods run in the diagnosed namespace. The costly list of all pods is requested only for holders that resemble a
+ * pod of that namespace.
+ */
 export async function holdersWithPodsInNamespace(
   scope: ClientAndNamespaces,
   holders: readonly HolderPodClues[],

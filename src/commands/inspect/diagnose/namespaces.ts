@@ -1,4 +1,4 @@
-/** Reads the pods and the Events of namespaces into the evidence, each at most once. */
+/** Reads the pods and Events of namespaces as evidence for `lockwarden diagnose`. Each namespace is read at most once. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { listPages } from '../../../api-server/list.ts';
 import type { Pod } from '../../../api-server/objects.ts';
@@ -14,16 +14,19 @@ import { lifecycleFactsOfPod, namespacedPodName } from '../../../reports/diagnos
 import { forEachListedObject, resultOrKubeError } from '../cluster/read.ts';
 import { summarizePodForLogSearch, type PodSummaryForLogSearch } from './likely-pods.ts';
 
-/** LIMIT: enough for tens of thousands of pods. The logs need the rest of a minute. */
+/**
+ * LIMIT: the timeout for listing the pods of all namespaces. It is enough for tens of thousands of pods, and leaves the rest of a minute
+ * for reading logs.
+ */
 const listMaxMs = 15_000;
 
 export class NamespacePodAndEventReader {
-  /** By `NAMESPACE/NAME`. */
+  /** The pods that have been read so far, keyed by `NAMESPACE/NAME`. */
   readonly pods = new Map<string, Pod>();
   readonly #client: KubeClient;
   readonly #evidence: DiagnosisEvidence;
   readonly #askedPaths = new Set<string>();
-  /** For each namespace whose pods were listed, the uids of those that are not being deleted. */
+  /** For each namespace whose pods were listed, the uids of the pods that are not being deleted. */
   readonly #staying = new Map<string, ReadonlySet<string>>();
 
   constructor(client: KubeClient, evidence: DiagnosisEvidence) {
@@ -31,7 +34,7 @@ export class NamespacePodAndEventReader {
     this.#evidence = evidence;
   }
 
-  /** @throws KubeError */
+  /** Lists the pods of a namespace and adds their status to the evidence, unless that was already done. @throws KubeError */
   async readPods(namespace: string, nowMs: number): Promise<void> {
     const resource = { ...pods, namespace };
     if (!this.#isFirst(resource)) return;
@@ -48,7 +51,10 @@ export class NamespacePodAndEventReader {
     return this.#staying.has(namespace);
   }
 
-  /** The pods that were read, and with `isAll` the unfinished ones of all other namespaces. The caveat says why some may be missing. */
+  /**
+   * Summarises the pods whose logs may be searched: those read so far, and with `isAll` the unfinished pods of all other namespaces.
+   * `caveats` says why some pods may be missing.
+   */
   async sketchPods(
     isAll: boolean,
   ): Promise<{ sketches: readonly PodSummaryForLogSearch[]; caveats: readonly string[] }> {
@@ -68,8 +74,8 @@ export class NamespacePodAndEventReader {
   }
 
   /**
-   * Reads the Events of a namespace, or of all if it is null. Call it after `readPods`, because an Event shows a deletion only if its pod
-   * is known to be gone.
+   * Reads the Events of a namespace, or of all if `scope` is null. Call this after `readPods`, because an Event counts as evidence of a
+   * pod's deletion only if that pod is known to be gone.
    *
    * @throws KubeError
    */

@@ -1,4 +1,7 @@
-/** Reads the logs of pods into the evidence, within a number of pods and a time, and says which it did not read. */
+/**
+ * Searches the logs of pods for evidence about leader elections, up to a maximum number of pods and a time limit, and reports which logs it
+ * did not read.
+ */
 import { setMaxListeners } from 'node:events';
 import type { KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
@@ -14,20 +17,32 @@ import { podLogApiPath } from '../logs/log-periods.ts';
 import { forEachConcurrently } from './for-each.ts';
 import type { ContainerRun, LikelyCandidatePod, PodSummaryForLogSearch } from './likely-pods.ts';
 
-/** LIMIT: reading a log takes a kubelet up to a second. With the lists before it, the command stays under a minute. */
+/**
+ * LIMIT: the search reads the logs of at most this many pods, for at most this long. A kubelet takes up to a second per log, and the whole
+ * command should stay under a minute.
+ */
 const usualBudget = { pods: 200, ms: 35_000 };
-/** LIMIT: a few mebibytes for each container. A leader that gives up says so in its last lines. */
+/**
+ * LIMIT: this many lines are read from the end of a likely candidate's log, which is a few mebibytes per container. A leader that gives up
+ * says so in its last lines.
+ */
 const candidateLinesMax = 20_000;
-/** LIMIT: a candidate that cannot get its lock says so every few seconds. */
+/**
+ * LIMIT: in a search of all namespaces, only this many lines are read from the end of an unrelated pod's log. A candidate that cannot get
+ * its lock says so every few seconds.
+ */
 const searchedLinesMax = 2_000;
-/** LIMIT: a program joins its election within the first thousand lines of its log. */
+/** LIMIT: this many bytes are read from the beginning of a log, because a program joins its election within its first thousand lines. */
 const beginningBytes = 128 * 1_024;
-/** LIMIT: a kubelet finds the beginning of a long log slowly, and one that is gone never answers. */
+/**
+ * LIMIT: the timeout of a request for a pod's log. A kubelet is slow to find the starting point in a long log, and a kubelet that is down
+ * never answers.
+ */
 const logTimeoutMs = 15_000;
 
 export interface PodLogSearchOptions {
   readonly client: KubeClient;
-  /** Null: all namespaces. */
+  /** The namespace that is being diagnosed; null means all namespaces. */
   readonly namespace: string | null;
   readonly sinceAgoMs: number;
 }
@@ -41,13 +56,13 @@ interface LogRequest {
 
 export class PodLogSearch {
   readonly sources: LineCountsOfLogSource[] = [];
-  /** The namespaces in which a log speaks of an election. */
+  /** The namespaces in which some pod's log mentions a leader election. */
   readonly electingNamespaces = new Set<string>();
   readonly #question: PodLogSearchOptions;
   readonly #evidence: DiagnosisEvidence;
   readonly #replicas = new Set<string>();
   readonly #unread: string[] = [];
-  /** The answer of each namespace in which the user may not read logs. */
+  /** For each namespace in which the user may not read logs, the API server's error message. */
   readonly #denied = new Map<string, string>();
   readonly #pods = { all: 0, chosen: 0, tried: 0 };
   #isOutOfTime = false;
@@ -79,7 +94,7 @@ export class PodLogSearch {
     ].filter((each) => each !== false);
   }
 
-  /** Reads lockwarden's own logs of the whole period. @throws KubeError if that is forbidden */
+  /** Reads the logs of lockwarden's own replicas for the whole diagnosed period. @throws KubeError if RBAC denies that */
   async readReplicas(replicas: readonly PodSummaryForLogSearch[], nowMs: number): Promise<void> {
     for (const { key } of replicas) this.#replicas.add(key);
     await forEachConcurrently(replicas, (pod) =>
@@ -87,7 +102,10 @@ export class PodLogSearch {
     );
   }
 
-  /** Searches the logs of pods for elections, within a budget. `pods` has the most likely first. */
+  /**
+   * Searches the logs of `pods` for leader elections, until the budget of pods or of time is used up. `pods` must be sorted with the
+   * likeliest candidates first.
+   */
   async search(pods: readonly LikelyCandidatePod[], nowMs: number, budget = usualBudget): Promise<void> {
     const others = pods.filter(({ key }) => !this.#replicas.has(key));
     const chosen = others.slice(0, budget.pods);
@@ -105,7 +123,10 @@ export class PodLogSearch {
     });
   }
 
-  /** @throws KubeError if the logs are forbidden, or the time is up */
+  /**
+   * Calls `read` for the current and previous log of each container of a pod. @throws KubeError if RBAC denies reading logs, or the
+   * search's time is up
+   */
   async #eachRun(pod: PodSummaryForLogSearch, read: (run: ContainerRun) => Promise<unknown>): Promise<void> {
     for (const run of pod.runs) {
       const error = await resultOrKubeError(read(run));
@@ -121,12 +142,13 @@ export class PodLogSearch {
     const linesMax = isOfElection || namespace !== null ? candidateLinesMax : searchedLinesMax;
     const { lines, election } = await this.#readEnd(request, { tailLines: String(linesMax) });
     const { runsSinceMs } = request.run;
-    // A holder may have won in the part of its log that is not read.
+    // Do not read the beginning of a possible holder's log. It would show the pod as waiting, although the pod may have acquired the lock
+    // in the unread middle of the log.
     if (election > 0 || mayHold || runsSinceMs === null) return;
     if (lines >= linesMax || runsSinceMs < request.nowMs - sinceAgoMs) await this.#readBeginning(request);
   }
 
-  /** Reads the end of a log. It sets no `limitBytes`, because the kubelet would cut off the newest lines. */
+  /** Reads the end of a container's log. The request has no `limitBytes`, because the kubelet would cut off the newest lines. */
   async #readEnd(
     request: LogRequest,
     flags: Readonly<Record<string, string>>,
@@ -137,7 +159,10 @@ export class PodLogSearch {
     return counts;
   }
 
-  /** Reads the beginning of a log, because a standby names its lock only when it starts. The other lines there are too old to count. */
+  /**
+   * Reads the beginning of a container's log, because a standby names its lock only when it starts. All other lines from there are
+   * discarded as too old.
+   */
   async #readBeginning(request: LogRequest): Promise<void> {
     const old = emptyDiagnosisEvidence();
     const counts = await this.#read(old, request, { limitBytes: String(beginningBytes) });

@@ -1,4 +1,4 @@
-/** Answers why leaders lost their locks, from files, a cluster or both. */
+/** Builds the report of `lockwarden diagnose`, which says why leaders lost their locks, from log files, a cluster or both. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import type { ConsecutiveLockWritesByClient } from '../../../reports/diagnosis/audited-locks.ts';
 import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
@@ -46,40 +46,46 @@ import { readLockSettingsForRemedies } from './live-locks.ts';
 import { buildSplitBrainWritesReport, type SplitBrainWritesReport } from './work.ts';
 
 export interface DiagnoseCommandOptions {
-  /** The locks that are asked about. A part that is `?` matches all. */
+  /** The kind, namespace and name of the locks to diagnose. A part that is `?` matches everything. */
   readonly scope: PartialLockName;
   readonly logs: readonly string[];
   readonly audit: AuditLogSource;
-  /** Null: only the files are read. */
+  /** The cluster to read evidence from. Null if only the given log files are read. */
   readonly cluster: { readonly client: KubeClient; readonly namespace: string | null } | null;
   readonly ownNamespace: string;
-  /** Null: a day of a cluster, or all of the files. */
+  /** How far back the diagnosis looks. Null selects the default: one day for a cluster, or the whole of the log files. */
   readonly sinceAgoMs: number | null;
   readonly clock: Clock;
-  /** Shows how far the reading of the cluster is. */
+  /** Shows the user the progress of reading the cluster. */
   readonly progress?: AuditLogSource['progress'];
 }
 
 export interface DiagnosisReport extends LockLossDiagnosis {
   readonly sinceMs: number | null;
-  /** The problems that no incident shows. */
+  /** The present problems of the locks, other than those that a diagnosed loss of a leader already reports. */
   readonly findings: readonly LockProblem[];
   readonly sources: readonly LineCountsOfLogSource[];
   readonly waiting: readonly WaitingCandidate[];
   readonly writers: readonly ConsecutiveLockWritesByClient[];
-  /** Whether two pods worked at once. Null without an audit log. */
+  /** The report on whether two pods of one workload were writing at once (a split brain). Null if no audit log was given. */
   readonly work: SplitBrainWritesReport | null;
-  /** The part of the period that the sources cover. Null if no source has a time. */
+  /** The parts of the diagnosed period that the logs and other sources cover. Null if no source has timestamps. */
   readonly coverage: ReportTimeCoverage | null;
   readonly caveats: readonly string[];
-  /** Whether the cluster has a lock that was asked about. `unknown`: none was found, but a kind could not be listed. Null: it was not read. */
+  /**
+   * Whether the cluster has any of the locks that the user asked about. `unknown`: none was found, but a kind of lock could not be listed.
+   * Null: no cluster was read.
+   */
   readonly hasLock: 'yes' | 'no' | 'unknown' | null;
 }
 
-/** LIMIT: a day always includes last night, whenever one asks. */
+/** LIMIT: by default, the diagnosis of a cluster looks back for one day, which includes last night whenever the user asks. */
 const usualSinceMs = 86_400_000;
 
-/** A file is given because it is about the lock, even if it does not name it. Any pod of a cluster may have an election. */
+/**
+ * Whether a lock matches the user's query. If the user named one lock, evidence that does not name its lock counts only if log files were
+ * given: those were chosen for that lock, whereas any pod of a cluster may have some other election.
+ */
 function isAskedAbout(lock: string, { scope, logs }: DiagnoseCommandOptions): boolean {
   return (
     mayBeSameLock(formatPartialLockName(scope), lock) &&
@@ -122,7 +128,8 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
   const hasLock = cluster && hasLockIn(cluster, scope);
   const notFound = isLockNameIncomplete(scope.name) ? noLock : noSuchLock;
   const doubts = [...files.doubts, ...(hasLock === 'no' ? [notFound] : [])];
-  // Pods that worked at once, or that could not get the lock, show that the name and the namespace are right.
+  // Drop the warnings that no such lock was found if pods were writing at once, or failed to acquire the lock: that shows that the name and
+  // the namespace are right.
   const isBlocked =
     lockouts.some(isShown) || (cluster?.losses() ?? []).some(({ ending }) => ending === 'blocked');
   const absent = (work?.concurrent.length ?? 0) > 0 || isBlocked ? [] : doubts;
@@ -138,7 +145,7 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
     otherFailures: otherFailures.filter(
       (each) => isShown(each) && !areFailuresExplainedByLockout(each, lockouts),
     ),
-    // In a cluster, only a container that still runs is waiting.
+    // Without log files, a candidate counts as waiting for the lock only if its container still runs now.
     waiting: findCandidatesWaitingForLocks(
       evidence,
       logs.length > 0 ? fromMs : nowMs,
@@ -190,14 +197,17 @@ async function readClusterInto(
   return cluster;
 }
 
-/** Without a `period`, the answer is about all that the sources cover. */
+/**
+ * Combines the periods that the log files and the cluster's records cover. If `period` is null, the result spans from the first covered
+ * time to the last.
+ */
 function coverageWith(
   ofFiles: readonly TimePeriod[],
   ofCluster: ReportTimeCoverage | null,
   period: TimePeriod | null,
 ): ReportTimeCoverage | null {
   const seen = [...ofFiles, ...(ofCluster?.seen ?? [])];
-  // The cluster's gaps keep their known reasons, where no file covers them.
+  // Keep the known reason why the cluster's records miss a period, for the parts of that period that no log file covers either.
   const unseen = (ofCluster?.gaps ?? []).flatMap((gap) =>
     gap.cause === 'NoRecord' ? [] : subtractPeriods([gap], ofFiles).map((part) => ({ ...gap, ...part })),
   );
@@ -205,7 +215,10 @@ function coverageWith(
   return asked && computeReportTimeCoverage(asked, [...seen, ...unseen], unseen);
 }
 
-/** A caveat about the `hidden` incidents that come from files. `inFiles` has the locks of those, or is null if only files were read. */
+/**
+ * A warning that the log files show lost leaders of other locks than the user asked about (`hidden`). `inFiles` has the locks that lost a
+ * leader according to the files, or is null if no cluster was read.
+ */
 function otherLocksIn(
   inFiles: readonly string[] | null,
   hidden: readonly LockLossIncident[],
@@ -232,7 +245,10 @@ async function siteOf(
   };
 }
 
-/** The cases in which no remedy helps. */
+/**
+ * Tests for the two cases in which the usual advice for a lost lock would not help: the former leader kept writing, or leader election is
+ * turned off.
+ */
 function restraintsOf(
   { overlaps }: LogFileReadResult,
   problems: readonly LockProblem[] = [],
@@ -243,7 +259,11 @@ function restraintsOf(
   };
 }
 
-/** The state of a lock says more than the log of a candidate that it blocks. A free lock that is old was left by a program that is gone. */
+/**
+ * Merges the outages found in logs (`lost`) with those that the locks' present state shows (`stuck`). A broken leader annotation is
+ * reported from the lock, which says more than a blocked candidate's log. A lock that has been free since before `sinceMs`, with no known
+ * pod, is dropped as a leftover.
+ */
 function withStuck(
   lost: readonly LockLossIncident[],
   stuck: readonly LockLossIncident[],
@@ -268,7 +288,10 @@ const noLock =
 const noSuchLock =
   'there is no such lock in the cluster now; check its name and namespace if you expected one, or ask again in a minute if it was just deleted';
 
-/** Stored incidents outlive their lock, and one that was deleted needs no cleaning up. */
+/**
+ * Whether an abandoned lock may still exist in the cluster. Stored records of a lost leader outlive the lock, and a deleted lock needs no
+ * cleaning up.
+ */
 function mayExist({ lock }: LockLossIncident, cluster: ClusterEvidenceReader | null): boolean {
   return cluster === null || cluster.holders.has(lock) || cluster.unlistedKinds.length > 0;
 }
@@ -284,7 +307,10 @@ function hasLockIn(
   return mayBeHidden ? 'unknown' : 'no';
 }
 
-/** An old lock that has expired was usually left by a program that is gone. It still matters only if that program runs. */
+/**
+ * Whether a loss of a leader falls into the diagnosed period. An older loss counts only if the lock is still leaderless although its
+ * program runs, because most old expired locks belong to programs that are gone.
+ */
 function isSince(
   { time, ledAgain, ongoing, cause, failedUntil }: LockLossIncident,
   sinceMs: number,

@@ -1,4 +1,7 @@
-/** Answers whether two pods worked at once, for the locks and the time in question. It says what an audit log lacks for that answer. */
+/**
+ * Reports from an audit log whether two pods of one workload were writing at once (a split brain), for the diagnosed locks and period. It
+ * also says what the audit log lacks for that answer.
+ */
 import { serviceAccountOf } from '../../../core/identity.ts';
 import { isLockNameIncomplete, type PartialLockName } from '../../../reports/diagnosis/lock-names.ts';
 import {
@@ -21,7 +24,9 @@ export interface SplitBrainReportOptions {
 
 export interface SplitBrainWritesReport {
   readonly concurrent: readonly ConcurrentPodWritesReport[];
-  /** The writes that were compared: those of pods, other than to locks. */
+  /**
+   * The number of writes in the audit log that were checked for a split brain: all writes by the pods in question, except those to locks.
+   */
   readonly writes: number;
   readonly resources: readonly string[];
   readonly caveats: readonly string[];
@@ -63,7 +68,10 @@ export function buildSplitBrainWritesReport(
   };
 }
 
-/** lockwarden's own replicas write their ConfigMaps in turn on purpose. */
+/**
+ * Whether a user in the audit log belongs to the diagnosed locks or namespace. lockwarden's own ServiceAccount never does, because its
+ * replicas all write its ConfigMaps by design.
+ */
 function isAskedAbout(
   { user, locks }: UserWritesInAuditLog,
   { scope, isWanted, ownNamespace }: SplitBrainReportOptions,

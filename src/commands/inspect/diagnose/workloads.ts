@@ -1,4 +1,4 @@
-/** Reads the workload that makes a pod. */
+/** Reads the workload that owns a pod. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import type { Deployment, Pod } from '../../../api-server/objects.ts';
 import { get } from '../../../api-server/requests.ts';

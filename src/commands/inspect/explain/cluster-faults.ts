@@ -1,4 +1,7 @@
-/** Finds what does not work as its author meant for one lock: fences with gaps, policies that are not in force, and a holder that is locked out. */
+/**
+ * Finds, for `lockwarden explain`, the parts of one lock's configuration that do not work as intended: fences with weaknesses, policies
+ * that are not in force, and a policy that would reject the present holder.
+ */
 import { nullOnErrorKind } from '../../../api-server/errors.ts';
 import { listWithoutPaging } from '../../../api-server/list.ts';
 import type { KubeClient } from '../../../api-server/client.ts';
@@ -30,7 +33,10 @@ import {
 import { impersonationUnknownMessage, canFencedAccountImpersonate } from '../cluster/impersonation.ts';
 import type { FetchedLockWithHolder } from '../cluster/one-lock.ts';
 
-/** The faults in the policies of a lock, each as a clause of a sentence. `holding` is null if nobody holds the lock. Pure. */
+/**
+ * The problems in the policies of a lock, each as a clause for use in a sentence. `holding` describes the present holder, and is null if
+ * nobody holds the lock. Pure.
+ */
 export function policyProblemsOfLock(
   store: PolicyStore,
   lock: LockRef,
@@ -54,7 +60,10 @@ interface FencedLock extends Pick<FetchedLockWithHolder, 'memory' | 'now'> {
 const unsafeRelease =
   'if the program impersonates, `ReleaseSilent` lets two leaders write at once: it releases the lock of a leader that may still run (use `Release`, which needs a proof of death)';
 
-/** The faults in the fences of a lock. `fenced` is null if the lock has no fence that is installed. @throws KubeError */
+/**
+ * Reads a lock's fences, and describes their weaknesses and errors. `fenced` is null if no fence is installed for the lock. @throws
+ * KubeError
+ */
 export async function readFenceProblemsOfLock(
   client: KubeClient,
   lock: LockRef,
@@ -66,10 +75,16 @@ export async function readFenceProblemsOfLock(
   ];
 }
 
-/** LIMIT: a namespace may have any number of policies beyond its limits. */
+/**
+ * LIMIT: `lockwarden explain` lists at most this many policies or fences that are not in force, because a namespace may have any number of
+ * them.
+ */
 const policiesMax = 5;
 
-/** Nobody knows which locks a policy without a valid version was meant for, so all of them are named. */
+/**
+ * Describes the policies that are not in force and may be meant for this lock. A policy that has never had a valid spec is always included,
+ * because nobody knows which locks it was meant for.
+ */
 function policiesNotInForce(store: PolicyStore, lock: LockRef): readonly string[] {
   const labels = store.labelsOf(lock.namespace);
   const faults = [...store.policies]
@@ -83,7 +98,10 @@ function policiesNotInForce(store: PolicyStore, lock: LockRef): readonly string[
   return [...faults.slice(0, policiesMax), ...more];
 }
 
-/** Values that a floor cancels, inherited values that a policy drops, and names that match nobody. */
+/**
+ * Warnings about the policies of a lock: values that a floor overrides, inherited values that a policy drops, and user or group names that
+ * match nobody.
+ */
 function policyWarnings(store: PolicyStore, effective: EffectivePolicy): readonly string[] {
   return effective.policies
     .flatMap((ref) => store.get(ref)?.inForce ?? [])
@@ -94,12 +112,15 @@ function policyWarnings(store: PolicyStore, effective: EffectivePolicy): readonl
     );
 }
 
-/** LockFences that have no admission policy, so that `fenceFaults` does not see them. */
+/**
+ * Describes the lock's LockFences for which lockwarden has created no ValidatingAdmissionPolicy. The check of installed fences cannot see
+ * them.
+ */
 async function unwrittenFences(client: KubeClient, { namespace, name }: LockRef): Promise<readonly string[]> {
   const fences = await listWithoutPaging(client, { ...lockFenceResource, namespace })
     .catch(nullOnErrorKind('not-found'))
     .catch(nullOnErrorKind('forbidden'));
-  // A spec is unchecked input, and that of an invalid fence may be anything.
+  // Read the field `lock` defensively, because the spec of an invalid LockFence may have any shape.
   return (fences ?? [])
     .filter(({ spec }) => textAt(spec, 'lock') === name)
     .flatMap(({ metadata, status }) =>

@@ -1,4 +1,7 @@
-/** Builds the report of `lockwarden explain`: the settings of a lock, their sources, and how a takeover would be judged now. Pure. */
+/**
+ * Builds the report of `lockwarden explain`: the settings of one lock, the policies that they come from, and whether a takeover would be
+ * rejected now. Pure.
+ */
 import { decide } from '../../../core/decide.ts';
 import { emptyDecisionFacts } from '../../../core/facts.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type Requester } from '../../../core/lock.ts';
@@ -53,93 +56,117 @@ import type { LockWithHolderProcess } from '../cluster/one-lock.ts';
 import type { HolderPod } from '../cluster/pods/pod-index.ts';
 import { durationlessLockHoldersOf, type DurationlessLockHolders } from '../cluster/rows/lock-rows.ts';
 
-/** One value, and what set it. */
+/** The value of one setting of a lock, and the policy or default that it comes from. */
 export interface SettingValueWithSource {
   readonly name: string;
   readonly value: string;
   readonly from: string;
 }
 
-/** A rule, its enforcement, and the source of that enforcement. */
+/** One of lockwarden's rules, how it is enforced for this lock, and the policy or default that sets this enforcement. */
 export interface RuleEnforcementWithSource {
   readonly reason: ViolationReason;
-  /** The real effect of a violation. It is milder than the setting if `needs` says so. */
+  /**
+   * What really happens to a write that violates the rule. This is milder than the configured enforcement if the rule lacks another
+   * setting, which `needs` names.
+   */
   readonly enforcement: Enforcement;
   readonly from: string;
-  /** The setting without which the rule does nothing, or less than it could. */
+  /** The name of a missing setting without which the rule does nothing, or less than it could. */
   readonly needs?: string;
 }
 
-/** The result of a takeover by a candidate that meets the policy's requirements. `Free`: no holder, and no warning or rejection. */
+/**
+ * What would happen if a candidate that meets the policy's requirements tried to take the lock now. The outcome `Free` means that the lock
+ * has no holder, and the write gets no warning or rejection.
+ */
 interface ExplainedTakeover {
   readonly outcome: 'Allow' | 'Warn' | 'Deny' | 'Free';
   readonly messages: readonly string[];
-  /** The policy's requirements for a candidate. The write is rejected unless all are met. */
+  /** The requirements that policies set for a candidate, such as its ServiceAccount. A takeover is rejected unless it meets all of them. */
   readonly onlyIf: readonly string[];
 }
 
 export type ExplainedProtectionGap = ProtectionGap & ProtectionGapDescription;
 
 interface ExplainedLeaseless extends DurationlessLockHolders {
-  /** The holders whose pods have ended. */
+  /** The holders of a never-expiring lock whose pods have ended, each with the evidence and a remedy. */
   readonly abandoned: readonly { readonly evidence: string; readonly remedy: string }[];
 }
 
-/** The report of `explain`. For an excluded lock, `guarded` is false and there are no policies, values or rules. */
+/**
+ * The report of `lockwarden explain` about one lock. If the lock is excluded from lockwarden's checks, `guarded` is false, and the lists of
+ * policies, values and rules are empty.
+ */
 export interface LockExplanation {
   readonly lock: string;
   readonly exists: boolean;
-  /** Whether the object is a Lease, or has the annotation of an election. No other object is checked. False if it does not exist. */
+  /** Whether the object is a Lease or has a leader annotation. lockwarden checks no other objects. False if the object does not exist. */
   readonly hasRecord: boolean;
-  /** The lock's program and holders, if it is one of the kinds of lock without lease semantics. */
+  /** The program and the holders of a lock that has no lease duration and never expires. Null for an ordinary lock. */
   readonly leaseless: ExplainedLeaseless | null;
   readonly holder: string | null;
-  /** The holder's pod, as `locks` shows it. */
+  /** The pod of the lock's holder, as `lockwarden locks` shows it. */
   readonly pod: HolderPod | null;
-  /** Whether the lock's program takes live locks by design. */
+  /** Whether the lock's program takes over unexpired locks by design, as Apache Camel does. */
   readonly isTakenByDesign: boolean;
-  /** The policy without which that program is rejected, as YAML; null: it needs none. */
+  /** The YAML of the policy that the lock's program needs because it takes over unexpired locks by design. Null if it needs none. */
   readonly neededPolicy: string | null;
-  /** Why the lock's record cannot be read; null: it can. */
+  /** Why the lock's leader election record cannot be parsed. Null if it can. */
   readonly unreadable: string | null;
   readonly guarded: boolean;
   /** Whether lockwarden is installed and turned on. Null if that could not be read. */
   readonly isInstalled: boolean | null;
   readonly policies: readonly string[];
-  /** False if some policies could not be read. `guarded`, `policies`, `values` and `rules` then follow from the others. */
+  /**
+   * False if some policies could not be read. The report's fields `guarded`, `policies`, `values` and `rules` then reflect only the
+   * policies that were read.
+   */
   readonly arePoliciesKnown: boolean;
   readonly values: readonly SettingValueWithSource[];
   readonly rules: readonly RuleEnforcementWithSource[];
   readonly conflicts: readonly string[];
-  /** What a takeover would meet now. Null if the lock is excluded, or if it is not known how it is checked. */
+  /**
+   * Whether a takeover of the lock would be allowed, warned about or rejected now. Null if the lock is excluded, or if the command could
+   * not read how its writes are checked.
+   */
   readonly takeover: ExplainedTakeover | null;
-  /** The lock's protection now. `Unknown` if something that it depends on could not be read. */
+  /** How well the lock is protected against theft now. `Unknown` if an object that this depends on could not be read. */
   readonly protection: ProtectionState | 'Unknown';
-  /** The failure of a replica that leaves the protection `Unknown`. */
+  /** The failure of a lockwarden replica, if the lock's protection is `Unknown` and a replica has one. */
   readonly failure?: string;
-  /** The worst cause that limits the protection of all locks, as `status` has it. */
+  /** The worst problem of the cluster that weakens the protection of all locks, as `lockwarden status` reports it. */
   readonly cause: Pick<ClusterProblem, 'answer' | 'headline' | 'why' | 'remedy'> | null;
-  /** The lock's findings, as in `locks`, but without those that take a search of the cluster. */
+  /** The lock's problems as `lockwarden locks` reports them, except those that need a costly search of the cluster. */
   readonly findings: readonly LockFinding[];
-  /** The thefts that pass now, by their cause. */
+  /** The ways to steal the lock that would not be rejected now, grouped by the reason. */
   readonly gaps: readonly ExplainedProtectionGap[];
-  /** The writers that pass although `gaps` has no such theft; null: there are none. */
+  /**
+   * For a fully protected lock, a caveat about writers that could still take it, such as users that a policy exempts. Null if there are
+   * none.
+   */
   readonly exception: string | null;
-  /** The state of the holder's process, according to the cluster. */
+  /** Whether the holder's process still runs, according to the status of its pod. */
   readonly holderProcess: HolderProcessState;
-  /** The outlook for the lock if its holder died now, with the reason; null: nobody holds it, or that is not known. */
+  /**
+   * How the lock would pass to a new leader if its holder died now, with the reason. Null if nobody holds the lock, or if that is not
+   * known.
+   */
   readonly ifHolderDies: FailoverForecast | null;
-  /** The command that frees the lock by hand. */
+  /** The `lockwarden release` command line with which a user can free this lock by hand. */
   readonly releaseCommand: string;
-  /** The protection while lockwarden is down. `Unknown` if it could not be read. */
+  /** What protects the lock while lockwarden's webhook is down, such as the stand-in. `Unknown` if that could not be read. */
   readonly whileDown: ProtectionWhileWebhookIsDown['by'] | 'Unknown';
-  /** Why an early takeover passes while lockwarden is down; null: it does not. */
+  /** Why a takeover before the lease expires would pass while lockwarden is down. Null if it would be rejected. */
   readonly gapWhileDown: ExplainedProtectionGap | null;
-  /** The fences that reject late writes of an old leader; null: they may not be read. */
+  /** The fences that reject writes by this lock's former leaders. Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
-  /** Problems of the configuration: fences with gaps, policies that are not in force, a holder that is locked out. */
+  /**
+   * The problems of the lock's configuration, such as fences with weaknesses, policies that are not in force, or a policy that would reject
+   * the present holder.
+   */
   readonly faults: readonly string[];
-  /** A message about all data that could not be read, or null. `limits` has the details. */
+  /** One combined message about all data that the command could not read, or null. The field `limits` lists each failed read. */
   readonly limit: string | null;
   readonly limits: readonly string[];
 }
@@ -159,22 +186,25 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
   readonly now: Interval;
   readonly object: unknown;
   readonly leaseless: DurationlessLock | null;
-  /** The user that the holder writes as, if it is known. */
+  /** The Kubernetes user that the lock's holder writes as; null if it is not known. */
   readonly account: Requester | null;
-  /** The settings that hold for the lock. Null if it is excluded. */
+  /** The settings that apply to the lock after all its policies are merged. Null if the lock is excluded. */
   readonly effective: EffectivePolicy | null;
   readonly isJudgeKnown: boolean;
   readonly cause: ClusterProblem | null;
   readonly limits: readonly UnreadData[];
-  /** Absent if the state of the installation is not known. */
+  /** How well the lock is protected against theft. Absent if lockwarden's state could not be read. */
   readonly protection?: Protection;
   readonly failure?: string;
   readonly gapWhileDown?: ProtectionGap | null;
-  /** The candidate with the best chances. Default: somebody who is not exempt. */
+  /** The user for whom the takeover is simulated: the one most likely to succeed. The default is a user that no policy exempts. */
   readonly thief?: Requester;
 }
 
-/** SOURCE: `mayWriteForHolder` in src/core/found-pod.ts */
+/**
+ * The caveat for a holder whose pod lockwarden knows only by name, not from a token. SOURCE: the exception that it describes is
+ * `requesterMayBeRealHolder` in src/core/found-pod.ts.
+ */
 const ofFoundPod =
   'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';
 
@@ -259,7 +289,7 @@ function valuesOf({
   sources,
 }: EffectivePolicy): SettingValueWithSource[] {
   const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
-  // `profile` and `enforcement` are shown with the rules.
+  // The settings `profile` and `enforcement` are omitted here, because the report shows them in its list of rules.
   const values: Record<Exclude<SingleValuedPolicyField, 'profile' | 'enforcement'> | 'conditions', string> = {
     tolerance: formatMsAsSeconds(settings.toleranceMs),
     leaseDuration: describeDurationBounds(leaseDurationMs),
@@ -292,7 +322,10 @@ function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly RuleEn
   });
 }
 
-/** The values that a policy sets for this lock, and that do not do what they say. */
+/**
+ * Describes the values that a policy sets for this lock, but that have no effect or a weaker one, for example because another setting is
+ * missing.
+ */
 function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef): readonly string[] {
   const { settings, sources } = effective;
   const rules = (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
@@ -313,7 +346,10 @@ function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef):
   return [...rules, ...fixed];
 }
 
-/** Judges a takeover like a replica that has observed no renewals, and knows only the object, tombstone and holder process. */
+/**
+ * Simulates a takeover of the lock, as a replica would check it that has watched no renewals. The simulation uses only the lock object, the
+ * remembered holder of a deleted lock, and whether the holder's process runs.
+ */
 function takeoverOf(subject: ExplanationInputs, configured: Settings): ExplainedTakeover {
   const {
     lock,
@@ -348,7 +384,10 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   };
 }
 
-/** A pod that completed and left its lock held on purpose has not died, so its lock cannot be taken early. */
+/**
+ * The state of the holder's process for a simulated takeover. A pod that has completed and left its lock held on purpose does not count as
+ * dead, so its lock cannot be taken early.
+ */
 function processForTakeover({
   state,
   holderProcess,
@@ -360,7 +399,10 @@ function processForTakeover({
   return isLeftHeld && holderProcess === 'ended' ? 'unknown' : holderProcess;
 }
 
-/** The next candidate is unknown, so the policy's requirements for it are listed instead of evaluated. */
+/**
+ * Settings that turn off the policy's requirements for candidates during a simulated takeover. The next candidate is unknown, so the report
+ * lists the requirements instead of evaluating them.
+ */
 const noRequirements: Pick<Settings, 'candidates' | 'conditions' | 'leaseDurationMs'> = {
   candidates: { usernames: null, holder: 'Any', holderCondition: null },
   conditions: [],

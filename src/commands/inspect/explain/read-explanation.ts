@@ -1,4 +1,4 @@
-/** Reads what `explain` reports from a cluster. */
+/** Reads the data for the report of `lockwarden explain` about one lock from a cluster. */
 import { KubeError } from '../../../api-server/errors.ts';
 import { readPodByName } from '../../../api-server/pod-reports.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
@@ -34,7 +34,7 @@ export async function readLockExplanation(
   await loader.get(reading, lock);
   if (loader.locks.get(lock)?.last === null && (await isNamespaceMissing(client, lock.namespace)))
     throw new KubeError('not-found', `the namespace \`${lock.namespace}\` does not exist`);
-  // Its workload may hold another lock instead.
+  // If the lock has no leader, list the other locks of its kind too: it counts as abandoned if its workload holds another lock instead.
   if (hasLeaderlessLock(reading, loader))
     await reading.attempt(abandonedLocksUnknownMessage, loader.listKind(reading, lock.kind));
   const parts = await readSnapshotLockDetails(reading, loader, { only: lock });
@@ -78,7 +78,10 @@ async function readHolderDetails(
   return { process, report, olderKind, fencing };
 }
 
-/** A replica may read pods. If this command cannot, the holder's pod is taken to run. */
+/**
+ * The state of the holder's process as lockwarden's replicas would see it. Replicas may read pods; if the command's user may not, the
+ * holder is assumed to be running.
+ */
 async function processForReplicas(
   reading: BestEffortClusterReader,
   { holderPod: pod, holderProcess }: LockWithHolderProcess,

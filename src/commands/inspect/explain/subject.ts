@@ -1,4 +1,4 @@
-/** Picks from a snapshot what `explain` needs to know about one lock. Pure. */
+/** Picks from a snapshot of the cluster the data that `lockwarden explain` needs about one lock. Pure. */
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
 import {
@@ -37,7 +37,7 @@ export function explanationInputsIn(
   const row = lockRowOf(snapshot, lock);
   const target = theftSimulationInputsFor(snapshot, lock);
   const protection = lockProtectionInSnapshot(snapshot, lock);
-  // The API server does not send an object without a record to lockwarden, whatever the policies say.
+  // The API server does not call the webhook for a ConfigMap or Endpoints object without a leader annotation, whatever the policies say.
   const effective = found.state?.reading.kind === 'none' ? null : store.effectiveFor(lock);
   const account = context.accounts.get(key) ?? null;
   const record = lockRecordOf(found.state);

@@ -16,16 +16,16 @@ import type { PodBoundToToken } from '../../../reports/history/event.ts';
 import { leaseExpiryToleranceMs } from '../../../reports/history/term.ts';
 import { setInLruMap } from '../../../reports/records/lru.ts';
 
-/** The present state of an election in the cluster. Times are Unix milliseconds. */
+/** The present state of the leader election for which a fence is to be suggested, as read from the cluster. Times are Unix milliseconds. */
 export interface CurrentElectionState {
   readonly namespace: string;
   readonly lock: string;
   readonly workload: string;
-  /** The holder's pod. */
+  /** The name of the pod that holds the lock now. */
   readonly pod: string;
-  /** When the holder took the lock; NaN if the Lease does not say. */
+  /** When the present holder acquired the lock; NaN if the Lease has no acquire time. */
   readonly sinceMs: number;
-  /** By the name of a pod, the latest restart of any of its containers. */
+  /** For each pod name, the time of the latest restart of any of the pod's containers. */
   readonly restartsMs: ReadonlyMap<string, number>;
 }
 
@@ -34,25 +34,34 @@ interface LockWrite {
   readonly atMs: number;
 }
 
-/** Equal writes of one pod. Their role is null if they came before the log showed any holder. */
+/**
+ * A group of writes by one pod with the same resource and outcome. The pod's role (holder, former holder or standby) is null for writes
+ * made before the audit log showed any holder.
+ */
 interface Seen extends Omit<CandidatePodWrite, 'role'> {
   readonly role: CandidatePodWrite['role'] | null;
   readonly firstMs: number;
   readonly lastMs: number;
 }
 
-/** LIMIT: about 30 MiB, which is enough for a thousand pods that each write a hundred resources. */
+/**
+ * LIMIT: at most this many groups of writes from the audit log are kept. That is about 30 MiB, and enough for a thousand pods that each
+ * write a hundred resources.
+ */
 const keptMax = 100_000;
 
-/** Takes the requests of the candidates' ServiceAccount from a `PodAudit`. */
+/**
+ * Collects the audited requests of the ServiceAccount that a lock's candidates use, and groups their writes by pod, resource, and whether
+ * the pod held the lock.
+ */
 export class CandidatePodWriteCollector {
   readonly #election: CurrentElectionState;
   readonly #lock: string;
   readonly #candidates: RegExp;
   readonly #seen = new Map<string, Seen>();
-  /** By the id of a pod, its latest write to the lock. */
+  /** Each pod's latest successful write to the lock, keyed by the pod's id. */
   readonly #renewals = new Map<string, LockWrite>();
-  /** By the name of a pod, when it first read the lock. */
+  /** When each pod first read the lock, keyed by the pod's name. */
   readonly #firstReadsMs = new Map<string, number>();
   #firstLockWrite: LockWrite | null = null;
   events = 0;
@@ -69,13 +78,14 @@ export class CandidatePodWriteCollector {
     this.events += 1;
     if (pod === null) return;
     this.eventsOfPods += 1;
-    // A fence rejects neither the other pods of the ServiceAccount, such as those of a Job, nor writes as another user.
+    // Skip the requests that a fence would never reject: those of the ServiceAccount's other pods, such as a Job's, and those that
+    // impersonate another user.
     if (!this.#candidates.test(pod.name) || request.impersonated !== null) return;
     if (request.lock === this.#lock) this.#addForLock(pod, request, role);
     else if (request.isWrite && mayBeLeaderOnlyWrite(request.target)) this.#addWrite(pod, request, role);
   }
 
-  /** Whether the log has writes to the lock. Only those tell a former holder from a standby. */
+  /** Whether the audit log has any write to the lock. Without those writes, a former holder cannot be told from a standby. */
   get showsHolders(): boolean {
     return this.#firstLockWrite !== null;
   }
@@ -109,7 +119,10 @@ export class CandidatePodWriteCollector {
     setInLruMap(this.#seen, key, { ...write, firstMs, lastMs: request.arrivedMs }, keptMax);
   }
 
-  /** The tolerance of `PodRole` does not fit here: a pod may write at its start, and win the lock a moment later. */
+  /**
+   * Whether a pod was the holder, a former holder or a standby when it made a write. No tolerance is applied before the acquisition, unlike
+   * in `PodElectionRole`: a pod may write at its start, and win the lock only a moment later.
+   */
   #roleOf(
     pod: PodBoundToToken,
     { target, arrivedMs }: PodRequestInAuditLog,
@@ -120,21 +133,25 @@ export class CandidatePodWriteCollector {
     if (renewal === undefined || (renewal.atMs < restartMs && restartMs <= arrivedMs)) return 'standby';
     const term = own.find(({ lock, seenMs }) => lock === this.#lock && seenMs === renewal.term.seenMs);
     if (term !== undefined && arrivedMs <= term.endedMs) return 'holder';
-    // A pod that has lost the lock must still be able to take the leader's label off itself.
+    // A former holder's write to an object that is named after its own pod counts as a standby's write, so that the fence will still let it
+    // remove its leader label.
     return identityContainsPodName(target.name, pod.name) ? 'standby' : 'former holder';
   }
 
-  /** The role of a pod before the log's first write to the lock. Null if the pod may or may not have led then. */
+  /**
+   * Whether a pod was the holder or a standby for writes that it made before the audit log's first write to the lock. Null if that cannot
+   * be told.
+   */
   #roleAtStartOfLog({ pod, firstMs, lastMs }: Seen): CandidatePodWrite['role'] | null {
     const { pod: holder, sinceMs } = this.#election;
     const first = this.#firstLockWrite;
     if (first !== null) {
       if (first.term.writer.name !== pod || first.term.fromMs !== -Infinity) return 'standby';
-      // The Lease tells only when the present term began.
+      // The Lease shows only when its present holder acquired it, so nothing is known about who led before that.
       if (pod !== holder || first.atMs < sinceMs - leaseExpiryToleranceMs) return null;
     }
     if (pod === holder && !Number.isNaN(sinceMs)) return firstMs < sinceMs ? 'standby' : 'holder';
-    // A candidate begins by reading the lock.
+    // A write that comes before the pod's first read of the lock is a standby's, because a candidate reads the lock before it acquires it.
     if (firstMs < (this.#firstReadsMs.get(pod) ?? NaN)) return 'standby';
     if (pod === holder) return 'holder';
     return lastMs < sinceMs ? null : 'standby';

@@ -1,4 +1,4 @@
-/** Finds writes that a fence covers, to try them as dry runs. */
+/** Builds write requests that a fence covers, so that `lockwarden fence prove` can send them as dry runs. */
 import { collectionPath, objectPath, type ResourceCollection } from '../../../api-server/paths.ts';
 import type { KubeObject } from '../../../api-server/objects.ts';
 import { listWithoutPaging } from '../../../api-server/list.ts';
@@ -13,13 +13,19 @@ import {
 import type { ServedResources } from '../../../enforcement/fence/served.ts';
 
 export interface FencedResourceToDryRun {
-  /** The resource, such as `deployments.apps`. */
+  /** The name of the resource that the fence covers, such as `deployments.apps`. */
   readonly resource: string;
-  /** Looks for an object now, and gives a patch of it. If there is none, it gives the creation of an empty one, or null. */
+  /**
+   * Builds a dry-run request that patches an existing object of the fenced resource, or else one that creates an empty object. Null if
+   * neither is possible.
+   */
   readonly findWrite: () => Promise<KubeRequest | null>;
 }
 
-/** One target for each resource of each entry. `*` leaves out resources that store nothing, such as reviews. */
+/**
+ * Lists the resources to try in dry runs: each resource in each item of the fence's `writes`. A `*` skips resources that store nothing,
+ * such as SubjectAccessReviews.
+ */
 export function fencedResourcesToDryRun(
   client: KubeClient,
   fence: LockFence,
@@ -47,12 +53,12 @@ async function findWrite(
 ): Promise<KubeRequest | null> {
   const path = isPatchable(resource) ? await findObject(client, resource, entry, own) : null;
   const query = { dryRun: 'All' };
-  // The patch must change something, because fences always allow a no-op write.
+  // The patch sets an annotation to the current time, because fences always allow a write that changes nothing.
   const annotations = { 'lockwarden.dev/proof': new Date().toISOString() };
   const contentType = 'application/merge-patch+json';
   if (path !== null)
     return { method: 'PATCH', path, query, body: { metadata: { annotations } }, contentType };
-  // A new Namespace would not be among the `namespaces` of the entry.
+  // Never try to create a Namespace: its generated name would not be among the `namespaces` that the fence covers.
   if (!isPatchable(resource) || resource.name === 'namespaces') return null;
   const { apiVersion, kind, isNamespaced } = resource;
   const metadata = { generateName: 'lockwarden-proof-', annotations, labels: entry.objects ?? {} };
@@ -73,11 +79,11 @@ async function findObject(
 ): Promise<string | null> {
   const isNamespace = resource.apiGroup === '' && resource.name === 'namespaces';
   const labels = Object.entries(objects).map(([key, value]) => `${key}=${value}`);
-  // The namespaces of an entry also select among the Namespaces themselves.
+  // For Namespace objects, the fence's list of `namespaces` selects the objects themselves, by name.
   if (isNamespace && namespaces !== undefined)
     labels.push(`kubernetes.io/metadata.name in (${namespaces.join()})`);
   const query = { limit: '1', labelSelector: labels.join(',') };
-  // Try the candidates' own namespace first, because they most likely have write access there.
+  // Look for an object to patch in the candidates' own namespace first, because they most likely have write access there.
   for (const namespace of resource.isNamespaced ? (namespaces ?? [own, '']) : ['']) {
     const found = await listWithoutPaging(client, collectionOf(resource, namespace), { query }).catch(
       nullOnErrorKind('forbidden'),

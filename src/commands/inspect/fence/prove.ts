@@ -1,6 +1,6 @@
 /**
- * Checks a fence with a dry-run write as each candidate at each API server. The user needs the verb `impersonate` on the ServiceAccount,
- * and on `userextras/authentication.kubernetes.io/pod-name`.
+ * Verifies a fence by sending a dry-run write as each candidate pod to each API server. The user needs the verb `impersonate` on the
+ * candidates' ServiceAccount, and on `userextras/authentication.kubernetes.io/pod-name`.
  */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { leases as leaseResource, pods as podResource } from '../../../api-server/resources.ts';
@@ -45,7 +45,7 @@ import {
   type FencedLease,
 } from './stale-view.ts';
 
-/** One write that was tried. */
+/** One dry-run write that was sent to test a fence: as which pod, to which resource and API server, and with what result. */
 export interface FenceDryRunWrite extends FenceDryRunOutcome {
   readonly fence: LockFence;
   readonly server: string;
@@ -56,34 +56,43 @@ export interface FenceDryRunWrite extends FenceDryRunOutcome {
 export interface FenceVerificationOptions {
   readonly admin: KubeClient;
   readonly servers: readonly string[];
-  /** The kubeconfig that reaches one API server. */
+  /** Returns a kubeconfig that connects to one particular API server. */
   readonly configFor: (server: string) => KubeConfig;
-  /** Where replicas keep what they have seen of the holder. */
+  /** lockwarden's namespace, where its replicas record which pod holds each lock. */
   readonly ownNamespace: string;
   readonly clock: Clock;
   readonly sleep: (ms: number) => Promise<unknown>;
 }
 
-/** The facts about a fence that need no dry run. */
+/** What is known about a fence before any dry run is sent, such as the weaknesses that the cluster's objects show. */
 interface Survey {
   readonly gaps: readonly FenceProtectionGap[];
   readonly notes: readonly string[];
-  /** Whether the cluster has this very fence, so that an API server must reject the other candidates or warn them. */
+  /**
+   * Whether the fence under test is installed in the cluster as given, so that every API server must reject or warn about the writes of
+   * non-holders.
+   */
   readonly mustAnswer: boolean;
   readonly mayImpersonate: boolean | null;
 }
 
-/** The trial of one fence. */
+/** The plan for testing one fence: its Lease, the pods to impersonate, and the resources to write in dry runs. */
 interface Plan extends Survey {
   readonly lease: FencedLease;
   readonly pods: readonly string[];
   readonly targets: readonly FencedResourceToDryRun[];
 }
 
-/** LIMIT: an API server learns of a new policy within about a second, and of a Lease within milliseconds. */
+/**
+ * LIMIT: how long to wait before testing again an API server that seems to be behind. An API server learns of a new admission policy within
+ * about a second, and of a Lease's change within milliseconds.
+ */
 const catchUpMs = 2_000;
 
-/** Tries a fence at each API server. @throws KubeError, or LockwardenError if there is nothing to try */
+/**
+ * Tests a fence with dry-run writes at each API server. @throws KubeError, or LockwardenError if there is no holder or no object to test
+ * with
+ */
 export async function verifyFenceWithDryRuns(
   fence: LockFence,
   scope: FenceVerificationOptions,
@@ -99,7 +108,7 @@ export async function verifyFenceWithDryRuns(
   return proofOf(fence, plan, all, { servers: scope.servers, staleServers });
 }
 
-/** An API server that seems to be behind gets time to catch up, and a second trial. */
+/** Tests a fence at one API server. If the server seems to use an outdated Lease, it gets time to catch up, and is tested a second time. */
 async function tryServer(
   fence: LockFence,
   plan: Plan,
@@ -115,12 +124,12 @@ async function tryServer(
   if (!seemsStale(first, lease)) return { trials: first, isStale: false };
   await sleep(catchUpMs);
   const trials = await tryAll(fence, plan, configFor(server), server);
-  // The lock may have changed hands, or expired, during the trials.
+  // Read the Lease again before blaming the API server, because the lock may have changed hands or expired during the dry runs.
   const after = await readLease(fence, admin);
   return { trials, isStale: after.holder === lease.holder && seemsStale(trials, after) };
 }
 
-/** The gaps with which every dry run passes. */
+/** The weaknesses of a fence that make it allow every write, so that passing dry runs do not point to an outdated API server. */
 const openingGaps: readonly FenceProtectionGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
 
 async function tryAll(
@@ -136,10 +145,13 @@ async function tryAll(
   return trials;
 }
 
-/** LIMIT: an object would have to be deleted within milliseconds of being found this many times in a row. */
+/**
+ * LIMIT: a dry run is tried at most this many times if its object disappears. To use up the attempts, an object would have to be deleted
+ * within milliseconds of being found, each time.
+ */
 const attemptsMax = 3;
 
-/** Tries one write as each pod. Empty if no write could be tried. */
+/** Sends the same dry-run write to one fenced resource as each candidate pod. The result is empty if no write could be tried. */
 async function tryTarget(
   fence: LockFence,
   { lease, pods }: Plan,
@@ -161,7 +173,10 @@ async function tryTarget(
   return [];
 }
 
-/** A controller may create a resource without being allowed to patch it. That is no fault, unless nothing else could be tried. */
+/**
+ * Drops the dry runs that RBAC denied, unless there are no others. Such a denial is no fault of the fence: a controller may be allowed to
+ * create a resource but not to patch it.
+ */
 function withoutForbidden(trials: readonly FenceDryRunWrite[]): readonly FenceDryRunWrite[] {
   const allowed = trials.filter(({ result }) => result !== 'forbidden');
   return allowed.length > 0 ? allowed : trials;
@@ -169,17 +184,20 @@ function withoutForbidden(trials: readonly FenceDryRunWrite[]): readonly FenceDr
 
 export interface FenceVerificationResult {
   readonly fence: LockFence;
-  /** The fence was seen to reject the other candidates, and to let the holder write. */
+  /** Whether the dry runs showed that the fence rejects the other candidates' writes, and lets the holder write. */
   readonly isProven: boolean;
-  /** Whether each resource of the fence was tried. */
+  /** Whether every resource that the fence covers was tested with a dry run. */
   readonly isComplete: boolean;
-  /** Whether the fence's candidates may write as other users, which no dry run tries. Null: not known. */
+  /**
+   * Whether the fenced ServiceAccount may impersonate other users, which would evade the fence and is not tested by the dry runs. Null if
+   * that is not known.
+   */
   readonly mayImpersonate: boolean | null;
   readonly trials: readonly FenceDryRunWrite[];
-  /** Sentences about the fence's gaps, and about what could not be tried. */
+  /** Sentences for the user about the fence's weaknesses, and about the resources that could not be tested. */
   readonly notes: readonly string[];
   readonly gaps: readonly FenceProtectionGap[];
-  /** The API servers that judge by an outdated Lease. */
+  /** The API servers that evaluate the fence against an outdated copy of the Lease. */
   readonly staleServers: readonly string[];
 }
 
@@ -229,7 +247,7 @@ function warningNote({ enforcement = 'Deny' }: LockFence): string {
     : `the file says ${enforcement}, but the fence in the cluster still warns`;
 }
 
-/** Finds the lock's holder, the candidates, and the resources to write. */
+/** Prepares the test of a fence: finds the lock's holder, the candidate pods to impersonate, and the resources to write. */
 async function prepare(fence: LockFence, scope: FenceVerificationOptions): Promise<Plan> {
   const [{ admin }, { lock, namespace }] = [scope, fence];
   const lease = await readLease(fence, admin).catch(nullOnErrorKind('not-found'));
@@ -244,7 +262,8 @@ async function prepare(fence: LockFence, scope: FenceVerificationOptions): Promi
   if (holderPod === undefined) throw usageError(unproven(fence, whyNoHolder(fence, lease, known), known));
   const targets = fencedResourcesToDryRun(admin, fence, served);
   if (pods.length > 1) return { ...known, lease, pods, targets };
-  // Impersonation needs only a name, and the next rollout has a second pod too.
+  // The workload has only one pod, so make up the name of a second one to test with. Impersonation needs only a name, and the next rollout
+  // will have a second pod too.
   const standby = madeUpSiblingPodName(holderPod);
   const notes = [
     ...known.notes,
@@ -331,7 +350,10 @@ async function podsOf(fence: LockFence, admin: KubeClient): Promise<readonly str
     .filter((name) => isCandidate.test(name));
 }
 
-/** Null if the answer says nothing about the fence: the object is gone, or an empty one cannot be created. */
+/**
+ * Sends one dry-run write while impersonating a candidate pod. Null if the response says nothing about the fence: the object is gone, or an
+ * empty object cannot be created.
+ */
 async function tryWrite(
   config: KubeConfig,
   fence: LockFence,
@@ -363,7 +385,7 @@ async function tryWrite(
   }
 }
 
-/** The rejection of another fence proves nothing about this one. */
+/** Whether a rejection or warning comes from the fence under test. A message from another fence proves nothing about it. */
 function isSaidBy(fence: LockFence, message: string): boolean {
   const [, policy = fenceAdmissionPolicyNameOf(fence)] =
     /ValidatingAdmissionPolicy '([^']+)'/.exec(message) ?? [];

@@ -1,4 +1,7 @@
-/** Tells from the trials of a fence whether an API server judges by an outdated Lease (docs/limits.md#a-frozen-view). Pure. */
+/**
+ * Tells from the dry-run writes that test a fence whether an API server evaluates the fence against an outdated copy of the Lease
+ * (docs/limits.md#a-frozen-view). Pure.
+ */
 import type { Lease } from '../../../api-server/objects.ts';
 import { serverTimestampResolutionMs } from '../../../core/time.ts';
 import { isQuotedRenewTimeStale } from '../../../enforcement/cel/stale-view.ts';
@@ -9,20 +12,23 @@ import {
 } from '../../../enforcement/fence/expressions.ts';
 import { fencePolicyAndBindings } from '../../../enforcement/fence/objects.ts';
 
-/** One write, and what the API server answered. */
+/** The API server's answer to one dry-run write that tests a fence. */
 export interface FenceDryRunOutcome {
-  /** Whether the writer holds the lock. */
+  /** Whether the pod that the dry run impersonated holds the lock. */
   readonly holds: boolean;
-  /** `forbidden`: RBAC does not let the candidates patch the object. */
+  /** The result of the dry run. `refused`: the fence rejected it. `forbidden`: RBAC does not let the candidates patch the object. */
   readonly result: 'passes' | 'warned' | 'refused' | 'failed' | 'forbidden';
   readonly why: string;
 }
 
-/** The Lease as it is stored, which the admission policies of an API server should see within milliseconds. */
+/** The fence's Lease as it is stored now. The admission policies of every API server should see this state within milliseconds. */
 export interface FencedLease {
   readonly holder: string;
   readonly renewTime: string;
-  /** Whether a fence considers the lease live. It does not if the holder's clock is far behind. */
+  /**
+   * Whether a fence regards the Lease as unexpired. A fence goes by the holder's renew time, so this is false if the holder's clock is far
+   * behind.
+   */
   readonly isLive: boolean;
 }
 
@@ -33,7 +39,9 @@ export function fencedLeaseOf({ spec }: Lease, dateMs: number | null): FencedLea
   return { holder: spec?.holderIdentity ?? '', renewTime, isLive };
 }
 
-/** Whether the fence in the cluster answers each write that is tried for `fence`, with a rejection or a warning. */
+/**
+ * Whether the fence that is `installed` in the cluster covers all writes of the `fence` under test, and would reject or warn about them.
+ */
 export function installedFenceCoversWrites(installed: LockFence, fence: LockFence): boolean {
   const entriesOf = (of: LockFence): readonly string[] =>
     of.writes.map((entry) =>
@@ -43,7 +51,7 @@ export function installedFenceCoversWrites(installed: LockFence, fence: LockFenc
   return installed.enforcement !== 'Audit' && entriesOf(fence).every((entry) => entries.includes(entry));
 }
 
-/** Whether the fence has judged by an earlier holder or renewal than the Lease had before the writes. */
+/** Whether the fence's answers to the dry runs show that it used an earlier holder or renewal than the Lease had before the dry runs. */
 export function didFenceSeeStaleLease(outcomes: readonly FenceDryRunOutcome[], before: FencedLease): boolean {
   return outcomes
     .filter(({ result }) => result === 'refused' || result === 'warned')
@@ -52,7 +60,10 @@ export function didFenceSeeStaleLease(outcomes: readonly FenceDryRunOutcome[], b
     );
 }
 
-/** Whether the fence let every write of a non-holder pass, as it does if the Lease that it sees is missing, free or expired. */
+/**
+ * Whether the fence allowed every dry-run write by a non-holder, as it does if the API server's copy of the Lease is missing, free or
+ * expired.
+ */
 export function didFenceAllowAllNonHolders(outcomes: readonly FenceDryRunOutcome[]): boolean {
   const results = outcomes.filter(({ holds, result }) => !holds && result !== 'forbidden');
   return results.length > 0 && results.every(({ result }) => result === 'passes');

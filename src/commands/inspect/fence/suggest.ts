@@ -1,9 +1,10 @@
 /**
- * Derives a fence for a lock from its holder's pod, and from the candidates' writes in an audit log, or else from their permissions.
+ * Suggests a fence for a lock, from its holder's pod, and from the candidates' writes in an audit log, or else from their RBAC permissions.
  *
  * A resource that a standby or a starting pod wrote or tried to write is omitted, because a fence would turn a harmless 409 into 403.
  * Permissions do not show what standbys write, so without a log only custom resources are suggested. A built-in resource is narrowed to the
- * lock's namespace if the holders wrote it only there, and `*` covers whole custom API groups if the resources exceed the limits.
+ * lock's namespace if the holders wrote it only there, and `*` covers whole custom API groups if there are more resources than a fence may
+ * list.
  */
 import type { KubeConfig } from '@kubernetes/client-node';
 import type { Pod } from '../../../api-server/objects.ts';
@@ -35,16 +36,20 @@ import { proposeFenceFromRbacRules } from './writable.ts';
 import type { AuditEvent } from '../../history/audit-check.ts';
 
 export interface FenceSuggestion {
-  /** A LockFence that only warns. */
+  /** The suggested LockFence. Its enforcement is `Warn`, so it rejects nothing until the user changes that. */
   readonly fence: LockFenceObject;
-  /** Notes on the resources that were narrowed, left out or possibly missed, with the reasons. */
+  /** Notes for the user on the resources that the suggested fence narrows, omits or may have missed, with the reasons. */
   readonly notes: readonly string[];
 }
 
-/** Passes on the audit events of a user, in time order. */
+/** Reads an audit log, and calls `onEvent` for each event of one Kubernetes user, in time order. */
 export type AuditEventReader = (user: string, onEvent: (event: AuditEvent) => void) => Promise<void>;
 
-/** `readEvents` is null if there is no audit log. @throws KubeError, or LockwardenError if the lock cannot be fenced */
+/**
+ * Suggests a fence for a lock, from the audit log that `readEvents` reads, or from RBAC permissions if `readEvents` is null.
+ *
+ * @throws KubeError, or LockwardenError if the lock cannot be fenced
+ */
 export async function suggestFence(
   client: KubeClient,
   config: KubeConfig,
@@ -68,7 +73,7 @@ export async function suggestFence(
     throw unfenceable(describeLock(lock), printable([why, ...notes].join('; ')));
   }
   const candidates = { serviceAccount, ...(workload !== serviceAccount && { workload }) };
-  // The name must be a DNS label, which cannot end with `-`.
+  // The fence is named after the lock, but its name must be a DNS label: no dots, at most 63 characters, and no trailing `-`.
   const metadata = {
     name: name
       .replaceAll('.', '-')
@@ -149,7 +154,8 @@ async function readElection(
   if (own === undefined) throw unfenceable(lock, 'it does not exist');
   if (own.identity === '') throw unfenceable(lock, 'nobody holds it');
   const nameOf = (each: Pod): string => each.metadata?.name ?? '';
-  // `operator-0-backup-0` also begins with the name of `operator-0`.
+  // Prefer the longest pod name that matches the holder's identity: the identity `operator-0-backup-0` also begins with the name of the pod
+  // `operator-0`.
   const [found] = pods
     .filter((each) => identityStartsWithPodName(nameOf(each), own.identity))
     .sort((a, b) => nameOf(b).length - nameOf(a).length);
@@ -183,7 +189,7 @@ function lastRestartMs(pod: Pod): number {
 function whyNoPod(identity: string, namespace: string, pods: readonly Pod[]): string {
   const holder = `its holder ${quoteUntrustedText(identity)}`;
   const nodes = pods.map((pod) => pod.spec?.nodeName ?? '').filter((name) => name !== '');
-  // A host name is often the first label of the node's name.
+  // Compare the holder's identity with the first DNS label of each node's name, because a node's host name is often just that label.
   const node = nodes.find((name) => identityStartsWithPodName(name.split('.')[0] ?? name, identity));
   if (node !== undefined)
     return `${holder} is named after the node \`${node}\`, and a fence recognises only the names of pods`;

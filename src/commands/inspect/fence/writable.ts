@@ -1,4 +1,6 @@
-/** Suggests the entries of a fence without an audit log: the custom resources that a ServiceAccount may write. */
+/**
+ * Suggests which resources a fence should cover if there is no audit log: the custom resources that the leader's ServiceAccount may write.
+ */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { selfSubjectRulesReviews } from '../../../api-server/resources.ts';
 import { create, getApiGroups } from '../../../api-server/requests.ts';
@@ -15,13 +17,13 @@ import { LockwardenError } from '../../../runtime/errors.ts';
 import { joinAsEnglishList } from '../../../text/print/words.ts';
 import { isWriteVerb } from '../../history/audit-event.ts';
 
-/** A rule of RBAC that allows writes. */
+/** The API groups and resources of an RBAC rule that allows writes. */
 type Rule = Readonly<Record<'apiGroups' | 'resources', readonly string[]>>;
 
 /**
- * Proposes the entries of a fence from the permissions of `user`, a ServiceAccount of `namespace`.
+ * Proposes the resources that a fence should cover, from the RBAC permissions of `user`, a ServiceAccount of `namespace`.
  *
- * @throws KubeError, or LockwardenError if it may not be impersonated
+ * @throws KubeError, or LockwardenError if the ServiceAccount may not be impersonated
  */
 export async function proposeFenceFromRbacRules(
   client: KubeClient,
@@ -56,7 +58,10 @@ export async function proposeFenceFromRbacRules(
   return { writes, notes: [...caveats.filter((each) => each !== false), ...notes] };
 }
 
-/** One review as the ServiceAccount lists all its rules. The roles `edit` and `admin` allow that, but not the reading of ClusterRoles. */
+/**
+ * Reads a ServiceAccount's write permissions with one SelfSubjectRulesReview, sent by impersonation. The roles `edit` and `admin` allow
+ * that, whereas they do not allow reading ClusterRoles.
+ */
 async function readRules(
   config: KubeConfig,
   user: string,
@@ -83,12 +88,15 @@ async function readGroups(client: KubeClient): Promise<readonly string[]> {
   return groups?.map(({ name = '' }) => name) ?? [];
 }
 
-/** Whether a resource stores objects. Aggregated API servers also serve metrics and reviews, which do not. */
+/** Whether an API resource stores objects. Aggregated API servers also serve resources that do not, such as metrics and access reviews. */
 function isStored({ verbs }: ServedResource): boolean {
   return verbs.includes('list') && verbs.some(isWriteVerb);
 }
 
-/** A permission for a subresource counts, because many controllers write only the status. */
+/**
+ * Whether an RBAC rule allows writing a resource. A permission for a subresource counts too, because many controllers write only the
+ * status.
+ */
 function allows({ apiGroups, resources }: Rule, apiGroup: string, served: ServedResource): boolean {
   const { name, subresources } = served;
   const names = ['*', name, ...subresources.flatMap((each) => [`${name}/${each}`, `*/${each}`])];

@@ -5,10 +5,13 @@ import { addOnNamespace } from '../../../policy/add-ons.ts';
 import type { PolicyRef } from '../../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 
-/** LIMIT: the CRD allows no longer list of names in one policy. */
+/** LIMIT: the CRD allows at most this many lock names in one policy, so more locks are split across several policies. */
 const namesMax = 64;
 
-/** YAML for `kubectl apply`; null without locks. It gives full names, because a pattern could match a lock of a provider's control plane. */
+/**
+ * Builds the YAML of the policies that protect the given add-on locks in `kube-system`; null if there are no locks. The policies list full
+ * names, because a pattern could match a lock of a provider's control plane.
+ */
 export function kubeSystemAddOnPolicyYaml(locks: readonly LockRow[], store: PolicyStore): string | null {
   const refs = unusedRefs(store);
   const documents = [...Map.groupBy(locks, (_, index) => Math.floor(index / namesMax)).values()].map(
@@ -29,7 +32,9 @@ export function kubeSystemAddOnPolicyYaml(locks: readonly LockRow[], store: Poli
   return documents.length === 0 ? null : documents.join('---\n');
 }
 
-/** Yields names that no policy has yet, so that the policy for a later add-on does not replace the one for earlier add-ons. */
+/**
+ * Yields ClusterLockPolicy names that are not in use, so that the policy for a later add-on does not replace the one for earlier add-ons.
+ */
 function* unusedRefs(store: PolicyStore): Generator<PolicyRef, never> {
   for (let count = 1; ; count += 1) {
     const name = `${addOnNamespace}-add-ons${count === 1 ? '' : `-${count}`}`;

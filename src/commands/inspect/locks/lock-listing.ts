@@ -1,4 +1,4 @@
-/** What `locks` reports from a snapshot. Pure. */
+/** Builds the report of `lockwarden locks` from a snapshot of the cluster. Pure. */
 import type { FindingCode } from '../../history/finding-codes.ts';
 import { assessCluster, worstProblemForAllLocks } from '../cluster/assessment.ts';
 import type { ClusterProblem } from '../cluster/causes.ts';
@@ -13,24 +13,36 @@ import { kubeSystemAddOnPolicyYaml } from './add-on-policy.ts';
 export interface LockListing {
   readonly rows: readonly LockRow[];
   readonly state: LockwardenHealth['state'];
-  /** The worst cause that limits the protection of all locks. */
+  /** The worst problem of the cluster that weakens the protection of all locks, or null. */
   readonly cause: ClusterProblem | null;
-  /** The locks of the namespace that have no leader because of lockwarden. */
+  /** The listed locks that have no leader because lockwarden rejects their candidates. */
   readonly lockedOut: readonly LockWithRejectedCandidates[];
   readonly unmatchedPolicies: readonly UnmatchedPolicy[];
-  /** Null: all namespaces. */
+  /** The namespace whose locks are listed; null means all namespaces. */
   readonly namespace: string | null;
   readonly ownNamespace: string;
   readonly limits: readonly UnreadData[];
-  /** The findings that cannot be made without a watch. */
+  /**
+   * The kinds of problem that this listing cannot detect, because they show only while renewals are watched, and no lockwarden replica is
+   * known to watch them.
+   */
   readonly needWatch: readonly FindingCode[];
-  /** The risks that no request can reveal, as clauses of a sentence. */
+  /**
+   * The risks to elections that the command cannot check through the API, such as webhooks that are loaded from files. Each is a clause for
+   * use in a sentence.
+   */
   readonly blindSpots: readonly string[];
-  /** The policy that would protect the add-ons of `kube-system`, as YAML. Null if there are none, or the policies are not known. */
+  /**
+   * The YAML of a policy that would protect the locks of add-ons in `kube-system`. Null if there are no such unprotected locks, or the
+   * cluster's policies could not be read.
+   */
   readonly addOnPolicy: string | null;
 }
 
-/** A rejected pod leaves no trace in its lock. */
+/**
+ * The listing cannot show that a policy rejects a second pod with the holder's identity, because a rejected write leaves no trace in the
+ * lock.
+ */
 const secondPods =
   'whether a policy rejects a second pod with the holder’s identity; `lockwarden review --cluster` shows rejections';
 
@@ -50,7 +62,8 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
     namespace,
     ownNamespace,
     limits: unreadDataOfSnapshot(snapshot),
-    // Replicas watch too, and report what they see.
+    // While lockwarden runs, the command needs no watch of its own to find problems: the replicas watch all renewals, and report problems
+    // in Events.
     needWatch: ['Running', 'Suspended'].includes(own.state) ? [] : unreported(rows),
     blindSpots: rejectsSecondPods ? [...findings.blindSpots, secondPods] : findings.blindSpots,
     addOnPolicy:
@@ -59,15 +72,15 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
 }
 
 /**
- * The findings that need a watch, apart from those that replicas have reported. A user who cannot see that replicas run may still see their
- * reports.
+ * The kinds of problem that only a watch of renewals can detect, except those that some lock already shows from a replica's Event. A user
+ * who may not see that replicas run may still see their Events.
  */
 function unreported(rows: readonly LockRow[]): readonly FindingCode[] {
   const reported = new Set(rows.flatMap(({ findings }) => findings.map(({ code }) => code)));
   return (['shared-identity', 'near-miss'] as const).filter((code) => !reported.has(code));
 }
 
-/** Whether it is the lock of an add-on in `kube-system` that a policy could protect, and none covers. */
+/** Whether a lock belongs to an add-on in `kube-system`, and could be protected by a policy, but no policy covers it. */
 export function isAddOnLockWithoutPolicy(row: LockRow): boolean {
   return row.enforcement === null && row.hasLease && row.isAddOn === true;
 }

@@ -1,6 +1,7 @@
 /**
- * Log entries about a lock: violations, and allowed changes of holder. Logs are untrusted and may come from other versions. So parsing
- * never throws, all text is made printable, missing keys get defaults, and unknown keys are kept.
+ * Parses the lines of lockwarden's log that are about a lock: writes that violate a rule, and allowed changes of holder. Logs are untrusted
+ * and may come from other versions. So parsing never throws, all text is made printable, missing keys get defaults, and unknown keys are
+ * kept.
  */
 import {
   leaderLostLogMessage,
@@ -34,14 +35,17 @@ import {
 import type { RejectionRecord } from '../../../reports/records/record-schema.ts';
 import { hasViolationRecordKeywords, isTruncatedLogRecord } from './unreadable.ts';
 
-/** A line of lockwarden's log, with the keys that its writers declare. */
+/** A JSON line of lockwarden's log before validation. It has the keys that the logging code declares, but their values may be anything. */
 type LoggedLine = Unchecked<RejectionRecord> &
   Unchecked<HolderChangeRecord> &
   Unchecked<Record<'level' | 'time' | 'msg' | 'observed' | 'atMs', unknown>>;
 
 interface EntryOf<Kind, Fields> {
   readonly kind: Kind;
-  /** The Unix times of the first and the last write that the entry covers. */
+  /**
+   * The Unix times, in milliseconds, of the first and the last write that this log line reports. One line can stand for many repeats of a
+   * rejected write.
+   */
   readonly atMs: number;
   readonly lastMs: number;
   readonly record: Readonly<Fields> & JsonObject;
@@ -53,7 +57,7 @@ export type LoggedViolation = EntryOf<
 >;
 export type LoggedHolderChange = EntryOf<'change', ReturnType<typeof changeFields>>;
 export type LockLogEntry = LoggedViolation | LoggedHolderChange;
-/** A line about a lost lock, with the evidence that the replica had. */
+/** A log line that reports that a leader has lost its lock, with the evidence that the replica had. */
 export interface LoggedLockLoss {
   readonly kind: 'incident';
   readonly observed: LockLossWithFacts;
@@ -64,11 +68,19 @@ export interface LoggedWebhookBypass {
 }
 export type LoggedLockName = Pick<LockLogEntry['record'], 'lockKind' | 'namespace' | 'name'>;
 
-/** `other`: from lockwarden, but not about a lock. `incomplete`: truncated, or without required keys. `foreign`: from another program. */
+/**
+ * The result of parsing one record of a log, or one of these markers.
+ * - `other`: the record is from lockwarden, but not about a lock.
+ * - `incomplete`: the record is truncated, or lacks required keys.
+ * - `foreign`: the record is from another program.
+ */
 export type ParsedLogRecord =
   LockLogEntry | LoggedLockLoss | LoggedWebhookBypass | 'other' | 'incomplete' | 'foreign';
 
-/** The last two messages are from version 0.1.0, whose lines have fewer keys. */
+/**
+ * Maps the message of a log line about a violation to its enforcement. The last two messages are from version 0.1.0, whose lines have fewer
+ * keys.
+ */
 const enforcementByMessage = new Map<unknown, Enforcement>([
   [violationLogMessageByEnforcement.Deny, 'Deny'],
   [violationLogMessageByEnforcement.Warn, 'Warn'],
@@ -77,20 +89,32 @@ const enforcementByMessage = new Map<unknown, Enforcement>([
   ['lock write allowed and recorded', 'Audit'],
 ]);
 
-/** The keys that the log adds to each line, and the one that would set an object's prototype. */
+/**
+ * The keys that are not copied into a parsed record: those that the logger adds to every line, and `__proto__`, which would set the
+ * object's prototype.
+ */
 const droppedKeys = new Set(['level', 'time', 'msg', '__proto__']);
-/** LIMIT: lockwarden logs at most 256 characters of a name or identity, and 1,024 of the detail. Longer text is not its own. */
+/**
+ * LIMIT: strings from a log are cut to this length. lockwarden logs at most 256 characters of a name or identity, and 1,024 of the detail,
+ * so longer text comes from elsewhere.
+ */
 const textMax = 1_024;
-/** LIMIT: lockwarden's records are flat. Nested values come from other tools and are only passed through. */
+/**
+ * LIMIT: values in a log record are kept down to this depth of nesting. lockwarden's own records are flat; nested values come from other
+ * tools, and are only passed through.
+ */
 const depthMax = 4;
 
-/** Any line of lockwarden, as proof that it ran. `isStart`: the first line of a process. */
+/** The time of any line in lockwarden's log, which proves that lockwarden was running then. `isStart` marks the first line of a process. */
 export interface LockwardenLogLineTime {
   readonly atMs: number;
   readonly isStart: boolean;
 }
 
-/** Parses the records in a line, ignoring any wrapping around them. Returns at least one result. */
+/**
+ * Parses lockwarden's JSON records in one log line, and ignores any prefix or wrapper that a log collector has added. Returns at least one
+ * result.
+ */
 export function parseLockwardenLogLine(
   line: string,
   onOwnLine?: (line: LockwardenLogLineTime) => void,
@@ -115,7 +139,7 @@ export function parseLockwardenLogLine(
       onOwnLine?.({ atMs: loggedMs, isStart: value.msg === processStartLogMessage });
     return record;
   });
-  // A line that has lost its end runs into the next one.
+  // Report a fragment next to a complete record as an incomplete record: a log line that has lost its end runs into the next line.
   return skipped.some(isTruncatedLogRecord) ? [...records, 'incomplete'] : records;
 }
 
@@ -135,14 +159,14 @@ function parseRecord(value: LoggedLine, loggedMs: number | null): ParsedLogRecor
     });
     return bypass === null ? 'incomplete' : { kind: 'bypass', bypass };
   }
-  // This is a violation whose message was damaged.
+  // A record with these keys but an unknown `msg` is a violation whose message was damaged.
   if ('recordVersion' in value && 'enforcement' in value) return 'incomplete';
   return loggedMs !== null && logLevels.some((level) => level === asText(value.level).toLowerCase())
     ? 'other'
     : 'foreign';
 }
 
-/** Parses the record of a violation. Null if the time, the lock or the reason is missing. */
+/** Parses the log record of a write that violated a rule. Null if the time, the lock or the reason is missing. */
 export function parseLoggedViolation(
   raw: LoggedLine,
   enforcement: Enforcement,
@@ -155,13 +179,13 @@ export function parseLoggedViolation(
   return { kind: 'rejection', atMs, lastMs, record };
 }
 
-/** Parses the record of a change of holder. Null if the time or the lock is missing. */
+/** Parses the log record of a change of holder. Null if the time or the lock is missing. */
 export function parseLoggedHolderChange(raw: LoggedLine, atMs: number | null): LoggedHolderChange | null {
   if (atMs === null || !namesLock(raw)) return null;
   return { kind: 'change', atMs, lastMs: atMs, record: withUnknownKeys(changeFields(raw), raw) };
 }
 
-/** docs/review.md describes the keys. */
+/** Parses the keys that log records of violations and of holder changes have in common. docs/review.md describes each key. */
 function commonFields(raw: LoggedLine) {
   return {
     lockKind: text(raw.lockKind),
@@ -242,19 +266,19 @@ function parseTime(value: unknown): number | null {
   return time && Date.parse(time.text);
 }
 
-/** A unique key for a lock. Kubernetes names cannot contain slashes. */
+/** A unique map key for a lock in a log: `KIND/NAMESPACE/NAME`. It is unambiguous because Kubernetes names cannot contain slashes. */
 export function loggedLockKey({ lockKind, namespace, name }: LoggedLockName): string {
   return `${lockKind}/${namespace}/${name}`;
 }
 
-/** A lock's name for people, such as `lease/orders in team`. */
+/** A lock's name for display, such as `lease/orders in team`. */
 export function lockDisplayName({ lockKind, namespace, name }: LoggedLockName): string {
   return `${lockKind.toLowerCase()}/${name} in ${namespace}`;
 }
 
 /**
- * Identifies an entry, so that a line that is read twice counts once. A summary of repeated rejections has the review uid of the first
- * rejection, so the key includes the count and the last time. Without a review uid, only identical records are duplicates.
+ * Identifies a log record, so that a line that is read twice counts once. A line that sums up repeated rejections reuses the first one's
+ * admission request uid, so the key also has the count and the last time. Without such a uid, only identical records are duplicates.
  */
 export function logEntryDeduplicationKey({ kind, record }: LockLogEntry): string {
   const summary = kind === 'rejection' ? [record.reason, record.count, record.lastSeen] : null;

@@ -1,4 +1,7 @@
-/** Reads one log into evidence. It may be lockwarden's, a candidate's, or several mixed by `kubectl logs --prefix`. */
+/**
+ * Reads one log as evidence for `lockwarden diagnose`. The log may be lockwarden's, a candidate's, or several logs mixed by `kubectl logs
+ * --prefix`.
+ */
 import {
   CandidateLogReader,
   type LogFileOrPodOrigin,
@@ -16,23 +19,29 @@ import type { TimePeriod } from '../../../reports/records/coverage.ts';
 import { PeriodsCoveredByLogFile } from './log-periods.ts';
 import { parseLockwardenLogLine, type ParsedLogRecord } from './entry.ts';
 
-/** How much evidence one log had, as the JSON of `diagnose` lists it. */
+/** The number of lines that one log had, in total and with evidence, as listed in the JSON output of `lockwarden diagnose`. */
 export interface LineCountsOfLogSource {
   readonly name: string;
   readonly lines: number;
   readonly electionLines: number;
-  /** The number of lockwarden's lines, and of those about etcd, webhooks and the API server. */
+  /**
+   * The number of lines that are evidence although they are not from a leader election: lockwarden's own lines, and those about etcd,
+   * webhooks and the API server.
+   */
   readonly otherLines: number;
 }
 
 export interface LogLineCountsAndPeriods extends CandidateLogStatistics {
   readonly lines: number;
-  /** The number of lockwarden's own lines. */
+  /** The number of lines in the log that lockwarden has written. */
   readonly own: number;
   readonly seen: readonly TimePeriod[];
 }
 
-/** Any program's JSON line has a level, a time and a message. lockwarden's have them in this order, or its name. */
+/**
+ * Matches the log lines that are probably lockwarden's. Any program's JSON lines have a level and a time, so a line must have them in
+ * lockwarden's order, or contain lockwarden's name.
+ */
 const looksOwn = /lockwarden|"level":"\w{4,5}","time":"/;
 
 export async function readLogIntoEvidence(
@@ -64,13 +73,14 @@ export async function readLogIntoEvidence(
   const summary = log.end(isOwn);
   const endMs = origin.file === null ? origin.nowMs : (summary.period?.toMs ?? 0);
   for (const each of lockouts.end(endMs)) (evidence.lockouts ??= []).push(each);
-  // lockwarden's log proves nothing about the time between two of its processes.
+  // A log of lockwarden covers one period per process, because it proves nothing about the time between two processes. A candidate's log
+  // covers a single period.
   const seen =
     summary.election === 0 && own > 0 ? periods.periods : summary.period === null ? [] : [summary.period];
   return { lines, own, seen, ...summary, election: Math.max(summary.election, lockouts.rejections) };
 }
 
-/** Returns whether the record is about a lock. */
+/** Adds a record from lockwarden's log to the evidence for a diagnosis, if the record is about a lock. Returns whether it was. */
 export function addLockwardenRecordToEvidence(evidence: DiagnosisEvidence, record: ParsedLogRecord): boolean {
   if (typeof record === 'string') return false;
   if (record.kind === 'incident') addLockLossToEvidence(evidence, record.observed);

@@ -1,4 +1,7 @@
-/** The periods that a log of lockwarden covers: from a saved file by its lines, and from a pod by the first line that its node still has. */
+/**
+ * Finds the time periods that a log of lockwarden covers: for a saved file from its lines, and for a pod from the first line that its node
+ * still has.
+ */
 import { text } from 'node:stream/consumers';
 import type { KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
@@ -9,12 +12,15 @@ import { parseTimestampMs } from '../../../core/locks/recorded-time.ts';
 import type { TimePeriod } from '../../../reports/records/coverage.ts';
 import { parseLockwardenLogLine, type LockwardenLogLineTime } from './entry.ts';
 
-/** LIMIT: a process that restarts every five minutes for a month. Later runs count as not seen. */
+/**
+ * LIMIT: at most this many process runs are tracked in one log file, enough for a restart every five minutes for a month. Later runs count
+ * as not covered by the log.
+ */
 const periodsMax = 10_000;
 
 /**
- * The periods that a saved log covers. It proves nothing before its first line, after its last, or just before the first line of a new
- * process.
+ * Tracks the periods that a saved log of lockwarden covers, one for each process. The log proves nothing about the time before its first
+ * line, after its last line, or between two processes.
  */
 export class PeriodsCoveredByLogFile {
   readonly periods: { fromMs: number; toMs: number }[] = [];
@@ -31,7 +37,7 @@ export class PeriodsCoveredByLogFile {
   }
 }
 
-/** The time for which all that a replica has logged can be read. It ends at infinity if that includes the present. */
+/** The periods for which everything that one replica has logged can still be read. A period that includes the present ends at infinity. */
 export interface PeriodsCoveredByReplicaLog {
   readonly replica: string;
   readonly isRunning: boolean;
@@ -45,7 +51,7 @@ export interface ReplicaPod {
   readonly hasRestarted: boolean;
   /** When the pod's running container started; null if none runs. */
   readonly startedMs: number | null;
-  /** Since when the pod has answered no call of the webhook, if no container runs. */
+  /** If the replica's container is not running: the time since which the pod cannot have answered any admission request. */
   readonly idleSinceMs: number | null;
 }
 
@@ -71,10 +77,10 @@ export function podLogApiPath(namespace: string, name: string): string {
   return objectPath({ ...pods, namespace, name, subresource: 'log' });
 }
 
-/** LIMIT: a kubelet finds the beginning of a long log slowly. */
+/** LIMIT: the timeout of a request for a replica's log. A kubelet is slow to find the starting point in a long log. */
 const timeoutMs = 30_000;
 
-/** @throws KubeError */
+/** Opens the log of a lockwarden pod as a stream, with timestamps. @throws KubeError */
 export async function openReplicaPodLog(
   client: KubeClient,
   pod: ReplicaPod,
@@ -88,8 +94,8 @@ export async function openReplicaPodLog(
 }
 
 /**
- * Finds the periods that a pod's log covers; none if it cannot be read. Call this after reading the log, so that a rotation in between
- * counts.
+ * Finds the periods that the log of a lockwarden pod covers; none if the log cannot be read. Call this after reading the log, so that a log
+ * rotation during the read is taken into account.
  */
 export async function readPeriodsCoveredByReplicaLog(
   client: KubeClient,
@@ -106,13 +112,14 @@ export async function readPeriodsCoveredByReplicaLog(
     withPrevious && pod.hasRestarted ? firstLineOf(client, pod, { previous: 'true' }) : null,
   ]);
   const periods: TimePeriod[] = [];
-  // If the first line is a later one, the node has rotated the log.
+  // If the log does not begin with lockwarden's start message, the node has rotated the log, and it covers only the time from its first
+  // line on.
   if (first !== null) periods.push({ fromMs: first.isStart ? startedMs : first.atMs, toMs: Infinity });
   if (previous !== null) periods.push({ fromMs: previous.atMs, toMs: startedMs });
   return { replica, isRunning: true, periods };
 }
 
-/** LIMIT: more than the longest line. */
+/** LIMIT: this many bytes are requested to get the first line of a replica's log. That is more than the longest line. */
 const limitBytes = String(16 * 1024);
 
 async function firstLineOf(

@@ -1,4 +1,7 @@
-/** Adds to a timeline when nobody led and why. The lock's record keeps naming a dead holder, so its changes alone do not show that. */
+/**
+ * Finds, for a lock's timeline, the periods in which nobody led, and their causes. A lock keeps naming a dead holder, so the changes of
+ * holder alone do not show those periods.
+ */
 import { emptyDiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
 import { addLockLossToEvidence, type LockLossWithFacts } from '../../../reports/diagnosis/incident-record.ts';
 import { lockLossIncidentsInEvidence, type LockLossIncident } from '../../../reports/diagnosis/incident.ts';
@@ -6,7 +9,7 @@ import { addLockwardenRecordToEvidence } from './log-evidence.ts';
 import { parseLoggedHolderChange, type LockLogEntry, type LoggedLockName } from './entry.ts';
 import { isHolderChangeLogged } from './sightings.ts';
 
-/** The incidents of one lock, without orderly handovers. */
+/** Diagnoses the cases in which one lock lost its leader, from lockwarden's log. Orderly handovers are omitted. */
 export function lockLossesInLog(
   entries: readonly LockLogEntry[],
   observed: readonly LockLossWithFacts[],
@@ -17,7 +20,10 @@ export function lockLossesInLog(
   return lockLossIncidentsInEvidence(evidence).filter(({ cause }) => cause !== 'Released');
 }
 
-/** Adds the changes of holder that replicas have observed, and the log lacks: the lock is not checked, or the log has reached its limit. */
+/**
+ * Adds the changes of holder that are known only from the replicas' reports of lost leaders. Such a change has no log line of its own if
+ * the lock's writes are not checked, or logging was rate-limited.
+ */
 export function withUnloggedHolderChanges(
   lock: LoggedLockName,
   entries: readonly LockLogEntry[],
@@ -26,7 +32,8 @@ export function withUnloggedHolderChanges(
   const isLogged = entries.some(({ kind }) => kind === 'change');
   const known = [...entries];
   for (const { holder, next, releasedMs, atMs } of observed.map(({ loss }) => loss)) {
-    // A release by a short lease keeps its holder in the log, so only a new holder can be compared with the log.
+    // If the log has changes of holder, add only changes to a new holder. A release cannot be matched with the log, where a release by
+    // shortening the lease keeps the holder.
     if (isLogged && (next?.holder ?? holder) === holder) continue;
     const newHolder = next?.holder ?? (releasedMs === null ? holder : null);
     const change = parseLoggedHolderChange({ ...lock, holder, newHolder }, next?.atMs ?? releasedMs ?? atMs);

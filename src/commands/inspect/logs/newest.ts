@@ -1,14 +1,17 @@
-/** Keeps the newest distinct entries in bounded memory, for logs of any length and order. */
+/** Keeps the newest distinct records of a log in bounded memory, for logs of any length and order. */
 import { logEntryDeduplicationKey, type LockLogEntry } from './entry.ts';
 
-/** LIMIT: below 100 MiB, at a few KiB per entry and up to twice this many. A cluster logs a few hundred rejections in a night. */
+/**
+ * LIMIT: only this many of the newest log records are kept. At a few KiB each, and up to twice as many between trims, that stays below 100
+ * MiB. A cluster logs a few hundred rejections in a night.
+ */
 export const keptLogEntriesMax = 10_000;
 
 export class NewestLogEntries {
-  /** The number of older entries that were dropped. Duplicates among them may count twice. */
+  /** The number of older log records that were dropped to bound the memory. A duplicate among them may be counted twice. */
   leftOut = 0;
   #kept = new Map<string, LockLogEntry>();
-  /** Entries older than this are dropped. */
+  /** The time of the oldest log record that survived the last trim. Older records that arrive later are dropped at once. */
   #floorMs = -Infinity;
 
   add(entry: LockLogEntry): void {
@@ -18,7 +21,7 @@ export class NewestLogEntries {
     if (this.#kept.size >= 2 * keptLogEntriesMax) this.#shrink();
   }
 
-  /** The entries, sorted by the time of their first write. The sort is stable. */
+  /** The kept log records, sorted by the time of the first write that each reports. The sort is stable. */
   entries(): readonly LockLogEntry[] {
     if (this.#kept.size > keptLogEntriesMax) this.#shrink();
     return [...this.#kept.values()].sort((a, b) => a.atMs - b.atMs);

@@ -1,4 +1,7 @@
-/** Works out which part of a period the summary and the logs of a cluster cover together. Pure. */
+/**
+ * Works out for which part of a period lockwarden's records are complete, by combining the replicas' logs with the ConfigMap
+ * `lockwarden-summary`, in which replicas save what they have seen. Pure.
+ */
 import {
   computeReportTimeCoverage,
   periodSpanningAll,
@@ -17,27 +20,39 @@ import type { PeriodsCoveredByReplicaLog } from './log-periods.ts';
 
 export interface StoredSummaryAndLogPeriods {
   readonly summary: ReplicaActivitySummary;
-  /** The log of each pod of lockwarden that exists. */
+  /** For each existing pod of lockwarden, the periods that its log covers. */
   readonly logs: readonly PeriodsCoveredByReplicaLog[];
 }
 
 export interface LogCoverageQuery {
-  /** Null: from the oldest record on. */
+  /** The start of the period to check. Null means from the oldest record on. */
   readonly fromMs: number | null;
   readonly nowMs: number;
-  /** Null: all namespaces. */
+  /** The namespace whose records must be complete; null means all namespaces. */
   readonly namespace: string | null;
-  /** A violation is known only to the replica that judged it. Every replica sees every incident. */
+  /**
+   * Which records must be complete. A rule violation (`violations`) is known only to the replica that checked the write, whereas every
+   * replica sees every loss of a leader (`incidents`).
+   */
   readonly of: 'violations' | 'incidents';
 }
 
-/** LIMIT: a failed save is repeated after 15 s, and a replica reports to the roster every five. */
+/**
+ * LIMIT: a replica that has vanished is assumed to have run for at most this long after its next sign of life was due. It repeats a failed
+ * save of its records after 15 s, and writes its status report every 5 s.
+ */
 const lateMs = 20_000;
 
-/** LIMIT: a replica notices the start and the end of a suspension within three seconds, and looks once a second. */
+/**
+ * LIMIT: the margin around a suspension of lockwarden within which missing records are attributed to the suspension. A replica notices its
+ * start and end within three seconds, and checks once a second.
+ */
 const noticeMs = 5_000;
 
-/** The part of a period that the summary and the logs cover. `gaps` are those that lines of the logs show. */
+/**
+ * Works out which parts of a period the replicas' logs and their saved records in the summary ConfigMap cover. `gaps` are periods that the
+ * logs themselves show to be incomplete, as around damaged lines.
+ */
 export function logCoverageOfPeriod(
   records: StoredSummaryAndLogPeriods,
   question: LogCoverageQuery,
@@ -61,7 +76,8 @@ export function logCoverageOfPeriod(
     const cause = unsaved.toMs >= nowMs ? 'NotSaved' : 'ReplicaLost';
     for (const period of subtractPeriods([unsaved], logged)) {
       lost.push({ ...period, cause });
-      // The period counts as seen only so that its gap gets this cause, and not `NoRecord`.
+      // Also add the lost period to `seen`. It is subtracted again, but is then reported with its specific cause instead of the generic
+      // `NoRecord`.
       seen.push(period);
     }
   }
@@ -72,7 +88,7 @@ export function logCoverageOfPeriod(
   );
 }
 
-/** Names the cause of the gaps that a suspension explains. The periods that were seen stay the same. */
+/** Gives the cause `Suspended` to the periods without records in which lockwarden was suspended. The covered periods stay the same. */
 function withSuspensions(
   coverage: ReportTimeCoverage,
   { suspended = [] }: ReplicaActivitySummary,
@@ -88,20 +104,23 @@ function withSuspensions(
   return { ...coverage, gaps: gaps.sort((a, b) => a.fromMs - b.fromMs) };
 }
 
-/** The latest time at which a replica's process that ended without a shutdown may have answered a call. */
+/**
+ * The latest time at which a replica's process that did not shut down cleanly may have answered an admission request. Infinity if the
+ * process still runs.
+ */
 function endOf(run: ReplicaProcessRun, { summary, logs }: StoredSummaryAndLogPeriods): number {
   const later = summary.runs.filter(({ replica, fromMs }) => replica === run.replica && fromMs > run.fromMs);
   const isRunning = logs.some((log) => log.replica === run.replica && log.isRunning);
   if (later.length === 0 && isRunning) return Infinity;
-  // Had it run for longer, it would have saved again, or the others would have seen it.
+  // If the process had run for longer than this, it would have saved its records again, or the other replicas would have seen it alive.
   const silentMs =
     Math.max(run.aliveMs, run.id === '' ? 0 : run.savedMs + idleSummarySaveIntervalMs) + lateMs;
   return Math.min(silentMs, ...later.map(({ fromMs }) => fromMs));
 }
 
 /**
- * The periods that logs cover for replicas that the summary does not know. Only the time that all their logs cover counts: before a pod
- * began, another one answered its share of the calls, and that log is gone.
+ * The periods that are covered by logs alone, if a running replica has saved nothing in the summary ConfigMap. Only the time that all pods'
+ * logs cover counts: before a pod started, another one answered its share of the admission requests, and that log is gone.
  */
 function seenByLogsAlone({ summary, logs }: StoredSummaryAndLogPeriods): readonly TimePeriod[] {
   const saving = summary.runs.filter(({ id }) => id !== '');
@@ -110,12 +129,13 @@ function seenByLogsAlone({ summary, logs }: StoredSummaryAndLogPeriods): readonl
   if (!logs.some((log) => log.isRunning && !isKnown(log))) return [];
   const always = [{ fromMs: 0, toMs: Infinity }];
   const missing = logs.flatMap(({ periods }) => subtractPeriods(always, periods));
-  // The summary knows better whether the API server called, for as long as it was written.
+  // Exclude the periods for which replicas saved records in the summary ConfigMap. Unlike a log, those records say whether the API server
+  // was calling the webhook.
   const summarised = saving.map(({ fromMs, savedMs }) => ({ fromMs, toMs: savedMs }));
   return subtractPeriods(always, [...missing, ...summarised]);
 }
 
-/** Whether the logs have every line that any replica wrote in a period. */
+/** Whether the logs that can still be read have every line that any replica wrote during `period`. */
 export function doLogsCoverWholePeriod(
   { summary, logs }: StoredSummaryAndLogPeriods,
   period: TimePeriod,

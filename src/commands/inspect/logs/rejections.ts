@@ -1,17 +1,20 @@
-/** Merges rejections with the summaries of their repeats, and describes them. */
+/** Merges each logged rejection with the later log lines that count its repeats, and formats rejections for display. */
 import { asStringList } from '../../../core/locks/json.ts';
 import { isSecondPodWithIdentityViolation } from '../../../reports/records/shared-identity.ts';
 import { replicaNameInReplayRecords } from '../../history/past-records.ts';
 import { mergeRecordCountsAndTimes } from '../../../reports/records/record.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from './entry.ts';
 
-/** The key that a rejection shares with the summaries of its repeats. */
+/** The grouping key that a logged rejection shares with the later log lines that count its repeats. */
 export function repeatedRejectionKey({ record, atMs }: LoggedViolation): string {
   const { reviewUid, instance, rule, reason } = record;
   return JSON.stringify([reviewUid || [loggedLockKey(record), atMs], instance, rule, reason]);
 }
 
-/** One rejection for each group, with the fields of its first write and the total count. Sorted by first write. */
+/**
+ * Merges each logged rejection with its repeats into one, which has the fields of the first write and the total count. The result is sorted
+ * by the time of the first write.
+ */
 export function mergeRepeatedRejections(entries: readonly LockLogEntry[]): readonly LoggedViolation[] {
   const rejections = entries.filter((entry) => entry.kind === 'rejection');
   const groups = [...Map.groupBy(rejections, repeatedRejectionKey).values()];
@@ -31,7 +34,10 @@ export function countViolatingWrites(rejections: readonly LoggedViolation[]): nu
   return rejections.reduce((sum, { record }) => sum + record.count, 0);
 }
 
-/** Whether the record comes from `lockwarden replay`. If so, the verdict did not stop the write. */
+/**
+ * Whether a record of a violation comes from `lockwarden replay`, which checks past writes in an audit log. Such a write was not really
+ * rejected.
+ */
 export function isFromAuditLogReplay({ instance }: LoggedViolation['record']): boolean {
   return instance === replicaNameInReplayRecords;
 }
@@ -39,13 +45,13 @@ export function isFromAuditLogReplay({ instance }: LoggedViolation['record']): b
 export const outcomeLabelByEnforcement = { Deny: 'rejected', Warn: 'warned', Audit: 'recorded' } as const;
 export const outcomeColorByEnforcement = { Deny: 'red', Warn: 'yellow', Audit: 'gray' } as const;
 
-/** The outcome for display, such as `rejected` or `would have been warned`. */
+/** What happened to a write that violated a rule, as text for display, such as `rejected` or `would have been warned`. */
 export function violationOutcomeLabelOf({ record }: Pick<LoggedViolation, 'record'>): string {
   const outcome = `${isFromAuditLogReplay(record) ? 'would have been ' : ''}${outcomeLabelByEnforcement[record.enforcement]}`;
   return record.dryRun ? `${outcome} (dry run)` : outcome;
 }
 
-/** The pod that wrote, or the shortened user name if the pod is unknown. */
+/** The pod that made a logged write, or the shortened user name if the pod is unknown. */
 export function writerPodOrUsername({
   pod,
   requester,
@@ -59,8 +65,8 @@ export function shortUsername(requester: string): string {
 }
 
 /**
- * Whether a record rejects a second pod with the holder's identity. Such a pod also tries to release the lock when it gives up, and its
- * record may then name another rule first.
+ * Whether a log record rejects a second pod that uses the holder's identity. Secondary violations count too: such a pod also tries to
+ * release the lock when it gives up, and that record may name another rule first.
  */
 export function isDuplicateIdentityRejection(record: LoggedViolation['record']): boolean {
   const isAlso =

@@ -1,6 +1,6 @@
 /**
- * Reads who held a lock from lockwarden's log. The log has the writes that were allowed, and the API server may have failed to store one.
- * All entries must be about one lock. Pure.
+ * Works out from lockwarden's log who held a lock when. The log has the writes that were allowed, but the API server may have failed to
+ * store some of them. All log records passed in must be about one lock. Pure.
  */
 import type { LoggedHolderChange, LockLogEntry } from './entry.ts';
 import { isFromAuditLogReplay } from './rejections.ts';
@@ -8,27 +8,42 @@ import { isFromAuditLogReplay } from './rejections.ts';
 export interface HolderSighting {
   readonly atMs: number;
   readonly holder: string | null;
-  /** The write that gave the lock to this holder, or freed it. Absent if a line only shows who had the lock. */
+  /**
+   * The pod and user whose write gave the lock to this holder, or freed it. Absent if the log line only shows who held the lock at the
+   * time.
+   */
   readonly by?: { readonly pod: string | null; readonly requester: string | null };
 }
 
-/** One write. `record.holder` held the lock before it. */
+/** One logged write to the lock. `record.holder` is the holder before the write. */
 interface Step {
   readonly atMs: number;
   readonly record: LockLogEntry['record'];
-  /** The holder after the write. Absent if the holder did not change. */
+  /** The lock's holder after this logged write; null if the write freed the lock. Absent if the holder did not change. */
   readonly newHolder?: string | null;
 }
 
-/** LIMIT: the API server waits no longer for a review. */
+/**
+ * LIMIT: two logged writes count as concurrent if they are less than this far apart. The API server waits no longer for the webhook's
+ * answer.
+ */
 export const concurrentWriteWindowMs = 2_000;
-/** LIMIT: clock skew in a cluster is smaller, and watch events arrive within a second. */
+/**
+ * LIMIT: a change of holder from a watch and one from the log count as the same if they are less than this far apart. Clock skew in a
+ * cluster is smaller, and watch events arrive within a second.
+ */
 const duplicateMs = 5_000;
-/** In records of these rules (a takeover after a deletion), `holder` is that of the deleted lock. */
+/**
+ * The ids of the rules against taking a lock after its deletion. In their log records, `holder` is the holder of the deleted lock, not a
+ * present one.
+ */
 const clausesAfterDeletion = ['C3', 'U3'];
 const holderTransitions = ['create-held', 'acquire', 'takeover', 'release', 'delete'];
 
-/** Who held the lock when, in time order. `lastHolder` has the lock after all entries, if that is known. */
+/**
+ * The moments at which the log shows who held the lock, in time order. `lastHolder` is the holder after the last log record, if the caller
+ * knows it.
+ */
 export function holderSightingsInLog(
   entries: readonly LockLogEntry[],
   lastHolder?: string | null,
@@ -41,8 +56,9 @@ export function holderSightingsInLog(
 }
 
 /**
- * Admission runs before the API server finds that a name is taken, so a replica may log creations that then fail. Each attempt has its own
- * uid. A creation has failed if later lines are only about other objects, or if the lock was held. The result is in time order.
+ * Drops the logged creations of a lock that then failed, and sorts the log records by time. Admission runs before the API server finds that
+ * a name is taken, and each attempt has its own uid. So a creation has failed if later lines show only other uids, or if the lock was held
+ * at the time.
  */
 export function withoutFailedLockCreations(entries: readonly LockLogEntry[]): readonly LockLogEntry[] {
   const sorted = entries.toSorted((a, b) => a.atMs - b.atMs);
@@ -62,13 +78,16 @@ export function withoutFailedLockCreations(entries: readonly LockLogEntry[]): re
   });
 }
 
-/** Either of two candidates that create a lock at the same moment may have won. */
+/** Whether two different candidates tried to create the lock at the same moment. Either may have won, so both log records are kept. */
 function isRivalCreation(first: LoggedHolderChange, other: LockLogEntry): boolean {
   const isRival = other.kind === 'change' && other.record.newHolder !== first.record.newHolder;
   return isRival && first.record.operation === 'CREATE' && other.atMs - first.atMs < concurrentWriteWindowMs;
 }
 
-/** Whether `entries` have a change that a watch has shown. It may have happened at any time since `fromMs`. */
+/**
+ * Whether the log records already include a change of holder that a watch has shown. The change may have happened at any time between
+ * `fromMs` and the watch event.
+ */
 export function isHolderChangeLogged(
   entries: readonly LockLogEntry[],
   change: LoggedHolderChange,
@@ -88,7 +107,7 @@ function stepsOf(entries: readonly LockLogEntry[]): readonly Step[] {
   const loggedChanges = new Set(changes.map(({ record }) => record.reviewUid));
   const steps = entries.flatMap(({ kind, atMs, lastMs, record }): Step[] => {
     if (kind === 'change') return [{ atMs, record, newHolder: record.newHolder }];
-    // A violation that was allowed changed the lock. It is skipped if that change has its own log line.
+    // A write that violated a rule but was allowed has changed the lock. It is skipped here if that change of holder has its own log line.
     const isStored = (record.enforcement !== 'Deny' || isFromAuditLogReplay(record)) && !record.dryRun;
     if (isStored && holderTransitions.includes(record.transition))
       return loggedChanges.has(record.reviewUid) ? [] : [{ atMs, record, newHolder: record.wouldBeHolder }];
@@ -100,8 +119,8 @@ function stepsOf(entries: readonly LockLogEntry[]): readonly Step[] {
 }
 
 /**
- * Candidates that write at the same moment are all allowed and logged, but only one write is stored. The next known holder shows which.
- * Without that evidence, all are kept.
+ * Drops the logged changes of holder that lost a race. Candidates that write at the same moment are all allowed and logged, but only one
+ * write is stored. The next known holder shows the winner; if there is none, all are kept.
  */
 function withoutLostRaces(steps: readonly Step[], lastHolder?: string | null): readonly Step[] {
   const races: [Step, ...Step[]][] = [];

@@ -1,4 +1,7 @@
-/** Reads the summary of a cluster, and takes from it what the logs lack. */
+/**
+ * Reads the summary, a ConfigMap in which replicas save the violations and lost leaders that they have seen, and takes from it what the
+ * pods' logs do not have any more.
+ */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { nullOnErrorKind } from '../../../api-server/errors.ts';
 import { enforcementActions } from '../../../core/reasons.ts';
@@ -34,7 +37,9 @@ import {
 import { doLogsCoverWholePeriod, logCoverageOfPeriod } from './period-seen.ts';
 
 export interface SummaryConfigMapReadResult {
-  /** The summary that replicas keep in the cluster. Empty unless it was found. */
+  /**
+   * The records that replicas have saved in the ConfigMap `lockwarden-summary`. Empty if that ConfigMap is missing, damaged or unreadable.
+   */
   readonly summary: ReplicaActivitySummary;
   readonly isFound: boolean;
   readonly caveats: readonly string[];
@@ -60,16 +65,20 @@ export async function readSummaryConfigMap(
 }
 
 export interface StoredLockLosses {
-  /** The last incidents of every lock. The logs may have the same ones. */
+  /** The most recent losses of each lock's leader, as saved by the replicas. The replicas' logs may report the same losses. */
   readonly observed: readonly LockLossWithFacts[];
-  /** The part of the period that the summary and the current and previous logs of lockwarden's pods cover. */
+  /**
+   * The part of the requested period for which every loss of a leader is on record, in the summary ConfigMap or in the current and previous
+   * logs of lockwarden's pods.
+   */
   readonly coverage: ReportTimeCoverage;
   readonly isFound: boolean;
   readonly caveats: readonly string[];
 }
 
 /**
- * Reads the incidents in the summary, for a command that has read the logs of lockwarden's pods itself.
+ * Reads the losses of leaders that replicas have saved in the summary ConfigMap, for a command that has already read the logs of
+ * lockwarden's pods.
  *
  * @throws KubeError if the API server does not answer
  */
@@ -90,11 +99,17 @@ export async function readStoredLockLosses(
   };
 }
 
-/** Compares the entries of logs with the summary, so that no write counts twice. In doubt, a write counts as one that both have. */
+/**
+ * Compares the records in the replicas' logs with the counts in the summary ConfigMap, so that no write is counted twice. In doubt, a write
+ * is assumed to be in both.
+ */
 export class SummaryAndLogDeduplicator {
   readonly #summary: ReplicaActivitySummary;
   readonly #fromMs: number;
-  /** By the key of each row: its first time, and the log entries that it has counted too. */
+  /**
+   * For each kind of violation that the summary ConfigMap counts: the time of its first write, and the log records whose writes that count
+   * already includes.
+   */
   readonly #rows: ReadonlyMap<
     string,
     { readonly firstMs: number; readonly logged: Map<string, WriteCountInPeriod> }
@@ -111,30 +126,37 @@ export class SummaryAndLogDeduplicator {
     );
   }
 
-  /** Notes a rejection from the logs, so that the summary does not count it again. Call it for every one. */
+  /**
+   * Notes a violation from the logs, so that its writes are not reported again from the summary ConfigMap. Call this for every logged
+   * violation.
+   */
   addLogged(entry: LoggedViolation): void {
     const row = this.#rows.get(violationKey(entry.record));
     if (row === undefined || entry.record.dryRun || entry.lastMs < Math.max(row.firstMs, this.#fromMs))
       return;
     const saved = this.#savedPeriodOf(entry);
     if (saved === null) return;
-    // A line for repeated writes may reach beyond a save. Only its first and its last write have a known time.
+    // A log line for repeated writes may reach outside the period that the replica has saved in the summary ConfigMap. Only its first and
+    // last write have known times, so only those two can be subtracted as unsaved.
     const unsaved = Number(entry.atMs < saved.fromMs) + Number(entry.lastMs > saved.toMs);
     row.logged.set(logEntryDeduplicationKey(entry), [entry.atMs, entry.lastMs, entry.record.count - unsaved]);
   }
 
-  /** Whether the summary has counted this change of holder. */
+  /** Whether a logged change of holder is already included in the counts of the summary ConfigMap. */
   hasChange(entry: LockLogEntry): boolean {
     return this.#savedPeriodOf(entry) !== null;
   }
 
-  /** The changes of holder that certainly fall into the period. */
+  /** The number of changes of holder in the summary ConfigMap that certainly fall into the requested period. */
   changesIn(namespace: string | null): number {
     const rows = this.#summary.changes.filter((row) => namespace === null || row.namespace === namespace);
     return countOf(rows.flatMap(({ tally }) => tally).filter(([fromMs]) => fromMs >= this.#fromMs));
   }
 
-  /** One rejection for each row with writes that the logs do not have. It has the fields of the row's first write. */
+  /**
+   * The violations that only the summary ConfigMap still has: one record for each kind of violation with writes that are not in the logs.
+   * Each has the fields of the first such violation.
+   */
   rejections(logs: readonly PeriodsCoveredByReplicaLog[]): readonly LoggedViolation[] {
     return this.#summary.violations.flatMap(({ record, tally }) => {
       const parts = tally.filter(([, toMs]) => toMs >= this.#fromMs);
@@ -142,7 +164,8 @@ export class SummaryAndLogDeduplicator {
       const count = countOf(parts) - countOf(logged);
       const period = periodOfWriteCounts(parts);
       const asked = { ...period, fromMs: Math.max(period.fromMs, this.#fromMs) };
-      // Complete logs are more exact about times, and will report their pending repeats themselves.
+      // If the logs cover the whole period, ignore the count in the summary ConfigMap. The logs have more exact times, and will report the
+      // repeats that are not logged yet.
       if (
         count <= 0 ||
         (logged.length > 0 && doLogsCoverWholePeriod({ summary: this.#summary, logs }, asked))
@@ -164,7 +187,7 @@ export class SummaryAndLogDeduplicator {
   }
 }
 
-/** Leaves out the newest parts if the logs have all their writes. */
+/** Drops the newest time buckets of a saved count of writes, if the logs have all the writes in those buckets. */
 function beforeLogged(parts: WriteCountsOverTime, logged: WriteCountsOverTime): WriteCountsOverTime {
   const loggedFromMs = logged.reduce((first, [fromMs]) => Math.min(first, fromMs), Infinity);
   const before = parts.filter(([fromMs]) => fromMs < loggedFromMs);

@@ -19,42 +19,51 @@ import {
 } from './sightings.ts';
 
 export interface TimelineSpan extends TimePeriod {
-  /** `unknown`: the holder changed during the span, but the change is not in the logs. */
+  /**
+   * The state of the lock during this span of the timeline. `unknown`: the holder changed during the span, but the change is not in the
+   * logs.
+   */
   readonly kind: 'held' | 'free' | 'unknown';
   readonly holder: string | null;
-  /** Whether the start and end are exact. If not, the span may have begun earlier or ended later. */
+  /** Whether the start and the end of this span of the timeline are exact. If not, the span may have begun earlier or ended later. */
   readonly isFromKnown: boolean;
   readonly isToKnown: boolean;
-  /** The user who acquired or released the lock, if that was logged. */
+  /** The pod and the user that acquired or released the lock at the start of this span, if that was logged. */
   readonly pod: string | null;
   readonly requester: string | null;
-  /** Why the leader was lost, if nobody led because of that. */
+  /** For a span in which nobody led: why the previous leader lost the lock, if that was diagnosed. */
   readonly cause?: LockLossCause;
 }
 
 export interface LockTimeline extends TimePeriod {
   readonly lock: LoggedLockName;
-  /** Whether `toMs` is the present, so that the last span is still going on. */
+  /** Whether the timeline ends at the present, so that its last span is still going on. */
   readonly isLive: boolean;
-  /** The spans of the period, contiguous and in time order. */
+  /** The spans in which the lock was held, free or in an unknown state. They are in time order, and leave no holes. */
   readonly spans: readonly TimelineSpan[];
   readonly rejections: readonly LoggedViolation[];
   readonly incidents: readonly LockLossIncident[];
 }
 
-/** The holder that the lock itself names. */
+/** The holder that the lock object names at present, as opposed to what the logs say. */
 export interface CurrentHolder {
   readonly holder: string | null;
   readonly sinceMs: number | null;
-  /** When its lease expired, if it did: the record still names the holder, but nobody leads. */
+  /** When the present holder's lease expired; null if it has not. After that time the lock still names the holder, but nobody leads. */
   readonly expiredMs: number | null;
 }
 
-/** LIMIT: the usual lease duration. A shorter drawing shows nothing useful. */
+/**
+ * LIMIT: a timeline extends at least this far before the first log record and after the last. This is the usual lease duration; a shorter
+ * timeline shows nothing useful.
+ */
 const marginMinMs = 15_000;
 const marginPart = 0.04;
 
-/** Builds the timeline of a lock. All `entries` and `observed` must be about `lock`. `now` is the holder at the end of the period. */
+/**
+ * Builds the timeline of who held a lock when. The log records (`entries`) and the reported losses of leaders (`observed`) must all be
+ * about `lock`. `now` is the holder at the end of the period.
+ */
 export function lockTimelineOf(
   lock: LoggedLockName,
   entries: readonly LockLogEntry[],
@@ -76,7 +85,7 @@ export function lockTimelineOf(
   else addCurrentHolder(all, now, period);
   const spans = vacancies
     .reduce<readonly TimelineSpan[]>(withVacancy, all)
-    // An empty span stays if its start is known, so that its holder still appears.
+    // Keep a span of length zero if its start is exact, so that a very brief holder still appears in the timeline.
     .filter((span) => span.toMs > span.fromMs || span.isFromKnown)
     .filter((span) => span.toMs >= fromMs && span.fromMs <= toMs)
     .map((span) => ({
@@ -103,7 +112,8 @@ function vacancyOf(
 ): TimelineSpan | null {
   if (leaderlessMs === null || leaderlessMs === 0) return null;
   const renewedMs = Date.parse(time);
-  // A thief's only write is also its last renewal. Its term must not vanish because the log dates that write a little later.
+  // Start the leaderless span after the holder's logged acquisition. A thief's only write is also its last renewal, and the log dates that
+  // write a little later, so the thief would otherwise vanish from the timeline.
   const taken = entries.findLast(
     ({ kind, atMs, record }) =>
       kind === 'change' &&
@@ -116,9 +126,10 @@ function vacancyOf(
   return { ...newSpan(null, fromMs, true), toMs, isToKnown: !ongoing, cause };
 }
 
-/** Puts a time without a leader in the place of what the lock's record said about it. */
+/** Inserts a leaderless period into a timeline, in place of the spans in which the lock still named its dead holder. */
 function withVacancy(spans: readonly TimelineSpan[], lost: TimelineSpan): readonly TimelineSpan[] {
-  // Without a next holder, nothing shows that the last one has come back. The log dates a takeover a little differently.
+  // End the leaderless period at the next logged acquisition if it has no known end, or ends close to that acquisition, which the log dates
+  // a little differently. If nobody acquired the lock, an open period lasts to the end of the timeline.
   const taken = spans.find((each) => each.kind === 'held' && each.fromMs > lost.fromMs && each.isFromKnown);
   const isOpen = !lost.isToKnown;
   const isNear = taken !== undefined && Math.abs(taken.fromMs - lost.toMs) < concurrentWriteWindowMs;
@@ -133,7 +144,7 @@ function withVacancy(spans: readonly TimelineSpan[], lost: TimelineSpan): readon
 }
 
 function periodAround(entries: readonly Pick<LockLogEntry, 'atMs' | 'lastMs'>[]): TimePeriod {
-  // `Math.min(...list)` overflows the stack for long lists.
+  // Use `reduce`, because `Math.min(...list)` overflows the stack for long lists.
   const first = entries.reduce((ms, { atMs }) => Math.min(ms, atMs), Infinity);
   const last = entries.reduce((ms, { lastMs }) => Math.max(ms, lastMs), -Infinity);
   const margin = Math.max(marginMinMs, Math.round((last - first) * marginPart));
@@ -141,9 +152,10 @@ function periodAround(entries: readonly Pick<LockLogEntry, 'atMs' | 'lastMs'>[])
 }
 
 /**
- * A span for each term, and for each time between two terms. A log has no renewals, so its records have only a holder, and never expire.
+ * Builds one timeline span for each period in which one holder had the lock, and for each period in between. The log has no renewals, so no
+ * lease is treated as expired here.
  *
- * INVARIANT: the last span ends at the last sighting of its holder.
+ * INVARIANT: the last span ends at the last time at which the log shows its holder.
  */
 function spansOf(sightings: readonly HolderSighting[], fromMs: number): TimelineSpan[] {
   const spans: TimelineSpan[] = [];
@@ -171,7 +183,10 @@ function spansOf(sightings: readonly HolderSighting[], fromMs: number): Timeline
   return spans;
 }
 
-/** If the last logged holder is not the current one, a change is missing from the logs. */
+/**
+ * Extends a timeline to the present, with the holder that the lock names now. If the last logged holder is another one, a change is missing
+ * from the logs, and the time in between is marked unknown.
+ */
 function addCurrentHolder(spans: TimelineSpan[], now: CurrentHolder, { fromMs, toMs }: TimePeriod): void {
   let last = spans.at(-1);
   if (last?.holder !== now.holder) {

@@ -1,12 +1,15 @@
-/** Lines that may be violations and cannot be read. The time around them counts as not seen. Pure. */
+/** Detects damaged log lines that may have reported a violation. The time around such lines counts as not covered by the log. Pure. */
 import type { PeriodMissingFromReport } from '../../../reports/records/coverage.ts';
 
-/** Whether a text has a key or a message that only the record of a violation has. */
+/** Whether a text contains a JSON key or a message that only lockwarden's log records of violations have. */
 export function hasViolationRecordKeywords(text: string): boolean {
   return /\b(?:recordVersion|wouldBeHolder|alsoViolated)\b|lock write (?:rej|warn|aud|allow|byp)/.test(text);
 }
 
-/** Whether text that is not JSON seems to be the rest of a record. A crash of the machine leaves zero bytes in place of lines. */
+/**
+ * Whether text that is not valid JSON seems to be part of a truncated log record. Runs of zero bytes count too, because a crash of the
+ * machine leaves them in place of lines.
+ */
 export function isTruncatedLogRecord(text: string): boolean {
   return (
     (text.includes('":') && hasViolationRecordKeywords(text)) ||
@@ -14,10 +17,16 @@ export function isTruncatedLogRecord(text: string): boolean {
   );
 }
 
-/** Matches the keys of violations, and of the objects that log shippers put around a line. */
+/**
+ * Matches the JSON keys that suggest that a damaged line was a violation: the first keys of violation records, and of the wrappers that log
+ * shippers put around a line.
+ */
 const suspectKey = /^(?:record|lock|name|log|message|msg|stream)/;
 
-/** A damaged line is harmless only if enough of it is left to show that it is one of lockwarden's other lines. */
+/**
+ * Whether a damaged log line may have reported a violation. That is assumed unless enough of the line is left to show that it is another of
+ * lockwarden's messages.
+ */
 export function mayBeDamagedViolationLine(line: string): boolean {
   if (hasViolationRecordKeywords(line) || line.indexOf('{') !== line.lastIndexOf('{')) return true;
   if (/"msg":"[^"]+"/.test(line)) return false;
@@ -25,20 +34,30 @@ export function mayBeDamagedViolationLine(line: string): boolean {
   return key === undefined || suspectKey.test(key);
 }
 
-/** LIMIT: more gaps tell nothing new. The last one grows to include the later ones. */
+/**
+ * LIMIT: at most this many separate periods with damaged lines are kept for one log, because more would tell nothing new. The last period
+ * grows to include the later ones.
+ */
 const gapsMax = 1_000;
 
-/** The gaps of one log. Each reaches from the last readable line before a damaged one to the next. */
+/**
+ * Tracks the periods that one log does not cover because of damaged lines. Each period reaches from the last readable line before the
+ * damage to the first readable line after it.
+ */
 export class UnreadableLogPeriodTracker {
   readonly #closed: PeriodMissingFromReport[] = [];
   #lastMs: number | null = null;
-  /** The known times around the present run of damaged lines. `isDated`: the last of these lines shows its time. */
+  /**
+   * The earliest and latest known time around the damaged lines since the last readable one; null if there are none. `isDated`: the last
+   * damaged line has a readable timestamp.
+   */
   #open: { readonly times: readonly number[]; readonly isDated: boolean } | null = null;
 
   get gaps(): readonly PeriodMissingFromReport[] {
     if (this.#open === null) return this.#closed;
     const { times, isDated } = this.#open;
-    // A last line without a time may be from any later time.
+    // If the log ends with a damaged line that has no timestamp, the uncovered period has no end, because the line may be from any later
+    // time.
     return [...this.#closed, gapAround(isDated ? times : [times[0] ?? -Infinity, Infinity])];
   }
 
@@ -58,7 +77,10 @@ export class UnreadableLogPeriodTracker {
   }
 }
 
-/** The extra milliseconds keep a gap from being empty, also at either end of a log. */
+/**
+ * The uncovered period that spans `times`. One extra millisecond at each end keeps the period from being empty, even at the start or the
+ * end of a log.
+ */
 function gapAround(times: readonly number[]): PeriodMissingFromReport {
   return { fromMs: Math.min(...times) - 1, toMs: Math.max(...times) + 1, cause: 'Unreadable' };
 }

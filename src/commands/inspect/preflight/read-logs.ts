@@ -1,4 +1,7 @@
-/** Judges the writes in audit logs for `preflight`, by the built-in defaults. */
+/**
+ * Checks the writes to locks in audit logs against the built-in defaults, so that `lockwarden preflight` can say which writes would be
+ * rejected.
+ */
 import type { AuditLogSource } from '../../history/audit-log.ts';
 import type { AuditLogReadStatistics } from '../../history/audit-reader.ts';
 import { caveatsOfAuditLog } from '../../history/caveats.ts';
@@ -25,7 +28,8 @@ export async function runPreflightOnAuditLogs(
   const { files } = source;
   const history = new PastWriteChecker({ ...scope, store: new PolicyStore(scope.ownNamespace) });
   const { read, incidents } = await checkAndDiagnoseAuditLogs(source, history);
-  // The conclusion itself says so if only other namespaces had writes.
+  // An audit log without any checked write is an error, unless it has writes to locks in other namespaces. The report's conclusion explains
+  // that case.
   if (history.counts.writes > 0 || history.counts.elsewhere === 0)
     throwIfAuditLogIsInconclusive(files, read, history);
   const report = preflightReport(

@@ -1,4 +1,7 @@
-/** Watches the locks of a cluster for `preflight`, and judges their writes. It writes nothing. */
+/**
+ * Watches the locks of a cluster, so that `lockwarden preflight` can say which writes lockwarden would reject. It writes nothing to the
+ * cluster.
+ */
 import { describeLock } from '../../../core/lock.ts';
 import { monotonicMs } from '../../../core/time.ts';
 import { mayBeElectionLock } from '../../../reports/diagnosis/elections.ts';
@@ -31,7 +34,8 @@ export interface PreflightWatchReport extends PreflightReport {
 }
 
 /**
- * `watching` is called when the watch begins, with the history that it fills. The watch ends when its result resolves.
+ * Watches a cluster's locks, and builds the preflight report. The callback `watching` is called at the start, with the collector of the
+ * watched writes, and the watch ends when the callback's promise resolves.
  *
  * @throws KubeError if the cluster cannot be watched
  */
@@ -54,12 +58,12 @@ export async function runPreflightByWatchingLocks(
   }
   const watchedMs = Math.round(clock.monotonicMs() - startMs);
 
-  // A request that fails now must not cost the report of a long watch.
+  // If this request fails, keep using the reader from before the watch, so that one error does not lose the report of a long watch.
   const reading = (await nullOnKubeError(BestEffortClusterReader.begin(scope))) ?? before;
   for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOfWriteChecking(history)])
     reading.note(sentence);
   for (const error of policies.errors) reading.note(policiesUnreadMessage, error);
-  // Without these facts, the identities of holders still name most pods.
+  // Ignore a failure to read the replicas' records of which pod holds which lock, because the holders' identities still name most pods.
   await nullOnKubeError(loader.addFacts(reading));
   await loader.findPods(reading);
   const { incidents, abandoned, evidence } = await diagnoseLocksWithoutLogs(reading, loader, watchedMs);
@@ -77,7 +81,8 @@ export async function runPreflightByWatchingLocks(
   const report = preflightReport(history, source, limits.map(describeUnreadData));
   const locks = report.locks.map((lock) => {
     const seen = history.locks.get(lock);
-    // The report is about the watched period, so the Events of earlier near misses do not count.
+    // Drop the Events about dangerously late renewals, because they may be from before the watch, and the report covers only the watched
+    // period.
     const found = { ...hazards.get(describeLock(lock)), 'near-miss': undefined };
     if (abandoned.has(describeLock(lock))) return { ...lock, findings: [] };
     return seen === null ? lock : { ...lock, findings: electionRiskFindings(seen, ownNamespace, found) };

@@ -1,4 +1,7 @@
-/** Frees a lock by hand, or the name of a lock that is gone, unless its holder may still be at work. */
+/**
+ * Implements `lockwarden release`: frees a lock by hand, or ends the reservation of a deleted lock's name for its last holder. Without
+ * --force, it does neither while the holder may still be working.
+ */
 import { isKubeErrorOfKind, KubeError } from '../../../api-server/errors.ts';
 import type { LockObject } from '../../../api-server/lock-resources.ts';
 import type { ObjectResponse } from '../../../api-server/requests.ts';
@@ -20,19 +23,22 @@ import {
   type LockToRelease,
 } from './write.ts';
 
-/** The result of a release. `Free`: nobody held the lock. `Held`: the lock was not changed, for the reason in `why`. */
+/** The result of `lockwarden release`. `Free`: nobody held the lock. `Held`: the lock was not changed, for the reason in `why`. */
 export interface ReleaseOutcome {
   readonly outcome: 'Released' | 'Free' | 'Held';
   readonly why: string | null;
-  /** The holder that was last checked. */
+  /** The holder that the command found when it last read the lock, before releasing it or giving up. Null if there was none. */
   readonly was: HolderStatus | null;
-  /** After a release: that holder may still run, and take the lock again. */
+  /** Set after a release: whether the previous holder may still be running, and could acquire the lock again. */
   readonly mayComeBack?: boolean;
-  /** After such a release: who took the lock within seconds. Null if nobody was seen to. */
+  /**
+   * The identity that acquired the lock within seconds of the release, or null if none did. Checked only if the previous holder may still
+   * be running.
+   */
   readonly nextHolder?: string | null;
 }
 
-/** A message for the user during a release. A `warning` comes from the API server. */
+/** A message for the user while a lock is being released. A `warning` comes from the API server, and a `note` from the command itself. */
 export interface ReleaseMessageForUser {
   readonly kind: 'warning' | 'note';
   readonly text: string;
@@ -40,11 +46,15 @@ export interface ReleaseMessageForUser {
 
 type Notify = (notice: ReleaseMessageForUser) => void;
 
-/** LIMIT: a leader renews every two seconds and an attempt takes far less, so renewals cannot cause five conflicts in a row. */
+/**
+ * LIMIT: a release is tried at most this many times after conflicts. A leader renews every two seconds and an attempt takes far less, so
+ * renewals cannot cause five conflicts in a row.
+ */
 const attemptsMax = 5;
 
 /**
- * Releases a lock. It overwrites only the version that was checked. After a conflict, it reads and checks the lock again.
+ * Releases a lock. It overwrites only the resourceVersion whose holder it has checked; after a conflict, it reads and checks the lock
+ * again.
  *
  * @throws KubeError, or LockwardenError if there is no such lock
  */
@@ -67,7 +77,10 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
   }
 }
 
-/** Nobody holds the lock, but lockwarden may keep its name for the last holder, if somebody else has deleted or released it. */
+/**
+ * Handles the release of a lock that nobody holds. If somebody other than the holder has deleted or released it, lockwarden may still
+ * reserve the lock for that holder, and --force ends the reservation.
+ */
 async function freeName(
   task: ReleaseRequest,
   found: FetchedLockWithHolder,
@@ -84,8 +97,8 @@ async function freeName(
 }
 
 /**
- * Whether lockwarden still reserves the lock for its last holder. A dry run tells that exactly, and needs no permission to read the shared
- * facts.
+ * Whether lockwarden still reserves a deleted or released lock for its last holder. A dry-run write shows that exactly, and needs no
+ * permission to read lockwarden's ConfigMaps.
  */
 async function isNameKept(
   task: ReleaseRequest,
@@ -99,7 +112,7 @@ async function isNameKept(
     if (!(error instanceof KubeError) || isRace(error)) throw error;
     const { message } = error;
     if (isRejection(error) && isAboutKeptName(message)) return true;
-    // A name or a namespace that cannot exist is not kept.
+    // A lock whose name is invalid, or whose namespace does not exist, cannot be reserved for a former holder.
     if (isKubeErrorOfKind(error, 'not-found') || isKubeErrorOfKind(error, 'invalid')) return false;
     if (found.tombstone !== null) throw error;
     notify({
@@ -119,7 +132,10 @@ function requireLock({ state }: FetchedLockWithHolder, lock: LockRef): void {
   throw usageError(`${name} has an unreadable record (${reading.why}): correct it, or delete the object`);
 }
 
-/** Stores the released lock, unless lockwarden rejects that, and sees what becomes of it. */
+/**
+ * Writes the released lock, and records an Event. If the old holder may still run, it then watches briefly who acquires the lock. A
+ * rejection by lockwarden gives the outcome `Held`.
+ */
 async function store(
   task: ReleaseRequest,
   found: FetchedLockWithHolder,
@@ -139,7 +155,7 @@ async function store(
   const mayComeBack = answer.warnings.some(isAboutKeptName) || was === null || whyForceIsNeeded(was) !== null;
   const released = { outcome: 'Released', why: null, was, mayComeBack } as const;
   if (task.dryRun) return released;
-  // The lock is already released, so an API error only causes a warning.
+  // A failure to record the Event is only reported as a note, because the lock is already released.
   await writeLockReleasedEvent(task, { ...shown, object: shown.object ?? answer.object }).catch(
     (error: unknown) => {
       if (!(error instanceof KubeError)) throw error;

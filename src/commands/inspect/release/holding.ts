@@ -1,4 +1,4 @@
-/** What `lockwarden release` shows of a lock before it writes, and whether the lock may be freed. Pure. */
+/** Describes a lock's holder for `lockwarden release`, and decides whether the lock may be freed without --force. Pure. */
 import type { PodRef } from '../../../core/facts.ts';
 import { expiryOf } from '../../../core/expiry.ts';
 import { quoteUntrustedText, formatDurationInSeconds } from '../../../core/message.ts';
@@ -9,15 +9,15 @@ import { leaseStateAndAgeOf, type LockDisplayState } from '../../../enforcement/
 import { printable } from '../../../text/print/text.ts';
 import type { FetchedLockWithHolder } from '../cluster/one-lock.ts';
 
-/** A held lock. Unknown or absent values are null. */
+/** The holder of a lock that is about to be released, with its pod, its process and its last renewal. Unknown or absent values are null. */
 export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedAgoMs' | 'leaseDurationMs'> {
   readonly holder: string;
-  /** The pod that lockwarden saw take the lock. */
+  /** The pod that lockwarden saw acquire the lock; null if it is not known. */
   readonly pod: PodRef | null;
   readonly process: HolderProcessState;
-  /** Why the pod is not known, if the shared facts could not be read. */
+  /** The warning that explains an unknown pod, if the user may not read the ConfigMaps in which replicas record the pods of holders. */
   readonly caveat: string | null;
-  /** The renew time as the lock has it, unparsed. */
+  /** The lock's renew time as an unparsed string, for detecting a renewal between two reads. */
   readonly renewTime: string | null;
 }
 
@@ -50,8 +50,8 @@ export function whyForceIsNeeded({ lease, process }: HolderStatus): string | nul
 }
 
 /**
- * Why a concurrent write stops the release, or null if it does not. A user who forces the release of a live lock expects renewals, but not
- * a new holder.
+ * Why the release must stop after somebody else has written the lock in the meantime, or null if it can go on. A new holder always stops
+ * it. A renewal stops it only without --force, because a user who forces a release expects renewals.
  */
 export function whyConcurrentWriteStopsRelease(
   shown: HolderStatus | 'nobody',

@@ -1,4 +1,4 @@
-/** Sees who takes a lock after its release. A leader that hangs but still renews is often the first. */
+/** Finds out who acquires a lock after `lockwarden release` has freed it. An old leader that hangs but still renews is often the first. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KubeError } from '../../../api-server/errors.ts';
 import { lockApiLocation } from '../../../api-server/lock-resources.ts';
@@ -6,11 +6,17 @@ import { get } from '../../../api-server/requests.ts';
 import { storedRecordOf } from '../../../core/locks/lock-object.ts';
 import type { ReleaseRequest } from './write.ts';
 
-/** LIMIT: a leader of client-go renews every two seconds, so three seconds show its next attempt. */
+/**
+ * LIMIT: after a release, the lock is polled this many times, for three seconds in total. A client-go leader renews every two seconds, so
+ * its next attempt falls into that time.
+ */
 const reads = 12;
 const pauseMs = 250;
 
-/** The first holder that is seen. Null if there is none, or if the lock cannot be read: the release has succeeded all the same. */
+/**
+ * Polls a lock after its release, and returns the first new holder. Null if there is none, or if the lock cannot be read, because the
+ * release has succeeded all the same.
+ */
 export async function pollForNextHolder({ scope, lock }: ReleaseRequest): Promise<string | null> {
   try {
     for (let read = 0; read < reads; read += 1) {

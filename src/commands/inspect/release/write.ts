@@ -1,4 +1,7 @@
-/** What `lockwarden release` writes: a lock that nobody holds, as client-go leaves it, and an Event about it. */
+/**
+ * Makes the writes of `lockwarden release`: the lock without a holder, as client-go leaves it after a release, and an Event about the
+ * release.
+ */
 import { randomBytes } from 'node:crypto';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
@@ -30,21 +33,21 @@ export interface ReleaseRequest {
   readonly dryRun: boolean;
 }
 
-/** The lock as it was shown to the user. `atMs` is the API server's time. */
+/** The version of the lock that the command has checked and is about to overwrite. `atMs` is the API server's time. */
 export interface LockToRelease {
-  /** The lock's object. Null if the lock was deleted. */
+  /** The lock's Kubernetes object. Null if the lock was deleted. */
   readonly object: LockObject | null;
-  /** The present holder or the last one. Null if it is not known. */
+  /** The identity of the lock's present holder, or of its last one. Null if it is not known. */
   readonly holder: string | null;
   readonly atMs: number;
 }
 
-/** LIMIT: an Event's note has 1,024 bytes. */
+/** LIMIT: the note of the Event about a release is cut to this length, because Kubernetes allows 1,024 bytes. */
 const noteMax = 1_000;
 
 /**
- * Stores the released lock. With `--force`, it impersonates the same user plus the group that may release any lock. If RBAC denies that,
- * it retries as the plain user, which is enough while lockwarden is down or knows nothing about the holder.
+ * Writes the lock without a holder. With `--force`, it impersonates the same user plus the group that may release any lock. If RBAC denies
+ * that, it retries as the plain user, which is enough while lockwarden is down or knows nothing about the holder.
  *
  * @throws KubeError, of the kind `conflict` or `already-exists` if somebody has written the lock since it was read
  */
@@ -59,7 +62,7 @@ export async function writeReleasedLock(
   const writeWith = (client: KubeClient) =>
     sendObjectRequest(client, lockApiLocation(lock), { method, query, body });
   if (!force) return writeWith(scope.client);
-  // The API server adds `system:authenticated` itself, and few users may impersonate it.
+  // Do not impersonate the group `system:authenticated`: the API server adds it by itself, and few users may impersonate it.
   const groups = [...user.groups.filter((group) => group !== 'system:authenticated'), forcedReleaseUserGroup];
   const releaser = createKubeClient(config, { impersonate: { user: user.name, groups } });
   try {
@@ -73,15 +76,15 @@ export async function writeReleasedLock(
 }
 
 /**
- * The object without a holder. The holder is empty instead of null, because the .NET client would treat the Lease as missing and never
- * acquire it again. The resource version is kept, so a concurrent write causes a conflict.
+ * Builds the lock object without a holder. The holder is empty instead of null, because the .NET client would treat the Lease as missing
+ * and never acquire it again. The resourceVersion is kept, so a concurrent write causes a conflict.
  */
 function released({ lock, reason }: ReleaseRequest, { object, atMs }: LockToRelease): LockObject {
   const metadata = { annotations: { [releaseReasonAnnotation]: reason } };
   return mergePatch(releasedLock(lock.kind, object ?? newLock(lock, null, atMs), atMs), { metadata });
 }
 
-/** @throws KubeError */
+/** Records an Event on the lock that says who released it by hand, and why. @throws KubeError */
 export async function writeLockReleasedEvent(
   release: ReleaseRequest,
   { object, holder, atMs }: LockToRelease,

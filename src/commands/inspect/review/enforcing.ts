@@ -1,4 +1,7 @@
-/** Says which recorded writes a cluster would reject if it enforced its policies, and which policy would let them pass. Pure. */
+/**
+ * Predicts which logged writes lockwarden would reject if the cluster changed from audit-only to enforcing, and which exception policy
+ * would let them pass. Pure.
+ */
 import { asStringList } from '../../../core/locks/json.ts';
 import { lockKinds, type LockRef } from '../../../core/lock.ts';
 import { compatibleEnforcementProfile, type ViolationReason } from '../../../core/reasons.ts';
@@ -21,13 +24,16 @@ import type { LoggedViolation } from '../logs/entry.ts';
 type Violation = LoggedViolation['record'];
 
 export interface RejectionPredictor {
-  /** The reasons for which the write would be rejected; none if it would pass. */
+  /** The rules by which a logged write would be rejected under enforcement. Empty if the write would pass. */
   rejectionsOf(record: Violation): readonly string[];
-  /** The policy that lets `records`, which are rejected writes to one lock, pass. Null if no new policy can. */
+  /** Builds an exception policy that lets `records`, which are rejected writes to one lock, pass. Null if no new policy can do that. */
   exceptionFor(records: readonly Violation[]): ExceptionPolicy | null;
 }
 
-/** Without a cluster, a rejection stays one, and a write that passed is judged by the default profile. */
+/**
+ * Predicts rejections from the log records alone, for use when the cluster's policies were not read. A write that was rejected would be
+ * rejected again, and a write that passed is checked against the default profile.
+ */
 export const logOnlyRejectionPredictor: RejectionPredictor = {
   rejectionsOf(record) {
     const rejected = provenReasons(record).filter(
@@ -41,14 +47,16 @@ export const logOnlyRejectionPredictor: RejectionPredictor = {
     const writers = writersOf(records, (record) => logOnlyRejectionPredictor.rejectionsOf(record));
     if (lock === null || writers === null) return null;
     const settings = settingsToAllowRejectedWriters(writers);
-    // A floor may void the exemptions of a LockPolicy. Any LockPolicy may override the rules of a ClusterLockPolicy.
+    // Suggest a LockPolicy only where it is likely to work, and otherwise a ClusterLockPolicy. A floor may cancel a LockPolicy's
+    // exemptions, but any LockPolicy may override the rules of a ClusterLockPolicy.
     const isLocal =
       !policy.includes('/') ||
       policy === describePolicy(exceptionPolicyRefForLock('LockPolicy', lock)) ||
       (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
     const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
     const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
-    // A record names only the policy that set the rule. Others may cover the lock too.
+    // Warn that another policy may override the suggested one. A log record names only the policy that set the violated rule, and others
+    // may cover the lock too.
     const rival = isLocal ? 'A floor' : 'A LockPolicy';
     const caveat = policy.includes('/')
       ? [`${rival} may override this policy. With --cluster, review checks that it works.`]
@@ -57,13 +65,16 @@ export const logOnlyRejectionPredictor: RejectionPredictor = {
   },
 };
 
-/** Judges by the policies that the cluster has now, without the audit-only setting of the cluster or of whole namespaces. */
+/**
+ * Predicts rejections from the policies that the cluster has now, as if the audit-only settings of the cluster and of whole namespaces were
+ * removed.
+ */
 export class PolicyBasedRejectionPredictor implements RejectionPredictor {
   readonly #store: PolicyStore;
   readonly #ownNamespace: string;
   readonly #added: readonly Policy[];
 
-  /** @param added policies that enforcing would add */
+  /** @param added policies that do not exist yet, but that the user would apply to start enforcing */
   constructor(store: PolicyStore, ownNamespace: string, added: readonly ExceptionPolicy[] = []) {
     this.#store = store;
     this.#ownNamespace = ownNamespace;
@@ -72,7 +83,8 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
 
   rejectionsOf(record: Violation): readonly string[] {
     const lock = lockOf(record);
-    // A newer lockwarden may have rejected for a reason that this one does not know.
+    // Predict from the log record alone if its lock name is invalid, or if a newer lockwarden has logged a rule that this version does not
+    // know.
     if (lock === null || !isKnownViolationReason(record.reason))
       return logOnlyRejectionPredictor.rejectionsOf(record);
     return rejectionsBy(this.#settingsOf(lock), record);
@@ -82,7 +94,7 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
     const lock = lockOf(records[0]);
     const writers = writersOf(records, (record) => this.rejectionsOf(record));
     if (lock === null || writers === null) return null;
-    // A tenant can apply a LockPolicy, so that is tried first.
+    // Try a LockPolicy as the exception before a ClusterLockPolicy, because a tenant can apply a LockPolicy without an administrator.
     const candidates = (['LockPolicy', 'ClusterLockPolicy'] as const).map((kind) =>
       exceptionPolicyForLock(
         kind,
@@ -100,7 +112,10 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
     return candidates.find(works) ?? null;
   }
 
-  /** A policy's exemptions replace those that it inherits, and an exception replaces the earlier one of its name. */
+  /**
+   * The existing exemptions and rules that a new exception policy must repeat. A policy's exemptions replace the inherited ones, and
+   * applying the exception overwrites an earlier policy of the same name.
+   */
   #replacedBy(kind: PolicyRef['kind'], lock: LockRef): PolicyExceptionSettings {
     const { usernames = [], groups = [] } = this.#settingsOf(lock)?.exempt ?? {};
     const exempt = { users: [...usernames], ...(groups.length > 0 && { groups: [...groups] }) };
@@ -123,7 +138,10 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
   }
 }
 
-/** Whether a policy keeps all its locks from being enforced. One that names locks is an exception, and stays as it is. */
+/**
+ * Whether a policy turns enforcement off for all locks in its scope. A policy that names particular locks does not count: it is a
+ * deliberate exception, and stays when enforcement is turned on.
+ */
 export function isBlanketNonEnforcingPolicy({ layer, spec }: Policy): boolean {
   return (layer.enforcement ?? 'Deny') !== 'Deny' && (spec.match?.names?.includes('*') ?? true);
 }
@@ -139,7 +157,10 @@ function rejectionsBy(settings: Settings | null, record: Violation): readonly Vi
   return provenReasons(record).filter((reason) => settings.enforcement[reason] === 'Deny');
 }
 
-/** The records of earlier releases do not say which violations were only suspected. Those count as proven. */
+/**
+ * The rules that a logged write has certainly violated, without those that lockwarden only suspected and never rejects for. Records of
+ * earlier lockwarden versions do not mark suspicions, so all their rules count.
+ */
 function provenReasons(record: Violation): readonly ViolationReason[] {
   const capped = asStringList(record.neverRefusedFor);
   return [record.reason, ...record.alsoViolated]
@@ -147,7 +168,10 @@ function provenReasons(record: Violation): readonly ViolationReason[] {
     .filter((each) => !capped.includes(each));
 }
 
-/** The writers of the records. Null if a record names no user, or one whose name the log has cut or escaped. */
+/**
+ * The user and the violated rules of each logged write, for building an exception policy. Null if a record names no user, or one whose name
+ * the log has cut or escaped.
+ */
 function writersOf(
   records: readonly Violation[],
   rejectionsOf: (record: Violation) => readonly string[],
@@ -159,7 +183,10 @@ function writersOf(
   }));
 }
 
-/** The lock of a record; null if its name is not valid. Logs are untrusted, and a `*` in a name would widen a policy. */
+/**
+ * The lock that a log record names; null if the name is not valid. Logs are untrusted, and a `*` in a name would widen the suggested
+ * policy.
+ */
 function lockOf(record: Violation | undefined): LockRef | null {
   const kind = lockKinds.find((each) => each === record?.lockKind);
   if (record === undefined || kind === undefined) return null;

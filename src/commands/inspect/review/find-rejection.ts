@@ -1,4 +1,7 @@
-/** Finds one rejection by its uid, with the other log entries about its lock and the policy that would let it pass. */
+/**
+ * Finds one logged rejection by the uid of its admission request, for `lockwarden review show`. It also returns the lock's other log
+ * records, and a policy that would let the write pass.
+ */
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
 import { formatPolicyAsYaml } from '../../history/exception.ts';
 import { PolicyBasedRejectionPredictor, logOnlyRejectionPredictor } from './enforcing.ts';
@@ -13,15 +16,18 @@ export interface RejectionWithRemedy {
   readonly rejection: LoggedViolation;
   readonly ofLock: readonly LockLogEntry[];
   /**
-   * `passes`: enforcing the present policies would not reject the write. `none`: only a change of another policy can help.
-   * `wanted`: a policy rejects a second pod with the holder's identity.
+   * How the rejected write could be allowed.
+   * - `policy`: a new exception policy would let it pass.
+   * - `passes`: enforcing the present policies would not reject it.
+   * - `none`: only a change to an existing policy can help.
+   * - `wanted`: the rejection is intended, because it stops a second pod with the holder's identity.
    */
   readonly wayOut: 'policy' | 'passes' | 'none' | 'wanted';
-  /** The smallest policy that lets this writer pass on this lock, as YAML; empty unless `wayOut` is `policy`. */
+  /** The YAML of the smallest exception policy that lets the rejected user write this lock. Empty unless `wayOut` is `policy`. */
   readonly policy: string;
 }
 
-/** @throws LockwardenError unless exactly one review's uid starts with `uid` */
+/** @throws LockwardenError unless the uid of exactly one logged admission request starts with `uid` */
 export async function findRejectionByUid(
   uid: string,
   sources: LogSourceOptions,
@@ -33,7 +39,8 @@ export async function findRejectionByUid(
     lastMs >= startMs && (namespace === undefined || record.namespace === namespace);
   const hasUid = ({ kind, record }: LockLogEntry): boolean =>
     kind === 'rejection' && record.reviewUid.startsWith(uid);
-  // INVARIANT: matching entries are stored separately, so that other, newer lines cannot evict them.
+  // INVARIANT: the log records with the wanted uid are kept in their own bounded buffer, so that newer, unrelated records cannot evict
+  // them.
   const [matches, all] = [new NewestLogEntries(), new NewestLogEntries()];
   const onEntry = (entry: LockLogEntry): void => {
     if (!isAsked(entry)) return;

@@ -1,4 +1,7 @@
-/** Answers "may I enforce now?" for a cluster or a namespace, from what lockwarden has recorded and the policies of today. */
+/**
+ * Answers `lockwarden review --may-enforce`: whether a cluster or a namespace can change from audit-only to enforcing, judging by the
+ * writes that lockwarden has recorded and the present policies.
+ */
 import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
 import { formatPolicyAsYaml, type ExceptionPolicy } from '../../history/exception.ts';
 import { enforcementLabel, isExcludedNamespace } from '../../../policy/built-in.ts';
@@ -25,18 +28,21 @@ import { countViolatingWrites, isDuplicateIdentityRejection } from '../logs/reje
 import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../logs/sources/options.ts';
 
 export interface EnforcementReadinessReport {
-  /** `yes` only if the period was seen, locks changed hands in it, and none of its writes would be rejected. */
+  /**
+   * Whether it is safe to start enforcing. `yes` only if lockwarden's records cover the period, some lock changed hands in it, and none of
+   * its writes would be rejected.
+   */
   readonly answer: 'yes' | 'no' | 'not known';
-  /** Null: the whole cluster. */
+  /** The namespace that the answer is about; null means the whole cluster. */
   readonly namespace: string | null;
-  /** False only if the namespaces were read, and this one is not among them. */
+  /** Whether the namespace that the user asked about exists. Also true if namespaces could not be read. */
   readonly namespaceExists: boolean;
   readonly coverage: ReportTimeCoverage;
   readonly changesJudged: number;
   readonly refused: readonly WritesThatWouldBeRejected[];
-  /** The policies that let the rejected writes pass, as YAML. */
+  /** The YAML of the exception policies that would allow the writes that enforcing would otherwise reject. */
   readonly policies: string;
-  /** The settings that keep the cluster or the namespace from enforcing; null if the policies could not be read. */
+  /** The settings that keep the cluster or the namespace in audit-only or warning mode. Null if the policies could not be read. */
   readonly heldBackBy: SettingsPreventingEnforcement | null;
 }
 
@@ -47,24 +53,30 @@ export interface WritesThatWouldBeRejected {
   readonly count: number;
   readonly firstSeen: string;
   readonly lastSeen: string;
-  /** The uid of the admission review, for `lockwarden review show`. */
+  /** The uid of the first such write's admission request, which the user can pass to `lockwarden review show`. */
   readonly reviewUid: string;
-  /** Whether one of `policies` lets this write pass. */
+  /** Whether one of the exception policies that the report suggests would allow these writes. */
   readonly hasPolicy: boolean;
 }
 
 export interface SettingsPreventingEnforcement {
-  /** The source of a default enforcement other than Deny. */
+  /**
+   * What sets the cluster's default enforcement to something other than Deny: a label of lockwarden's namespace, or a flag of the replicas.
+   * Null if the default is Deny.
+   */
   readonly byDefault: 'label' | 'flag' | null;
   readonly policies: readonly string[];
 }
 
-/** LIMIT: ten minutes of a week. A restart of the control plane must not cost another week of waiting. */
+/**
+ * LIMIT: enforcing can still be recommended if records are missing for this share of the period, which is ten minutes of a week. A restart
+ * of the control plane must not cost another week of waiting.
+ */
 const unseenShareMax = 0.001;
 
 /**
- * Whether enough of the period was seen for a yes. Dropped records were violations, and bypasses and unreadable lines may have been, so
- * these gaps count however short they are.
+ * Whether lockwarden's records cover enough of a period to recommend enforcing. Even a short hole is too much if records of violations were
+ * dropped, a write bypassed the webhook, or log lines are damaged, because each may hide a violation.
  */
 export function isLogCoverageSufficient(coverage: ReportTimeCoverage): boolean {
   const { gaps } = coverage;
@@ -74,7 +86,7 @@ export function isLogCoverageSufficient(coverage: ReportTimeCoverage): boolean {
   );
 }
 
-/** The policy that enforces one namespace, whatever the cluster's default is. */
+/** Builds the LockPolicy that turns enforcement on in one namespace, whatever the cluster's default is. */
 export function policyEnforcingNamespace(namespace: string): ExceptionPolicy {
   const ref = { kind: 'LockPolicy', namespace, name: 'enforce' } as const;
   return { ref, spec: { enforcement: 'Deny' }, comments: [`Enforces the rules in ${namespace}.`] };
@@ -85,7 +97,7 @@ interface ClusterPolicies {
   readonly statuses: readonly ReportedPolicyStatus[];
 }
 
-/** The policies of the cluster; null if the user may not read all that matter. @throws KubeError */
+/** Reads the policies of the cluster. Null if the user may not read all the policies and namespace labels that matter. @throws KubeError */
 export async function readAllPoliciesOrNull(
   sources: LogSourceOptions,
   io: LogReaderIo,
@@ -98,7 +110,7 @@ export async function readAllPoliciesOrNull(
   return null;
 }
 
-/** @throws LockwardenError if there is nothing to read; KubeError if a request to the cluster fails */
+/** @throws LockwardenError if there are no logs or saved records to read; KubeError if a request to the cluster fails */
 export async function checkEnforcementReadiness(
   sources: LogSourceOptions,
   io: LogReaderIo,
@@ -145,7 +157,10 @@ export async function checkEnforcementReadiness(
   };
 }
 
-/** lockwarden is not called for a namespace such as kube-system before a policy names it. */
+/**
+ * For a namespace that is excluded by default, such as kube-system, counts as covered only the time since a policy has named that
+ * namespace. Before that, the webhook was not called for it.
+ */
 function whileJudged(
   coverage: ReportTimeCoverage,
   namespace: string | null,
@@ -165,7 +180,7 @@ function whileJudged(
   );
 }
 
-/** The writes to one lock that enforcing would reject, and the policy that would let them pass. */
+/** Groups the writes to one lock that enforcing would reject by user, and builds the exception policy that would let them pass. */
 function rejectionsOfLock(
   rejections: readonly LoggedViolation[],
   enforcing: RejectionPredictor,

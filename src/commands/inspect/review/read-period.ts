@@ -1,4 +1,7 @@
-/** Reads what happened in a period: from logs, and in a cluster also from the summary where the logs end. */
+/**
+ * Reads lockwarden's records for a time period from logs. For a cluster, it fills in what the logs have lost from the summary ConfigMap, in
+ * which replicas save counts of what they have seen.
+ */
 import { KubeError } from '../../../api-server/errors.ts';
 import { parseNamespace } from '../../../replica/config.ts';
 import type { ReportTimeCoverage } from '../../../reports/records/coverage.ts';
@@ -17,24 +20,29 @@ import {
 } from '../logs/summary.ts';
 
 export interface LogEntryListeners {
-  /** Gets every entry of the logs, also those before the period and from other namespaces. */
+  /** Called for every violation and change of holder in the logs, including those before the requested period and from other namespaces. */
   readonly onEntry: (entry: LockLogEntry) => void;
   readonly onIncident?: (incident: LoggedLockLoss) => void;
-  /** Whether to skip the summary, for a report that needs details that only logs have. */
+  /**
+   * Whether to ignore the counts that replicas have saved in the summary ConfigMap, for a report that needs details that only logs have.
+   */
   readonly logsOnly?: boolean;
 }
 
 export interface LogPeriodReadResult {
   readonly coverage: ReportTimeCoverage;
-  /** The violations of the period that only the summary has, in all namespaces. */
+  /**
+   * The violations of the period, in all namespaces, that are missing from the logs, and known only from the counts that replicas have
+   * saved in the summary ConfigMap.
+   */
   readonly summarised: readonly LoggedViolation[];
-  /** The number of rejections in the logs, before any filter. */
+  /** The number of rule violations in the logs, before any filter by time or namespace. */
   readonly rejections: number;
-  /** At least this many changes of holder were judged in the period and the namespace. */
+  /** A lower bound on the number of changes of holder that lockwarden checked in the requested period and namespace. */
   readonly changes: number;
 }
 
-/** @throws LockwardenError if there is neither a log nor a summary to read; KubeError if a request to the cluster fails */
+/** @throws LockwardenError if there is neither a log nor a summary ConfigMap to read; KubeError if a request to the cluster fails */
 export async function readLogEntriesOfPeriod(
   sources: LogSourceOptions,
   io: LogReaderIo,
@@ -45,7 +53,10 @@ export async function readLogEntriesOfPeriod(
   return readFrom(cluster, sources, io, listeners).finally(() => cluster.close());
 }
 
-/** The namespace that was asked about, if it is known not to exist. Files and `--server` may be of any cluster, so none is asked for them. */
+/**
+ * The namespace that the user asked about, if the cluster says that it does not exist; otherwise null. Always null for log files and
+ * `--server`, which may belong to any cluster.
+ */
 export async function requestedNamespaceIfMissing(sources: LogSourceOptions): Promise<string | null> {
   const { namespace } = sources;
   if (namespace === undefined || !readsCluster(sources)) return null;
@@ -55,7 +66,7 @@ export async function requestedNamespaceIfMissing(sources: LogSourceOptions): Pr
   return isMissing ? namespace : null;
 }
 
-/** True if a cluster is read that has a fence, or whose fences cannot be listed. */
+/** Whether the logs come from a cluster that has a fence, or whose fences cannot be listed. False if they come from files or `--server`. */
 export async function clusterMayHaveFences(sources: LogSourceOptions): Promise<boolean> {
   if (!readsCluster(sources)) return false;
   const fences = await withKubeClient(kubeconfigOf(sources), (client) =>

@@ -1,4 +1,4 @@
-/** Reads what `status` reports from a cluster. */
+/** Reads the data for the report of `lockwarden status` from a cluster. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { leases } from '../../../api-server/resources.ts';
 import { authoritySecretPlace } from '../../../certificates/secret-store.ts';
@@ -24,8 +24,10 @@ import {
 } from './stand-in-wait.ts';
 
 /**
- * @param fallback the namespace whose locks are shown to a user who may not list those of the scope
- * @param isThorough whether to look for all the problems that `locks` finds, which is too costly for a poll
+ * Reads the report of `lockwarden status`.
+ *
+ * @param fallback the namespace whose locks are shown if the user may not list the requested ones
+ * @param isThorough whether to look for all the problems that `lockwarden locks` finds, which is too costly for a poll
  * @throws KubeError if the API server does not answer
  */
 export async function readStatusReport(
@@ -39,7 +41,7 @@ export async function readStatusReport(
   const error = await loader.list(reading);
   if (error !== null && error.kind !== 'forbidden') throw error;
   if (error !== null) {
-    // One message about missing locks replaces those for the three kinds of lock.
+    // Discard the three warnings about unlisted Leases, ConfigMaps and Endpoints, and give a single warning about missing locks instead.
     reading.takeLimits();
     reading.note('locks are left out', error);
     reading.namespace = fallback ?? scope.namespace;
@@ -65,12 +67,13 @@ async function withAskedStandIn(
   const { own, objects } = snapshot;
   const isInDoubt = async () =>
     isStandInUnverified(await readHeartbeatsSeenByStandIn(scope, objects), objects);
-  // A healthy view lags for a moment after each heartbeat, so the question is repeated.
+  // Test twice whether the stand-in sees the current heartbeat Lease, because even a healthy API server's cache lags for a moment after
+  // each renewal.
   const isStandInUnproven = own.standIn === 'Ready' && (await isInDoubt()) && (await isInDoubt());
   return snapshotWithHealthObjects(snapshot, { ...objects, isStandInUnproven });
 }
 
-/** If no replica reports, tries their write as a dry run, because they may be unable to write. */
+/** If no replica has written a status report, tries that ConfigMap write as a dry run, to find out whether something blocks it. */
 async function withTriedReport(client: KubeClient, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
   const { own, objects } = snapshot;
   const isMute =
@@ -85,8 +88,8 @@ async function withTriedReport(client: KubeClient, snapshot: ClusterSnapshot): P
 }
 
 /**
- * What `status --wait` still waits for, or null. Locks and policies are listed only once the webhook is called, because that is costly in a
- * large cluster. @throws KubeError
+ * Describes the condition that `lockwarden status --wait` still waits for, or returns null if there is none. Locks and policies are listed
+ * only once the webhook is called, because that is costly in a large cluster. @throws KubeError
  */
 export async function readPendingWaitCondition(
   scope: ClientAndNamespaces,

@@ -1,4 +1,7 @@
-/** Whether lockwarden protects a cluster, and what is wrong, from what the API server says about it. Pure. */
+/**
+ * Builds the report of `lockwarden status` from a snapshot of the cluster: whether its locks are protected against theft, and what is
+ * wrong. Pure.
+ */
 import { describeLock } from '../../../core/lock.ts';
 import type { ReplicaTaskFailure } from '../../../enforcement/claims/failures.ts';
 import type { Suspension } from '../../../enforcement/judge/suspension.ts';
@@ -26,72 +29,89 @@ import { lockRowsOf, type LockRow } from '../cluster/rows/lock-rows.ts';
 import { unreadDataOfSnapshot, type ClusterSnapshot } from '../cluster/snapshot.ts';
 import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../cluster/unmatched-policies.ts';
 
-/** The JSON of `status`. Instants are like `2026-01-02T03:04:05Z`, in the API server's time. Null means not known. */
+/**
+ * The JSON output of `lockwarden status`. Times look like `2026-01-02T03:04:05Z`, and are by the API server's clock. Null means not known.
+ */
 export interface ClusterStatus {
   readonly namespace: string;
-  /** Absent unless lockwarden was installed in two namespaces. */
+  /** The two conflicting namespaces if lockwarden was installed twice; otherwise absent. */
   readonly installations?: InstallationConflict;
   readonly at: string;
   readonly state: LockwardenHealth['state'];
-  /** Whether thefts are rejected. */
+  /**
+   * Whether lockwarden is known to reject every theft of the cluster's locks, apart from locks that are excluded on purpose or have no
+   * lease duration.
+   */
   readonly protected: boolean;
-  /** Why the cluster is not protected; null if it is. */
+  /** Why the cluster is not fully protected against theft; null if it is. */
   readonly why: string | null;
   readonly protection: ProtectionVerdict;
-  /** Whether an API server asks lockwarden, whatever lockwarden answers. */
+  /** Whether at least one API server calls lockwarden's webhook, regardless of whether the webhook rejects anything. */
   readonly called: boolean;
-  /** The API servers that are known, and those that have just rejected the canary. Null if none has, or nobody has counted them. */
+  /**
+   * How many API servers are known (`count`), and how many have just been seen to call the webhook (`proven`). Null if none calls it, or
+   * nobody has counted them.
+   */
   readonly apiServers: {
     readonly count: number;
     readonly proven: number;
     /** The names of the API servers that do not call lockwarden. */
     readonly uncalled: readonly string[];
-    /** A lower bound on the difference between their clocks; 0 within the default tolerance. */
+    /** A lower bound on the difference between the API servers' clocks; 0 if they agree within the default tolerance. */
     readonly clockSkewMs: number;
     readonly gap: ApiServerFault | null;
   } | null;
-  /** The tasks that fail at a replica, with the reasons that it gives. */
+  /** The failing tasks of lockwarden's replicas, each with the replica and the reason that it reports. */
   readonly failures: readonly ReplicaTaskFailure[];
   readonly suspension: Suspension | null;
-  /** The locks that have no leader because of lockwarden. */
+  /** The locks that have no leader because lockwarden rejects their candidates. */
   readonly lockedOut: readonly LockWithRejectedCandidates[];
-  /** The last writes of the past hour that ended a live lease although no replica had allowed them, newest first. */
+  /**
+   * The latest writes of the past hour that ended an unexpired lease without having been allowed by a lockwarden replica, and so must have
+   * bypassed the webhook. Newest first.
+   */
   readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
   readonly lastProof: WebhookCallProof | null;
   readonly replicas: readonly { readonly name: string; readonly version: string; readonly leads: boolean }[];
-  /** The replicas that have stopped reporting without announcing a shutdown; absent if there are none. */
+  /** The names of the replicas that have stopped writing status reports without announcing a shutdown; absent if there are none. */
   readonly silentReplicas?: readonly string[];
   readonly certificates: {
     readonly ok: boolean;
-    /** False if the user may not read the certificates. `findings` then says so. */
+    /**
+     * Whether the state of lockwarden's certificates is known. False if the user may not read them, or the replicas cannot report them;
+     * `findings` then says so.
+     */
     readonly isKnown: boolean;
     readonly notAfter: string | null;
     readonly findings: readonly string[];
   };
-  /** The stand-in: whether the API server protects Leases while lockwarden is down. */
+  /** The state of the stand-in, the admission policy by which the API server protects Leases while lockwarden is down. */
   readonly switch: StandInState;
   readonly invalidPolicies: readonly InvalidPolicy[];
   readonly riskyPolicies: readonly PolicyRejectingCurrentHolder[];
-  /** The policies that match no lock; absent if none is known. */
+  /** The policies that match no existing lock, which often means a typo; absent if none is known. */
   readonly unmatchedPolicies?: readonly UnmatchedPolicy[];
   readonly locks: {
     readonly count: number;
-    /** False if a kind of lock could not be listed. */
+    /** Whether the report covers all locks. False if a kind of lock could not be listed. */
     readonly isComplete: boolean;
     readonly problems: readonly {
       readonly lock: string;
       readonly code: FindingCode;
       readonly message: string;
     }[];
-    /** The locks that nobody needs any more. They are no problems. */
+    /** The locks that seem to be left over from programs that are gone. They do not count as problems. */
     readonly abandoned: readonly { readonly lock: string; readonly message: string }[];
   };
-  /** Messages about data that could not be read. */
+  /** One warning for each piece of data that the command could not read from the cluster. */
   readonly limits: readonly string[];
 }
 
 export interface StatusReport extends ClusterStatus {
-  /** The first line and the next step, for the text output and the exit code. JSON leaves it out. */
+  /**
+   * The headline, the advice and the ranked problems, from which the text output and the exit code are made. The JSON output omits this
+   * field.
+   */
   readonly summary: Pick<ClusterAssessment, 'headline' | 'tone' | 'next' | 'causes'> & {
     readonly unread: readonly string[];
   };
@@ -151,7 +171,8 @@ export function clusterStatusOf(
     locks: {
       count: rows.length,
       isComplete: snapshot.hasAllLocks,
-      // If lockwarden is installed elsewhere, `own-namespace` is wrong, because it assumes that the given namespace is lockwarden's.
+      // If the user gave the wrong namespace for lockwarden, drop the problem `own-namespace` (another program's lock in lockwarden's
+      // namespace), because it is based on that wrong namespace.
       problems: findings.filter(
         ({ code }) => findingNeedsAttention(code) && (code !== 'own-namespace' || own.state !== 'Elsewhere'),
       ),
@@ -165,8 +186,8 @@ export function clusterStatusOf(
 }
 
 /**
- * Orders the findings for a table that has room for only a few. The codes take turns, and each begins with the lock that was renewed last,
- * so that old leftovers hide no outage.
+ * Orders the problems of locks for a table that has room for only a few. The kinds of problem take turns, and within each kind the most
+ * recently renewed lock comes first, so that old leftovers hide no outage.
  */
 function rankedFindings(rows: readonly LockRow[]): ClusterStatus['locks']['problems'] {
   const all = rows
@@ -194,12 +215,15 @@ function replicasOf(
     }),
   );
   const running = (certs.replicas ?? []).filter(({ lives }) => lives);
-  // Only a running replica removes old reports, so without one they say nothing about the present.
+  // List replicas that have stopped reporting only if another one runs. Only a running replica removes old status reports, so otherwise
+  // they may be from long ago.
   const silent =
     running.length === 0 ? [] : (certs.replicas ?? []).filter(({ lives, leaves }) => !lives && !leaves);
-  // A replica that runs alone keeps its certificates in memory. The proof shows that they work.
+  // A single lockwarden process without leader election keeps its certificates in memory, where the command cannot see them. The successful
+  // webhook calls show that they work.
   const isAlone = own.obstacle === null && certs.replicas?.length === 0;
-  // Replicas that cannot write their reports would look dead.
+  // If replicas cannot write their status reports, say so instead of listing certificate problems, which would wrongly describe the
+  // replicas as dead.
   const isUnreported = running.length === 0 && own.failures.some(({ task }) => task === 'ReplicaReports');
   const findings = isUnreported
     ? ['the replicas cannot report their certificates']

@@ -1,6 +1,7 @@
 /**
- * Whether the stand-in is known to work. Its objects do not show that: at an API server with a frozen view of Leases it either does nothing,
- * or rejects in the webhook's place, and the leader needs some time to notice (docs/decisions/0012-stand-in.md#a-frozen-view).
+ * Tests whether the stand-in works, for `lockwarden status`. Its objects do not show that: on an API server whose cache of Leases is not
+ * being updated, the stand-in either does nothing, or rejects in the webhook's place, and lockwarden's leader needs some time to notice
+ * (docs/decisions/0012-stand-in.md#a-frozen-view).
  */
 import { isAdmissionPolicy } from '../../../enforcement/cel/admission-paths.ts';
 import type { AdmissionPolicy, KubeObject } from '../../../api-server/objects.ts';
@@ -21,16 +22,31 @@ import type { ClientAndNamespaces } from '../cluster/read.ts';
 
 type Objects = Pick<LockwardenHealthObjects, 'configuration' | 'standIn' | 'heartbeat' | 'nowMs'>;
 
-/** LIMIT: the leader writes the stand-in right after the webhook configuration. Stamps have whole seconds. */
+/**
+ * LIMIT: for this long after the webhook configuration was written, `status --wait` expects the stand-in to follow. The leader writes it
+ * right afterwards, and managedFields timestamps have whole seconds.
+ */
 const writtenWithinMs = 2_000;
-/** LIMIT: API servers load admission policies once a second. Stamps have whole seconds. */
+/**
+ * LIMIT: for this long after the stand-in was written, API servers may still be loading it. They load admission policies once a second, and
+ * managedFields timestamps have whole seconds.
+ */
 const loadedWithinMs = 3_000;
-/** LIMIT: the leader notes a frozen view once an API server has been silent for 15 seconds. */
+/**
+ * LIMIT: after the stand-in has existed for this long, lockwarden's leader would have reported an API server with an outdated cache of
+ * Leases. It does so once the stand-in on that server has not answered its test requests for 15 seconds.
+ */
 const noticedWithinMs = 30_000;
-/** LIMIT: a load balancer may hide a server from so few connections. The leader asks each server. */
+/**
+ * LIMIT: the command tests the stand-in over this many connections. A load balancer may hide an API server from so few, but lockwarden's
+ * leader tests each server anyway.
+ */
 const connections = 4;
 
-/** What API servers say about the heartbeat. Empty for a user who may make no dry run on the canary. */
+/**
+ * Asks API servers, with dry runs, which renewal of lockwarden's heartbeat Lease the stand-in sees. Empty unless the command's earlier dry
+ * run on lockwarden's test Lease has worked, which needs a permission.
+ */
 export function readHeartbeatsSeenByStandIn(
   { client, clock }: ClientAndNamespaces,
   { canary, namespace }: LockwardenHealthObjects,
@@ -43,17 +59,18 @@ export function readHeartbeatsSeenByStandIn(
 }
 
 /**
- * Whether nothing shows yet that the stand-in sees the current heartbeat. Without an answer, the leader's check counts once it has had its
- * time. The stand-in of an earlier release cannot be asked, so it is not doubted.
+ * Whether nothing shows yet that the stand-in sees the current heartbeat Lease, by which it detects an outage of lockwarden. Without
+ * answers from API servers, the stand-in is trusted once the leader has had time to test it. The stand-in of an earlier lockwarden version
+ * cannot be tested, and is trusted too.
  *
- * @param answers those of API servers that were asked after `objects` were read
+ * @param answers the answers of API servers that were asked after `objects` were read
  */
 export function isStandInUnverified(answers: readonly CachedHeartbeatRenewTime[], objects: Objects): boolean {
   if (answeringPolicyIn(objects) === null) return false;
   return answers.length === 0 ? isNew(objects) : !answers.every((seen) => isCurrent(seen, objects));
 }
 
-/** What `status --wait` still waits for, or null. */
+/** Describes what `lockwarden status --wait` still waits for before the stand-in counts as working, or returns null if it works. */
 export async function readPendingStandInCondition(
   scope: ClientAndNamespaces,
   objects: LockwardenHealthObjects,
@@ -65,7 +82,12 @@ export async function readPendingStandInCondition(
   return awaited.find((each) => each !== null) ?? null;
 }
 
-/** @param seen the answer of an API server that was asked after `objects` were read; undefined without one */
+/**
+ * Describes what `lockwarden status --wait` still waits for, given one API server's answer about the stand-in, or returns null.
+ *
+ * @param seen the renewal of the heartbeat Lease that the server's stand-in saw, asked after `objects` were read; undefined if no server
+ * answered
+ */
 export function pendingStandInConditionFor(
   seen: CachedHeartbeatRenewTime | undefined,
   objects: Objects,
@@ -102,18 +124,27 @@ function isOutdated(seen: string, objects: Objects): boolean {
   return heartbeat === null || isQuotedRenewTimeStale(seen, heartbeat.spec?.renewTime ?? '');
 }
 
-/** A frozen view looks like any other while the heartbeat stands still. */
+/**
+ * Whether an API server's stand-in sees the current heartbeat Lease. The Lease must be unexpired, because an outdated cache cannot be told
+ * from a current one while nobody renews the Lease.
+ */
 function isCurrent(seen: CachedHeartbeatRenewTime, objects: Objects): boolean {
   const record = leaseRecordFromSpec(foundObjectOrNull(objects.heartbeat)?.spec);
   return seen !== null && !isOutdated(seen, objects) && isHeartbeatLive(record, objects.nowMs);
 }
 
-/** A lock policy changes only some of the objects, so the oldest one dates the installation. */
+/**
+ * Whether the stand-in was installed only just now. All its objects must be newly written, because a change to a LockPolicy rewrites only
+ * some of them.
+ */
 function isNew(objects: Objects): boolean {
   return objects.standIn.every((each) => ageMsOf(foundObjectOrNull(each), objects) < noticedWithinMs);
 }
 
-/** The time since an object's last write. A time in managedFields that lies in the future shows only that clocks differ. */
+/**
+ * The time since an object's last write, according to managedFields. The absolute value is used, because a timestamp in the future only
+ * shows that clocks differ.
+ */
 function ageMsOf(object: KubeObject | null, { nowMs }: Objects): number {
   const stamps = (object?.metadata?.managedFields ?? []).map((each) => timestampToUnixMs(each.time));
   return Math.abs(nowMs - Math.max(...stamps.filter((each) => each !== null)));

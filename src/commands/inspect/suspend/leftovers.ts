@@ -1,4 +1,4 @@
-/** Finds what still rejects writes although lockwarden is suspended. Each result is a sentence with a remedy. */
+/** Finds the parts of lockwarden that still reject writes although it is suspended. Each result is a sentence with a remedy. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { nullOnErrorKind } from '../../../api-server/errors.ts';
 import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../../api-server/objects.ts';
@@ -41,8 +41,8 @@ export function describeRejectionsWhileSuspended(results: readonly TheftDryRunRe
 }
 
 /**
- * Finds lockwarden's admission objects that ignore a suspension. Dry runs cannot show an inactive stand-in, or a fence, which rejects only
- * certain pods.
+ * Finds lockwarden's webhooks and admission policies that would ignore a suspension. They are inspected directly, because dry runs cannot
+ * reveal a stand-in that is inactive at the moment, or a fence, which rejects only certain pods.
  *
  * @throws KubeError
  */
@@ -93,7 +93,10 @@ async function deafEntries(client: KubeClient, ownNamespace: string): Promise<re
     : [`an earlier release has written the webhook configuration, and ${explanations['closed entry']}`];
 }
 
-/** All admission policies are listed, because a kustomization may have replaced the labels, and added to the names. */
+/**
+ * Finds the fences and stand-in policies that ignore the suspension. It lists all ValidatingAdmissionPolicies, because a kustomization may
+ * have replaced their labels, and added a prefix or suffix to their names.
+ */
 async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
   const deaf = new Map<string, string>();
   const bindings: AdmissionPolicyBinding[] = [];
@@ -115,7 +118,10 @@ async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<r
   return [...unread, ...rejecting];
 }
 
-/** Says which of lockwarden's admission policies this is. Null if it is not lockwarden's. */
+/**
+ * Describes a ValidatingAdmissionPolicy as a fence or as the stand-in, for a message that it ignores the suspension. Null if the policy is
+ * not lockwarden's.
+ */
 function describePolicy(policy: AdmissionPolicy): string | null {
   if (isFencePolicy(policy)) return 'a fence that was applied by hand, or by an earlier release,';
   const isStandIn = Object.values(standInNames).some((name) => metadataNameOf(policy).includes(name));

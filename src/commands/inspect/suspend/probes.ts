@@ -1,4 +1,4 @@
-/** Dry runs of thefts, which show whether anything of lockwarden rejects them. */
+/** Sends thefts as dry runs, to see whether any part of lockwarden rejects them after `lockwarden suspend` or `lockwarden resume`. */
 import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
 import { lockApiLocation, lockResources } from '../../../api-server/lock-resources.ts';
@@ -22,24 +22,33 @@ import { warningIfForbidden, forEachListedObject } from '../cluster/read.ts';
 export interface TheftDryRun {
   readonly lock: LockRef;
   readonly request: KubeRequest;
-  /** Whether lockwarden rejects this write, or warns of it, unless it is suspended. */
+  /** Whether lockwarden would reject this dry-run write, or warn about it, when it is not suspended. */
   readonly isViolation: boolean;
 }
 
 export type RejectingComponent = 'replica' | 'closed entry' | 'stand-in';
 
 export interface TheftDryRunResult extends TheftDryRun {
-  /** What rejected the write. `failed`: it failed for a reason that has nothing to do with lockwarden, such as RBAC. */
+  /**
+   * The part of lockwarden that rejected the dry run, or `passed`. `failed`: the request failed for a reason that has nothing to do with
+   * lockwarden, such as RBAC.
+   */
   readonly outcome: RejectingComponent | 'passed' | 'failed';
   readonly message: string;
 }
 
-/** LIMIT: locks with the same policies meet the same checks, and a few such groups cover each kind of webhook entry. */
+/**
+ * LIMIT: at most this many dry-run takeovers are sent, one for each distinct set of policies. Locks with the same policies get the same
+ * checks, and a few sets cover each kind of webhook that lockwarden registers.
+ */
 const takeoversMax = 6;
 
 const query = { dryRun: 'All', fieldManager: identity };
 
-/** Takeovers of live Leases, and creations with a renew time in the past, which need no lock to exist. @throws KubeError */
+/**
+ * Chooses the dry-run writes that test a suspension: takeovers of unexpired Leases, and creations of a Lease with a renew time in the past,
+ * which work even if no lock exists. @throws KubeError
+ */
 export async function chooseTheftDryRuns(
   client: KubeClient,
   store: PolicyStore,
@@ -109,14 +118,20 @@ function staleCreation(namespace: string, store: PolicyStore): TheftDryRun {
   };
 }
 
-/** The API server begins its message with the name of the webhook entry or policy. */
+/**
+ * Patterns that tell from an error message which part of lockwarden rejected a write. The API server names the webhook or admission policy
+ * in its message.
+ */
 const rejecters: readonly (readonly [RegExp, RejectingComponent])[] = [
   [/admission webhook "[\w.-]+\.lockwarden\.dev" denied/u, 'replica'],
   [/failed calling webhook "[\w.-]+\.lockwarden\.dev"/u, 'closed entry'],
   [/ValidatingAdmissionPolicy 'lockwarden-switch'/u, 'stand-in'],
 ];
 
-/** Sends all at once, because a replica that is frozen makes each wait for two seconds. */
+/**
+ * Sends the dry-run thefts, and says which part of lockwarden rejected each. All are sent at once, because a replica that hangs makes each
+ * wait for the webhook's timeout of two seconds.
+ */
 export function sendTheftDryRuns(
   client: KubeClient,
   probes: readonly TheftDryRun[],
@@ -125,7 +140,8 @@ export function sendTheftDryRuns(
     probes.map(async (probe): Promise<TheftDryRunResult> => {
       try {
         const { warnings } = await client.request(probe.request);
-        // A creation gets only a warning. That shows the state of the replica as well, because a suspended one does not warn.
+        // Count a warning from lockwarden like a rejection. The dry-run creation of a Lease only gets a warning, but a suspended replica
+        // would not warn either.
         const warning = warnings.find((each) => each.includes('[lockwarden '));
         return { ...probe, outcome: warning === undefined ? 'passed' : 'replica', message: warning ?? '' };
       } catch (error) {

@@ -1,4 +1,4 @@
-/** Stores and ends a suspension, and finds out whether that has taken effect. */
+/** Suspends and resumes all of lockwarden's rejections in a cluster, and verifies that the change has taken effect. */
 import { randomBytes } from 'node:crypto';
 import type { KubeClient } from '../../../api-server/client.ts';
 import { isKubeErrorOfKind, KubeError, nullOnErrorKind } from '../../../api-server/errors.ts';
@@ -26,12 +26,16 @@ import { objectsIgnoringSuspension, describeRejectionsWhileSuspended } from './l
 import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './probes.ts';
 
 /**
- * LIMIT: a suspension is promised to take effect within this time. Replicas and the API servers' caches of RBAC usually need a tenth of it.
+ * LIMIT: `lockwarden suspend` waits this long for the suspension to take effect, which is the documented maximum. Replicas and the API
+ * servers' RBAC caches usually need a tenth of it.
  */
 const settleMs = 3_000;
 const retryMs = 200;
 
-/** Creates the RoleBinding, or replaces the annotations of an earlier one. @throws KubeError, LockwardenError */
+/**
+ * Suspends lockwarden by creating the RoleBinding that marks a suspension. If that already exists, its annotations are replaced. @throws
+ * KubeError, LockwardenError
+ */
 export async function storeSuspension(
   client: KubeClient,
   namespace: string,
@@ -47,7 +51,7 @@ export async function storeSuspension(
   const place = suspensionRoleBindingPlace(namespace);
   const body = suspensionRoleBinding(namespace, { by, reason, until });
   try {
-    // The manifests have the Role, but an installation without them does not.
+    // Create the Role that the suspension's RoleBinding refers to, in case lockwarden was installed without the manifests that contain it.
     await create(client, { ...roles, namespace }, suspensionRole)
       .catch(nullOnErrorKind('already-exists'))
       .catch(nullOnErrorKind('forbidden'));
@@ -63,13 +67,16 @@ export async function storeSuspension(
 }
 
 export interface SuspensionVerificationResult {
-  /** Clauses about what still rejects, or could not be checked. */
+  /** One message for each part of lockwarden that still rejects writes despite the suspension, or that could not be checked. */
   readonly problems: readonly string[];
-  /** The number of dry runs that passed. */
+  /** The number of dry-run thefts that were allowed, as they should be during a suspension. */
   readonly passed: number;
 }
 
-/** Tries dry runs until nothing rejects, or the time is over. A failed check is a problem too: the suspension is stored by now. */
+/**
+ * Repeats dry-run thefts until no part of lockwarden rejects them, or the time is up. An API error is returned as a problem instead of
+ * being thrown, because the suspension is already stored.
+ */
 export async function verifySuspensionTookEffect(
   client: KubeClient,
   namespace: string,
@@ -102,7 +109,10 @@ function unchecked(results: readonly TheftDryRunResult[]): readonly string[] {
   return isInconclusive ? [`no dry run was possible: ${results[0]?.message ?? ''}`] : [];
 }
 
-/** Replicas record an Event too, but none may be running. It is only a record, so a failure is ignored. */
+/**
+ * Records an Event about the suspension. Replicas record one too, but perhaps none is running. A failure is ignored, because the suspension
+ * does not depend on the Event.
+ */
 export async function recordSuspensionEvent(
   client: KubeClient,
   namespace: string,
@@ -121,7 +131,10 @@ export async function recordSuspensionEvent(
   await record().catch(() => undefined);
 }
 
-/** Resolves to whether there was a suspension. @throws KubeError, LockwardenError */
+/**
+ * Ends a suspension of lockwarden by deleting its RoleBinding. Resolves to whether there was a suspension. @throws KubeError,
+ * LockwardenError
+ */
 export async function endSuspension(client: KubeClient, namespace: string): Promise<boolean> {
   await requireOwnNamespace(client, namespace);
   try {
@@ -137,8 +150,9 @@ export async function endSuspension(client: KubeClient, namespace: string): Prom
 }
 
 /**
- * The proof of protection that is still to be waited for, or null. The canary is rejected during a suspension too, so thefts of other locks
- * must be tried. Without an installation there is nothing to wait for. @throws KubeError
+ * Describes what `lockwarden resume` still waits for, or returns null once thefts are rejected again, or if lockwarden is not installed. It
+ * tries dry-run thefts of real locks, because the webhook objects to thefts of its own test Lease even during a suspension. @throws
+ * KubeError
  */
 export async function readPendingResumeCondition(scope: ClientAndNamespaces): Promise<string | null> {
   const { client, ownNamespace: namespace } = scope;
@@ -151,7 +165,7 @@ export async function readPendingResumeCondition(scope: ClientAndNamespaces): Pr
   );
   const results = await sendTheftDryRuns(client, thefts);
   const [first] = results;
-  // One rejection is enough: the others may have passed because the user is exempt.
+  // One rejected dry run proves that the suspension has ended. The other dry runs may have passed because a policy exempts the user.
   if (first === undefined || results.some(({ outcome }) => outcome === 'replica')) return null;
   const why = first.outcome === 'failed' ? ` (${first.message})` : '';
   return `lockwarden to object to a dry run on ${describeLock(first.lock)}${why}`;

@@ -1,4 +1,7 @@
-/** The data of `lockwarden ui`: the current locks, and the log entries of the last day. Read-only. */
+/**
+ * Supplies the data for the web page of `lockwarden ui`: the current locks, and lockwarden's log records of the last day. It writes nothing
+ * to the cluster.
+ */
 import { Backoff } from '../../../runtime/backoff.ts';
 import { createKubeClient } from '../../../api-server/client.ts';
 import { isTransientError, KubeError } from '../../../api-server/errors.ts';
@@ -43,59 +46,71 @@ import type { LogSourceOptions, LogReaderIo } from '../logs/sources/options.ts';
 import { followLogEntries } from '../logs/sources/read-entries.ts';
 import type { CurrentHolder } from '../logs/timeline.ts';
 
-/** A lock that exists, or that appears in the logs. */
+/** A lock that the web page shows, because it exists in the cluster or appears in lockwarden's logs. */
 export interface LockShownInUi extends LoggedLockName {
-  /** The lock's row, as in `locks`. Null if the lock does not exist any more. */
+  /** The lock's details, as in its table row in `lockwarden locks`. Null if the lock does not exist any more. */
   readonly row: LockRow | null;
   readonly now: CurrentHolder;
-  /** When its object was created, if that is known. */
+  /** When the lock's Kubernetes object was created, if that is known. */
   readonly createdMs?: number | null;
   readonly entries: readonly LockLogEntry[];
-  /** The replicas' log entries about its lost leaders. */
+  /** The cases in which this lock lost its leader, as lockwarden's replicas have logged them. */
   readonly observed?: readonly LockLossWithFacts[] | undefined;
 }
 
 export interface ProtectionStatusShownInUi {
   readonly verdict: Pick<ProtectionVerdict, 'answer' | 'sentence'> &
     Partial<Pick<ProtectionVerdict, 'locks' | 'leftOut' | 'isCertain'>>;
-  /** A caveat that is shown after the counts of the locks. */
+  /** A caveat that the page shows after the number of protected locks, if a problem of the cluster puts that protection in doubt. */
   readonly countsCaveat?: string;
   readonly lockedOut: readonly LockWithRejectedCandidates[];
-  /** What else `status` has in its first line. */
+  /** The headline of the cluster's worst problem that is not about theft, as in the first line of `lockwarden status`. */
   readonly notice?: string | null;
 }
 
 export interface UiPageContent {
-  /** The context of the kubeconfig, by which people know the cluster. */
+  /** The name of the kubeconfig context, which the page shows so that users recognise the cluster. */
   readonly context: string;
-  /** By the API server's clock, in Unix milliseconds. */
+  /** The current time by the API server's clock, in Unix milliseconds. */
   readonly nowMs: number;
-  /** Set while the connection to the cluster is lost. The locks are then shown as they were last seen. */
+  /** Set while the connection to the cluster is lost. The page then shows the locks as they were last seen. */
   readonly isOutdated?: boolean;
   readonly locks: readonly LockShownInUi[];
   readonly protection: ProtectionStatusShownInUi;
-  /** The times for which rejections are known. */
+  /** The periods that lockwarden's logs cover, and for which the page therefore knows all rejections. */
   readonly seen: readonly TimePeriod[];
-  /** Sentences about facts that cannot be read. */
+  /** Warnings for the user about data that could not be read from the cluster or the logs. */
   readonly caveats: readonly string[];
 }
 
 /**
- * LIMIT: the page is at most a second old, which feels immediate. Building it may use a tenth of the CPU time, since 10,000 locks take half
- * a second.
+ * LIMIT: the page's data is cached for a second, which feels immediate. It is cached for longer if building it would take more than a tenth
+ * of the time; 10,000 locks take half a second.
  */
 const contentMs = 1_000;
 const contentPart = 0.1;
-/** LIMIT: the longest time window of the page. */
+/** LIMIT: the page's longest time window is one day, so logs are read only that far back. */
 export const historyWindowMs = 86_400_000;
-/** LIMIT: a day of changes in a busy cluster. Older ones are in the log. */
+/**
+ * LIMIT: at most this many changes of holder from the watch are kept, which is a day's worth in a busy cluster. Older changes are in
+ * lockwarden's log.
+ */
 const changesMax = 10_000;
-/** LIMIT: the retry interval for logs. lockwarden may be installed, or a permission granted, while the page is open. */
+/**
+ * LIMIT: how long to wait before trying again to read logs after a permanent error. lockwarden may be installed, or a permission granted,
+ * while the page is open.
+ */
 const logRetryMs = 15_000;
-/** LIMIT: each attempt asks for a day of logs, so an API server in trouble gets few. */
+/**
+ * LIMIT: the back-off after a transient error in reading logs. Each attempt asks for a whole day of logs, so an overloaded API server
+ * should get few attempts.
+ */
 const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
 
-/** LIMIT: the state of protection takes a dozen small requests. A suspension takes effect within the same time. */
+/**
+ * LIMIT: how often the page reads lockwarden's health again, which takes a dozen small requests. A suspension of lockwarden takes effect
+ * within the same time.
+ */
 const objectsEveryMs = 3_000;
 
 export class LiveUiDataSource {
@@ -113,7 +128,10 @@ export class LiveUiDataSource {
   #content: Promise<UiPageContent> | null = null;
   #contentUntil = Infinity;
 
-  /** @throws KubeError if no kind of lock can be listed */
+  /**
+   * Reads the cluster once, and starts watching its locks and following lockwarden's logs. @throws KubeError if no kind of lock can be
+   * listed
+   */
   static async start(options: LogSourceOptions, io: LogReaderIo): Promise<LiveUiDataSource> {
     const { namespace = null, lockwardenNamespace: ownNamespace } = options;
     const config = kubeconfigOf(options);
@@ -145,17 +163,17 @@ export class LiveUiDataSource {
     this.#store = read.loader.locks;
     this.#io = io;
     this.#cluster = new WatchedCluster(scope, read, { objectsEveryMs, wrote: (seen) => this.#onWrite(seen) });
-    // Each file is retried by itself, so that one that fails does not open the others again.
+    // Follow each log file separately, so that retrying a file that fails does not open the other files again.
     for (const file of new Set(options.files)) void this.#followLogs({ ...options, files: [file] });
     if (options.files.length === 0) void this.#followLogs(options);
   }
 
-  /** Rejects when no locks can be watched any more. */
+  /** A promise that rejects when the watches of all kinds of lock have failed for good. */
   get watching(): Promise<unknown> {
     return this.#cluster.failed;
   }
 
-  /** The present content of the page. Callers share a read that hangs, so that requests do not pile up. */
+  /** Returns the current data for the page. Concurrent callers share one read, so that requests do not pile up if the API server hangs. */
   content(): Promise<UiPageContent> {
     if (this.#content === null || this.#io.clock.monotonicMs() >= this.#contentUntil) {
       this.#contentUntil = Infinity;
@@ -233,7 +251,10 @@ export class LiveUiDataSource {
     return this.#serverMs(seenAt) - renewedAgoMs.min + leaseDurationMs;
   }
 
-  /** Records changes of holder from the watch. Logs also name the writer, but omit excluded locks and not every user may read them. */
+  /**
+   * Applies a watched write to the lock store, and records any change of holder. lockwarden's logs have those changes too, with the writer,
+   * but they omit excluded locks, and not every user may read them.
+   */
   #onWrite(seen: ObservedLockWrite): void {
     const { kind, namespace, name } = seen.lock;
     const { holder } = this.#currentHolder(seen.lock);
@@ -288,7 +309,8 @@ export function protectionStatusForUi(
   { own }: ClusterSnapshot,
   { verdict, lockedOut, causes }: ClusterAssessment,
 ): ProtectionStatusShownInUi {
-  // The notes of the page name all missing permissions.
+  // If RBAC denials make the protection unknown, show only a short sentence, because the page's warnings already list all missing
+  // permissions.
   const isDenied = verdict.answer === 'not known' && own.doubt?.kind === 'Denied';
   const notable = worstNonTheftProblem(causes);
   return {
@@ -299,7 +321,9 @@ export function protectionStatusForUi(
   };
 }
 
-/** If both the watch and a log have the same change of holder, keeps only the logged one. */
+/**
+ * Removes the changes of holder that the watch has shown if lockwarden's log has the same change, because the log also names the writer.
+ */
 function withoutDuplicateChanges(entries: readonly LockLogEntry[]): readonly LockLogEntry[] {
   const logged = withoutFailedLockCreations(entries).filter(({ record }) => record.reviewUid !== '');
   return entries.filter(

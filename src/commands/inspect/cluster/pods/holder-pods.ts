@@ -1,4 +1,7 @@
-/** Reads as many pods as `PodIndex` needs to find the pods of some holders. Every command finds them through this class. */
+/**
+ * Lists and reads as few pods as are needed to find the pods that hold some locks. Every command finds the pods of holders through this
+ * file.
+ */
 import type { KubeClient } from '../../../../api-server/client.ts';
 import { KubeError } from '../../../../api-server/errors.ts';
 import type { Pod } from '../../../../api-server/objects.ts';
@@ -24,38 +27,50 @@ import { PodIndex } from './pod-index.ts';
 import { WorkloadPodStore } from './workloads.ts';
 
 /**
- * Excludes finished pods. Their objects remain, but they hold no locks.
- * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
+ * A field selector that excludes finished pods. Their objects remain, but they hold no locks.
+ * SOURCE: the phases of a pod: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
  */
 const unfinished = 'status.phase!=Succeeded,status.phase!=Failed';
 const runningPods = { ...allPods, metadataOnly: true, fieldSelector: unfinished };
 
-/** LIMIT: a workload with more pods is usually a DaemonSet. It is cheaper to list the pods of one node then. */
+/**
+ * LIMIT: to find a holder that is named after its node, at most this many pods of a workload are read one by one. A workload with more is
+ * usually a DaemonSet, and it is cheaper to list the pods of that node.
+ */
 const replicasMax = 10;
-/** LIMIT: small requests, one after the other. Further holders are shown by their identities. */
+/**
+ * LIMIT: at most this many requests, sent one after the other, are spent on finding the pods of holders that are named after nodes. Further
+ * holders are shown by their identity only.
+ */
 const requestsMax = 200;
-/** LIMIT: two names for each node of the largest cluster. */
+/**
+ * LIMIT: how many queries for the pods of a node are remembered. This allows two guessed names for each node of the largest supported
+ * cluster.
+ */
 const askedMax = 10_000;
 
 interface PodList {
   readonly index: PodIndex;
   readonly workloads: WorkloadPodStore;
-  /** The collection that the pods were listed from. */
+  /** The API resource and namespace that the pods were listed from, so that a watch can follow the same list. */
   readonly resource: WatchedResource<Pod> & ResourceCollection<Pod>;
-  /** Each node with the last pod of the workload that was looked for, so that a watch asks again only after a change. */
+  /**
+   * The nodes whose pods were already listed, each with the uid of the last pod of the workload in question. A watching command thus lists
+   * a node's pods again only after that workload has changed.
+   */
   readonly askedNodes: Map<string, true>;
 }
 
 const noPods = new PodIndex([]);
 
 export class HolderPodLoader {
-  /** Null if pods could not be listed. */
+  /** The list of running pods among which holders are looked up. Null if pods could not be listed. */
   listed: PodList | null = null;
-  /** Set once a watch keeps `listed` up to date. */
+  /** Whether a watch keeps the list of pods up to date. */
   isWatched = false;
-  /** The error of a list, if it leaves the state of a holder's pod unknown. */
+  /** The error from listing pods, if it leaves unknown whether the pod of some holder still runs; otherwise null. */
   error: KubeError | null = null;
-  /** Each list that was tried, or its error. */
+  /** The result or error of each list of pods so far, by namespace (null: all namespaces), so that no list is repeated. */
   readonly #tried = new Map<string | null, PodList | KubeError>();
 
   get index(): PodIndex {
@@ -66,7 +81,10 @@ export class HolderPodLoader {
     return this.listed?.workloads ?? null;
   }
 
-  /** Lists the pods of the scope, and those of all namespaces if a holder is not among them. It repeats no list. */
+  /**
+   * Lists the pods of the command's namespace, and then those of all namespaces if the pod of some holder was not found. No list is
+   * requested twice.
+   */
   async find(scope: ClientAndNamespaces, holders: readonly HolderPodClues[]): Promise<void> {
     const own = await this.#list(scope.client, scope.namespace);
     if (own instanceof KubeError) {
@@ -81,13 +99,17 @@ export class HolderPodLoader {
     const all = await this.#list(scope.client, null);
     if (!(all instanceof KubeError)) await this.readNodes(scope, holders, all);
     const { index } = all instanceof KubeError ? own : all;
-    // A holder may be no pod at all. That is no reason to report missing data, or to watch all pods.
+    // The missing holders may not be pods at all. In that case, neither warn about a failed list nor switch to watching the pods of all
+    // namespaces.
     if (missing.every((each) => index.resolve(each) === null && own.index.resolve(each) === null)) return;
     if (all instanceof KubeError) this.error = all;
     else this.listed = all;
   }
 
-  /** Reads the specs of the pods that may stand behind the names of nodes, because a list has only their metadata. */
+  /**
+   * For holders whose identity may be a node's name, reads the specs of the possible pods to learn their nodes. The list of pods has only
+   * metadata.
+   */
   async readNodes(
     { client }: ClientAndNamespaces,
     holders: readonly HolderPodClues[],
@@ -96,7 +118,7 @@ export class HolderPodLoader {
     if (list !== null) await nullOnKubeError(this.#readNodes(client, holders, list));
   }
 
-  /** Resolves the present and earlier holders of `locks` for a diagnosis. */
+  /** Returns a function that finds the pod of a lock's present or earlier holder, for use in a diagnosis. */
   finder(locks: LockHistoryStore, now: Interval | null): HolderPodFinder {
     return (lock, identity, heldMs) =>
       this.index.resolve(holderNamedInLogOrEvent(locks, { lock, identity, heldMs }, now));
@@ -150,7 +172,7 @@ async function listPods(client: KubeClient, namespace: string | null): Promise<P
   return { index, workloads, resource, askedNodes: new Map() };
 }
 
-/** The holder that a log or an Event names. Its lock may be gone. */
+/** Collects the clues for finding the pod of a holder that a log line or an Event mentions. The lock may have been deleted since. */
 export function holderNamedInLogOrEvent(
   locks: LockHistoryStore,
   named: { readonly lock: string; readonly identity: string; readonly heldMs: number },
@@ -165,7 +187,7 @@ export function holderNamedInLogOrEvent(
   );
 }
 
-/** The possible names of a node in an identity of the form `NODE`, `NODE_SUFFIX` or `NODE-SUFFIX`. */
+/** The possible node names in a holder identity of the form `NODE`, `NODE_SUFFIX` or `NODE-SUFFIX`. */
 function nodeNamesIn(identity: string): readonly string[] {
   const [host = ''] = /^[-.a-z0-9]{1,253}/.exec(identity) ?? [];
   return [host, host.slice(0, Math.max(0, host.lastIndexOf('-')))].filter((each) => each !== '');

@@ -1,4 +1,7 @@
-/** The knowledge about a holder from which its pod is found. Pure. */
+/**
+ * Collects the clues from which the pod of a lock's holder can be found: its identity, its field managers, and the pod that lockwarden saw
+ * acquire the lock. Pure.
+ */
 import { expiryOf } from '../../../../core/expiry.ts';
 import type { PodRef } from '../../../../core/facts.ts';
 import { isIdentityOfOnePod } from '../../../../core/identity.ts';
@@ -13,12 +16,15 @@ import type { LockHistoryStore } from '../../../history/lock-store.ts';
 export interface HolderPodClues {
   readonly lock: LockRef;
   readonly identity: string;
-  /** The field managers that renew the lock. They are usually named after the program. */
+  /** The names of the field managers that own the lock's renew time in managedFields. They are usually named after the holder's program. */
   readonly managers: readonly string[];
-  /** A time at which the identity held the lock. A pod that was created later on the same node cannot be the holder. */
+  /** A time at which this holder had the lock. If the identity names a node, a pod that was created there later cannot be the holder. */
   readonly heldMs: number | null;
   readonly isLive: boolean;
-  /** The pod that lockwarden's replicas have seen take the lock, or have found for this identity. */
+  /**
+   * The pod that lockwarden's replicas have recorded for this holder, because they saw it acquire the lock or matched it to the identity.
+   * Null if they have recorded none.
+   */
   readonly judged: {
     readonly pod: PodRef;
     readonly state: LockState;
@@ -26,13 +32,13 @@ export interface HolderPodClues {
   } | null;
 }
 
-/** A lock as a command has read it. */
+/** A lock's name, with everything that the command has read about the lock. */
 export interface LockRefWithMemory {
   readonly lock: LockRef;
   readonly memory: LockMemory;
 }
 
-/** The present holder of a lock; null if the lock is free. */
+/** The clues for finding the pod of a lock's present holder; null if the lock is free. */
 export function currentHolderOfLock(
   { lock, memory }: LockRefWithMemory,
   now: Interval | null,
@@ -52,7 +58,10 @@ export function currentHolderOfLock(
   };
 }
 
-/** The holder that had `identity` at `heldMs`. It may be the present one. */
+/**
+ * The clues for finding the pod that held a lock under `identity` at the time `heldMs`. That pod may be the present holder or an earlier
+ * one.
+ */
 export function holderOfLockAtTime(
   read: LockRefWithMemory,
   identity: string,
@@ -70,7 +79,8 @@ export function holderOfLockAtTime(
       judged: null,
     };
   const { judged } = present;
-  // Another pod may have had an earlier term under the name of the same node.
+  // An identity that names a node may have belonged to another pod earlier, so the present holder's pod counts only from the time when it
+  // acquired the lock.
   const isSamePod =
     judged !== null &&
     (isIdentityOfOnePod(identity, judged.pod) ||
@@ -78,7 +88,10 @@ export function holderOfLockAtTime(
   return { ...present, heldMs, judged: isSamePod ? judged : null };
 }
 
-/** The present holders, without those of heartbeats, which are nodes and API servers. */
+/**
+ * The present holders of all locks. Leases that are only liveness signals are skipped, because their holders are nodes and API servers, not
+ * pods.
+ */
 export function currentHoldersOfLocks(
   locks: LockHistoryStore,
   now: Interval | null,

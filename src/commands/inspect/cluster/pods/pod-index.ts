@@ -1,4 +1,4 @@
-/** Finds the pod that holds a lock, and whether it still runs. `resolve` gives that answer to every command. */
+/** Finds the pod that holds a lock, and whether that pod still runs. All commands get this answer from `PodIndex.resolve`. */
 import type { Pod } from '../../../../api-server/objects.ts';
 import { possiblePodNamesInIdentity, staticPodName } from '../../../../core/holder-pod.ts';
 import type { PodRef } from '../../../../core/facts.ts';
@@ -20,43 +20,51 @@ import { toIndexedPod, PodsByWorkloadName, type IndexedPod } from './pod-program
 export interface HolderPod {
   readonly namespace: string;
   readonly name: string;
-  /** The evidence: lockwarden saw the pod's token when it took the lock (`judged`), or the holder's identity names the pod or its node. */
+  /**
+   * How the holder's pod was identified. `judged`: lockwarden saw the pod's ServiceAccount token when the pod acquired the lock.
+   * `identity`: the holder's identity names the pod or its node.
+   */
   readonly told: 'judged' | 'identity';
-  /** `unknown`: pods of that namespace could not be listed, or another pod may hold the lock by now. */
+  /**
+   * Whether the holder's pod still runs. `unknown`: the pods of its namespace could not be listed, or another pod may hold the lock by now.
+   */
   readonly state: 'runs' | 'gone' | 'unknown';
 }
 
 /**
- * Whether a pod was found only by its name, in another namespace than the lock's. Teams give their pods the same names, so it may have
- * nothing to do with the lock.
+ * Whether a holder's pod was found only by its name, in a namespace other than the lock's. Different teams give their pods the same names,
+ * so such a pod may have nothing to do with the lock.
  */
 export function isPodGuessedAcrossNamespaces({ told, namespace }: HolderPod, lockNamespace: string): boolean {
   return told === 'identity' && namespace !== lockNamespace;
 }
 
-/** LIMIT: the longest host name. SOURCE: https://github.com/kubernetes/kubernetes/blob/master/pkg/kubelet/kubelet_pods.go (truncatePodHostnameIfNeeded) */
+/**
+ * LIMIT: the kubelet cuts a pod's host name to this length, so a holder's identity may have only this much of the pod's name.
+ * SOURCE: https://github.com/kubernetes/kubernetes/blob/master/pkg/kubelet/kubelet_pods.go (truncatePodHostnameIfNeeded)
+ */
 const hostNameMax = 63;
 
-/** LIMIT: a pod that ended before the last ten thousand no longer holds a lock. */
+/** LIMIT: only this many ended pods are remembered. A pod that ended before the last ten thousand is not named in a lock any more. */
 const endedMax = 10_000;
 
-/** `object` is the Pod, or only its metadata. */
+/** A pod to add to the index. `object` is the whole Pod, or only its metadata. */
 type ListedPod = PodRef & { readonly object?: Pod };
 
 export class PodIndex {
-  /** The namespaces whose pods were listed; null: all. */
+  /** The namespaces whose pods were listed into this index; null means all namespaces. */
   readonly namespaces: readonly string[] | null;
-  /** Running pods, by name and by host name. */
+  /** The running pods, keyed both by pod name and by host name, which the kubelet may have shortened. */
   readonly #running = new Map<string, readonly IndexedPod[]>();
   readonly #programs = new PodsByWorkloadName();
-  /** Pods that were seen to end, by namespace and name. */
+  /** The pods that were seen to be deleted or to finish, keyed by `NAMESPACE/NAME`. */
   readonly #ended = new Map<string, true>();
 
   constructor(namespaces: readonly string[] | null) {
     this.namespaces = namespaces;
   }
 
-  /** Replaces all running pods. */
+  /** Replaces the index's running pods with the result of a new list. */
   reset(pods: readonly PodRef[]): void {
     const kept = new Set(pods.map(({ namespace, name }) => `${namespace}/${name}`));
     for (const { namespace, name } of [...this.#running.values()].flat())
@@ -64,14 +72,14 @@ export class PodIndex {
     for (const pod of pods) this.put(pod);
   }
 
-  /** Adds a running pod. Only a few of its fields are kept, which never change while it exists. */
+  /** Adds a running pod to the index, which keeps only a few fields that never change during the pod's life. */
   put(pod: ListedPod): void {
     const { namespace, name, uid, object } = pod;
     this.#ended.delete(`${namespace}/${name}`);
     if (this.#get(namespace, name)?.uid !== uid) this.#replace(namespace, name, [toIndexedPod(pod, object)]);
   }
 
-  /** Adds the spec of a pod that is known to run. */
+  /** Adds details from a pod's spec, such as its node, to a pod that is already in the index. */
   complete(pod: ListedPod): void {
     const { namespace, name, uid, object } = pod;
     if (this.#get(namespace, name)?.uid === uid) this.#replace(namespace, name, [toIndexedPod(pod, object)]);
@@ -82,14 +90,18 @@ export class PodIndex {
     this.#replace(namespace, name, []);
   }
 
-  /** The pod of a holder: by the token that took the lock, else by its name in the identity, else by its node. Null if there is no sign of one. */
+  /**
+   * Finds the pod of a lock's holder: by the ServiceAccount token that acquired the lock, else by a pod name in the identity, else by a
+   * node name in the identity. Null if nothing points to a pod.
+   */
   resolve(holder: HolderPodClues): HolderPod | null {
     const { lock, identity, judged, isLive } = holder;
     const taker = judged && this.byToken(judged.pod, judged.state, judged.isWrittenSince);
     if (judged !== null && isIdentityOfOnePod(identity, judged.pod)) return taker;
     const ofControlPlane = this.#get(lock.namespace, staticPodName(lock, identity) ?? '');
     const named = running(ofControlPlane) ?? this.byIdentity(identity, lock.namespace, isLive);
-    // An operator may take a lock in the name of another pod.
+    // A running pod that the identity names wins over the pod whose token acquired the lock, because an operator may acquire a lock on
+    // behalf of another pod.
     if (named?.state === 'runs' && (taker === null || named.namespace === lock.namespace)) return named;
     if (taker !== null && taker.state !== 'unknown') return taker;
     return (
@@ -99,13 +111,13 @@ export class PodIndex {
     );
   }
 
-  /** The pods whose specs `resolve` needs for a holder. */
+  /** The pods whose specs must still be read to learn their nodes, because the holder's identity may name one of those nodes. */
   withUnreadNode(holder: HolderPodClues): readonly PodRef[] {
     if (this.resolve(holder)?.state === 'runs' || this.#replicasOf(holder.identity).length > 0) return [];
     return this.#ofProgram(holder).filter(({ node }) => node === null);
   }
 
-  /** Whether `resolve` could give a pod of `namespace`, once all namespaces are listed. */
+  /** Whether the pod of a holder could turn out to be in `namespace`, once the pods of all namespaces are listed. */
   mayBeIn(namespace: string, holder: HolderPodClues): boolean {
     const { identity, judged } = holder;
     if (judged !== null) return judged.pod.namespace === namespace;
@@ -116,8 +128,8 @@ export class PodIndex {
   }
 
   /**
-   * The state of the pod that lockwarden saw take a lock. lockwarden does not see who renews, so the end of that pod means nothing if
-   * another one may go on under the same identity: the next pod of a StatefulSet, or any pod if the identity is shared.
+   * Says whether the pod that lockwarden saw acquire a lock still runs. lockwarden does not see who renews, so that pod's end proves
+   * nothing if another pod may continue under the same identity: the next pod of a StatefulSet, or any pod if the identity is shared.
    */
   byToken(pod: PodRef, lock: LockState, isWrittenSince: boolean): HolderPod {
     const { namespace, name, uid } = pod;
@@ -132,13 +144,16 @@ export class PodIndex {
     return { namespace, name, told: 'judged', state: isKnown ? (runs ? 'runs' : 'gone') : 'unknown' };
   }
 
-  /** Finds the pod that an identity names. Prefers the lock's `namespace`, and accepts a single match elsewhere. */
+  /**
+   * Finds the pod that a holder's identity names. Prefers the lock's `namespace`, and accepts a pod elsewhere only if it is the only match.
+   */
   byIdentity(identity: string, namespace: string, isLive = true): HolderPod | null {
-    // A pod's own name may have dots, at which an identity is split.
+    // Also try the whole identity as a pod name: the guesses split it at dots, but a pod's name may contain dots.
     const guesses = possiblePodNamesInIdentity(identity);
     const names = [...new Set([identity, ...guesses])];
     const ended = names.find((name) => this.#ended.has(`${namespace}/${name}`));
-    // Tenants run StatefulSets of the same name, so another tenant's pod must not be taken for a holder that has died.
+    // Tenants run StatefulSets of the same name. If the holder's pod may have died, a pod of that name in another namespace must not be
+    // mistaken for it.
     const isSurelyElsewhere =
       this.#isListed(namespace) && ended === undefined && (isLive || namespace === addOnNamespace);
     for (const name of names) {
@@ -154,7 +169,10 @@ export class PodIndex {
     return name === undefined || home === null ? null : { namespace: home, name, told: 'identity', state };
   }
 
-  /** The namespace of a Deployment's pod that is not listed. Null if there is a reason to doubt that it is the lock's, and no better one. */
+  /**
+   * Guesses the namespace of a Deployment's pod that is gone, from the Deployment's running pods. Null if they suggest that it was not the
+   * lock's namespace, and point to no reliable alternative.
+   */
   #homeOf(identity: string, ofLock: string): string | null {
     const homes = [...new Set(this.#replicasOf(identity).map(({ namespace }) => namespace))];
     if (homes.includes(ofLock)) return ofLock;
@@ -162,7 +180,7 @@ export class PodIndex {
     return homes.length === 1 ? (homes[0] ?? null) : null;
   }
 
-  /** The running pods of the Deployment whose pod an identity names. */
+  /** The running pods that belong to the same Deployment as the pod in a holder's identity. */
   #replicasOf(identity: string): readonly IndexedPod[] {
     return this.#programs.of(
       workloadOf(possiblePodNamesInIdentity(identity).find(isOfDeployment) ?? '')?.name ?? '',
@@ -181,12 +199,15 @@ export class PodIndex {
         identityContainsNodeName(identity, node ?? '') &&
         (createdMs ?? 0) <= (heldMs ?? Infinity) + serverTimestampResolutionMs,
     );
-    // `worker-2` also contains the name of the node `worker`.
+    // Prefer the longest matching node name, because the identity `worker-2` also contains the name of the node `worker`.
     const byLength = Map.groupBy(onNode, ({ node }) => node?.length ?? 0);
     return running(nearest(byLength.get(Math.max(...byLength.keys())) ?? [], lock.namespace));
   }
 
-  /** Whether an identity may name a node although it looks like a pod's name. Cluster API names nodes as a Deployment names its pods. */
+  /**
+   * Whether a holder's identity may name a node although it looks like a pod's name. Cluster API names nodes the way a Deployment names its
+   * pods.
+   */
   #isNamedLikeNodes(holder: HolderPodClues): boolean {
     return this.#ofProgram(holder).some(({ node }) =>
       identityContainsPodName(holder.identity, workloadOf(node ?? '')?.name ?? ''),
@@ -195,7 +216,8 @@ export class PodIndex {
 
   #ofProgram({ lock, managers }: HolderPodClues): readonly IndexedPod[] {
     if (isNodeOrApiServerLease(lock)) return [];
-    // A lock may be named after the Service or volume that it is about, so the writer's name comes first.
+    // Match workloads against the lock's field managers first, and against the lock's name only then: a lock may be named after a Service
+    // or volume instead of its program.
     const ofWriter = this.#programs.namedLike(managers);
     return ofWriter.length > 0 ? ofWriter : this.#programs.namedLike([lock.name]);
   }
@@ -225,7 +247,7 @@ export class PodIndex {
   }
 }
 
-/** The only pod in `namespace`, or else the only one at all. */
+/** Picks the only one of `pods` that is in `namespace`, or else the only pod of the list. Undefined if the choice is ambiguous. */
 function nearest(pods: readonly IndexedPod[], namespace: string): IndexedPod | undefined {
   const near = pods.filter((pod) => pod.namespace === namespace);
   return [near, pods].find(({ length }) => length === 1)?.[0];
@@ -241,7 +263,10 @@ function isOfDeployment(name: string): boolean {
   return deploymentPodName.test(name) || workloadOf(name)?.kind === 'Deployment';
 }
 
-/** The alphabet of generated names. SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/rand/rand.go */
+/**
+ * The characters that Kubernetes uses in generated name suffixes. SOURCE:
+ * https://github.com/kubernetes/apimachinery/blob/master/pkg/util/rand/rand.go
+ */
 const alphabet = '[bcdfghjklmnpqrstvwxz2456789]';
-/** The name of a Deployment's pod: `NAME-HASH-SUFFIX`. */
+/** Matches the name of a Deployment's pod: `NAME-HASH-SUFFIX`. */
 const deploymentPodName = new RegExp(`^[a-z0-9][-.a-z0-9]*-${alphabet}{6,10}-${alphabet}{5}$`);

@@ -5,15 +5,18 @@ import type { PodRef } from '../../../../core/facts.ts';
 import { workloadOf } from '../../../../core/pod-names.ts';
 
 export interface IndexedPod extends PodRef {
-  /** The pod's name without the part in which replicas differ. */
+  /** The pod's name without the suffix in which the pods of one workload differ. Usually this is the name of the workload. */
   readonly program: string;
-  /** Null if the age of the object says nothing about the process, as with a static pod. */
+  /** When the pod was created. Null for a static pod, because the age of its mirror Pod says nothing about the process. */
   readonly createdMs: number | null;
-  /** The name of the pod's node if its processes can know it, else empty. Null if the pod's spec has not been read. */
+  /**
+   * The name of the pod's node if the pod's processes can know it, by hostNetwork or the downward API; otherwise the empty string. Null if
+   * the pod's spec has not been read.
+   */
   readonly node: string | null;
 }
 
-/** `object` is the Pod, or only its metadata. */
+/** Extracts the few fields of a pod that are needed to match it to a lock's holder. `object` is the whole Pod, or only its metadata. */
 export function toIndexedPod({ namespace, name, uid }: PodRef, object: Pod = {}): IndexedPod {
   const owner = object.metadata?.ownerReferences?.find(({ kind }) => kind === 'Node');
   const suffix = `-${owner?.name ?? ''}`;
@@ -36,15 +39,15 @@ function knownNodeOf({ spec }: Pod): string | null {
   return isTold || spec.hostNetwork === true ? spec.nodeName : '';
 }
 
-/** The words that do not link a lock to a program, because unrelated programs share them. */
+/** Words that are ignored when a lock's name is matched to the names of workloads, because unrelated programs share them. */
 const commonWords = new Set(
   'agent app controller election k8s kube leader lease lock main manager node operator server'.split(' '),
 );
 
 export class PodsByWorkloadName {
-  /** The pods by program, and then by namespace and name. */
+  /** The pods, keyed by the name of their workload, and then by `NAMESPACE/NAME`. */
   readonly #pods = new Map<string, Map<string, IndexedPod>>();
-  /** The programs with a word in their names, so that a lock is not compared with all of them. */
+  /** For each word, the workloads whose names contain it. With this index, a lock's name need not be compared with every workload. */
   readonly #byWord = new Map<string, Set<string>>();
 
   put(pod: IndexedPod): void {
@@ -71,7 +74,7 @@ export class PodsByWorkloadName {
     return [...(this.#pods.get(program)?.values() ?? [])];
   }
 
-  /** The pods of the programs whose names fit one of `names` best. */
+  /** The pods of the workloads whose names best match one of `names`, which are the names of a lock or of its field managers. */
   namedLike(names: readonly string[]): readonly IndexedPod[] {
     const programs = new Set(
       names.flatMap(tellingWords).flatMap((word) => [...(this.#byWord.get(word) ?? [])]),
@@ -82,11 +85,14 @@ export class PodsByWorkloadName {
   }
 }
 
-/** The length of the shorter name if the other one contains it, else 0. */
+/**
+ * Scores how well a workload's name matches the name of a lock or field manager: the length of the shorter name if the longer one contains
+ * it, else 0.
+ */
 function fitOf(program: string, name: string): number {
   const [ofProgram, ofName] = [`-${wordsOf(program).join('-')}-`, `-${wordsOf(name).join('-')}-`];
   if (ofProgram.includes(ofName)) return tellingWords(name).length > 0 ? ofName.length : 0;
-  // A lock named `NAME-operator` does not belong to the program `NAME`.
+  // A lock named `NAME-operator` belongs to the operator, so it must not match the workload `NAME` that the operator manages.
   return ofName.includes(ofProgram) && !ofName.includes(`${ofProgram}operator-`) ? ofProgram.length : 0;
 }
 

@@ -1,4 +1,7 @@
-/** Finds out what has become of the workloads whose locks have no leader, so that an abandoned lock is not taken for an outage. */
+/**
+ * Finds out whether the workloads of leaderless locks were deleted, scaled to zero or moved to another lock, so that an abandoned lock is
+ * not mistaken for an outage.
+ */
 import type { KubeClient } from '../../../../api-server/client.ts';
 import { nullOnErrorKind } from '../../../../api-server/errors.ts';
 import { listWithoutPaging } from '../../../../api-server/list.ts';
@@ -17,10 +20,15 @@ import { currentHolderOfLock } from './holder.ts';
 
 export const abandonedLocksUnknownMessage = 'whether locks were abandoned is not known';
 
-/** LIMIT: each workload takes one small request, and all are sent at once. The locks that were lost last come first. */
+/**
+ * LIMIT: at most this many workloads are checked for having been deleted or scaled down, because each takes a request, and all are sent at
+ * once. The locks that lost their leader most recently come first.
+ */
 const workloadsMax = 30;
 
-/** The live locks, with the pods that hold them. */
+/**
+ * For each unexpired lock, evidence of which running pod holds it. A diagnosis uses this to see that a workload has moved to another lock.
+ */
 export function evidenceOfPodsHoldingLocks(loader: LockLoader): readonly DiagnosisFact[] {
   const [{ index }, now] = [loader.pods, loader.now()];
   return [...loader.locks.all()].flatMap((history) => {
@@ -31,7 +39,10 @@ export function evidenceOfPodsHoldingLocks(loader: LockLoader): readonly Diagnos
   });
 }
 
-/** The workloads of vacant locks that have no pods, and want none. One that fails to create its pods has an outage. @throws KubeError */
+/**
+ * Finds the workloads of leaderless locks that have been deleted or scaled to zero. A workload that merely fails to create its pods is not
+ * included, because that is an outage. @throws KubeError
+ */
 export async function readDeletedOrScaledDownWorkloads(
   client: KubeClient,
   losses: readonly LockLoss[],
@@ -63,9 +74,9 @@ export async function readDeletedOrScaledDownWorkloads(
 }
 
 /**
- * Whether the ReplicaSet of a pod is gone. The kind and the namespace of a workload are guessed from its pod's name, so another missing
- * object proves nothing: an operator, a Job or an Argo Rollout may have made the pod. Only a pod of a ReplicaSet names its owner exactly,
- * unless Kubernetes has cut the name.
+ * Whether the ReplicaSet that owned a pod has been deleted. A missing Deployment alone proves nothing, because the workload's kind and
+ * namespace are guessed from the pod's name, and an operator, a Job or an Argo Rollout may have made the pod. The name of a ReplicaSet's
+ * pod gives its owner exactly, unless Kubernetes has shortened it.
  *
  * @throws KubeError
  */
@@ -78,7 +89,8 @@ async function hasLostReplicaSet(
   const owner = pod.slice(0, pod.lastIndexOf('-'));
   const named = { ...replicaSets, fieldSelector: `metadata.name=${owner}` };
   const found = await listWithoutPaging(client, named).catch(nullOnErrorKind('not-found'));
-  // The same chart gives the same name in each namespace.
+  // Ignore ReplicaSets of that name in other namespaces if the pod's namespace is known: one Helm chart produces the same name in each
+  // namespace.
   return (
     found?.every(({ metadata }) => knownNamespace !== null && metadata?.namespace !== knownNamespace) === true
   );

@@ -1,4 +1,7 @@
-/** Keeps the pods of a cluster with their workloads and revisions, from which the candidates of locks are found. Pure. */
+/**
+ * Keeps a cluster's pods with their workloads and revisions, so that the other candidates for a lock can be found from its holder's pod.
+ * Pure.
+ */
 import type { Pod } from '../../../../api-server/objects.ts';
 import type { WatchedObject } from '../../../../api-server/resource.ts';
 import { arePodsOfSameWorkload } from '../../../../core/pod-names.ts';
@@ -10,9 +13,9 @@ import {
 
 type NamedPod = Pick<WatchedObject<Pod>, 'namespace' | 'name'>;
 
-/** A pod that is not being deleted, as its metadata shows it. */
+/** A pod that is not being deleted, with the workload and revision that its metadata shows. */
 export interface WorkloadPod extends PodWithWorkloadAndState, NamedPod {
-  /** The hash of the pod's template. */
+  /** The pod's revision: its label `pod-template-hash` or `controller-revision-hash`. */
   readonly revision: string;
   readonly createdMs: number;
 }
@@ -36,7 +39,7 @@ export class WorkloadPodStore {
     this.#byNamespace.get(namespace)?.delete(name);
   }
 
-  /** `pod` is `NAMESPACE/NAME`. */
+  /** Looks up a pod by `NAMESPACE/NAME`. Null if it is unknown or being deleted. */
   get(pod: string): WorkloadPod | null {
     const [namespace = '', name = ''] = pod.split('/');
     return this.#byNamespace.get(namespace)?.get(name) ?? null;
@@ -46,7 +49,7 @@ export class WorkloadPodStore {
     return [...this.#byNamespace.values()].flatMap((pods) => [...pods.values()]);
   }
 
-  /** Whether any pod is named like those of this pod's workload, in any revision. */
+  /** Whether the workload of `pod` has any pod at present, of any revision. Membership is decided by the pods' names. */
   hasReplicaOf(pod: NamedPod): boolean {
     const names = [...(this.#byNamespace.get(pod.namespace)?.keys() ?? [])];
     return names.some((name) => arePodsOfSameWorkload({ ...pod, name }, pod));
@@ -63,7 +66,7 @@ function revisionOf({ metadata }: Pod): string {
   return metadata?.labels?.['pod-template-hash'] ?? metadata?.labels?.['controller-revision-hash'] ?? '';
 }
 
-/** Whether `replica` is meant to replace `leader`. */
+/** Whether `replica` belongs to a newer revision than the leader's pod, so that a rollout means it to replace the leader. */
 export function isPodOfNewerRevision(replica: WorkloadPod, leader: WorkloadPod): boolean {
   return replica.revision !== leader.revision && replica.createdMs >= leader.createdMs;
 }

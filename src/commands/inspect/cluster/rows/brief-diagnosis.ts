@@ -1,6 +1,7 @@
 /**
- * A quick diagnosis for the commands that list locks. It reads no logs: only Events, and the pods of the locks that have no leader or have
- * a new one. Events and pods that cannot be read are left out, because those commands have another job.
+ * Finds out quickly why locks have lost their leaders, for the commands that list locks. It reads no logs, only Events and the pods of
+ * locks that have no leader or a new one. Unreadable Events and pods are skipped silently, because diagnosis is not the main job of those
+ * commands.
  */
 import type { Pod } from '../../../../api-server/objects.ts';
 import { readPodByName } from '../../../../api-server/pod-reports.ts';
@@ -30,14 +31,17 @@ import type { BestEffortClusterReader } from '../reading.ts';
 import type { EvidenceForLockFindings } from '../snapshot.ts';
 
 export interface DiagnosisWithoutLogs extends Pick<EvidenceForLockFindings, 'diagnosed' | 'abandoned'> {
-  /** The incidents, without orderly handovers, and without old locks that a program has left behind. */
+  /**
+   * The recent cases in which a lock lost its leader. Orderly handovers are omitted, and so are old locks that a removed program has left
+   * behind.
+   */
   readonly incidents: readonly LockLossIncident[];
   readonly evidence: DiagnosisEvidence;
 }
 
-/** LIMIT: as long as Events are kept. */
+/** LIMIT: by default, the diagnosis looks back for one hour, which is how long Kubernetes keeps Events. */
 const recentMs = 3_600_000;
-/** LIMIT: each pod takes two small requests, and all are sent at once. `lockwarden diagnose` reads more. */
+/** LIMIT: at most this many pods are read, because each takes two requests, and all are sent at once. `lockwarden diagnose` reads more. */
 const podsMax = 30;
 
 export async function diagnoseLocksWithoutLogs(
@@ -57,7 +61,8 @@ export async function diagnoseLocksWithoutLogs(
     addEvidenceFromLockObject(evidence, lock, last.state, nowMs);
     const [key, holder] = [describeLock(lock), currentHolderOfLock(history, now)];
     const pod = holder && holderPods.index.resolve(holder);
-    // The list lacks finished pods, so a guess is worth a request. No incident names it unless it exists.
+    // If the holder's pod is not among the running pods, guess its name from the identity and fetch it later: it may have finished. The
+    // guess is reported only if that pod exists.
     holders.set(
       key,
       pod === null ? guessPodFromHolderIdentity(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`,

@@ -1,4 +1,7 @@
-/** Finds the candidates of each lock without logs, and reads those pods that are suspect. */
+/**
+ * Finds risks to elections that show in the candidates' pods, such as a rollout that is stuck waiting for the lock. It reads no logs, and
+ * fetches only the pods that look suspect.
+ */
 import { readPodByName } from '../../../../api-server/pod-reports.ts';
 import { coreEvents } from '../../../../api-server/resources.ts';
 import { describeLock, releasedLeaseDurationMs } from '../../../../core/lock.ts';
@@ -30,12 +33,15 @@ import {
 } from './replica-findings.ts';
 import { describeRenamedLock, type LockWithLeader } from './two-locks.ts';
 
-/** LIMIT: one small request each, for pods that are already suspect. */
+/** LIMIT: at most this many pods are fetched in full, with one small request each. Only pods that already look suspect are fetched. */
 const podReadsMax = 200;
 
 const unchecked = 'stuck rollouts and idle candidates were not checked';
 
-/** The hazards of `elections`, by lock. `evidence` is that of `readBriefDiagnosis`. */
+/**
+ * Finds the risks that the candidates' pods show for each lock in `elections`, keyed by lock. `evidence` comes from
+ * `diagnoseLocksWithoutLogs`.
+ */
 export async function readCandidatePodRisks(
   reading: BestEffortClusterReader,
   loader: LockLoader,
@@ -75,11 +81,14 @@ export async function readCandidatePodRisks(
 interface WantedLock {
   readonly history: LockHistory;
   readonly candidates: readonly ElectionCandidatePod[];
-  /** The lock's present holder, or the last one if it is free. Null if that pod is not known. */
+  /** The pod of the lock's present holder, or of the last holder if the lock is free. Null if that pod is not known. */
   readonly holder: ElectionCandidatePod | null;
 }
 
-/** The terms that outlast Events: those in the shared facts, and the last one that the command has seen itself. */
+/**
+ * The acquisitions of a lock that are known even after their Events have expired: those that lockwarden's replicas have recorded, and the
+ * last one that the command has seen in the lock itself.
+ */
 function knownTerms(history: LockHistory, loader: LockLoader): readonly LockAcquisition[] {
   const { lock, memory, last, lastHeld } = history;
   const termOf = (
@@ -114,21 +123,28 @@ function lastHolderOf(
   return (found && candidates.find(({ pod }) => pod === `${found.namespace}/${found.name}`)) ?? null;
 }
 
-/** Whether the holder has renewed the lock. The holder of a mutex or a timer writes it only once. */
+/**
+ * Whether the holder has renewed the lock since acquiring it, as in a leader election. A program that uses the lock as a mutex or a timer
+ * writes it only once.
+ */
 function isRenewed({ record }: LockHistory): boolean {
   return (
     (record?.renewTime?.at ?? 0) - (record?.acquireTime?.at ?? Infinity) >= kubernetesTimestampResolutionMs
   );
 }
 
-/** Since when a lock has had no leader. Null unless it is an election, and has been vacant for longer than a candidate needs. */
+/**
+ * Says since when a lock has had no leader. Null unless the lock is used for an election, and has been free or expired for longer than a
+ * candidate needs to take it.
+ */
 function vacancyOf(history: LockHistory, loader: LockLoader) {
   const { last, record, lastHeld } = history;
   const sinceMs = last && serverTimeOfLastRenewal(last.state);
   const isReleased = record?.holder == null;
   const isElection = isReleased ? record?.leaseDurationMs === releasedLeaseDurationMs : isRenewed(history);
   const leaseMs = lastHeld?.record.leaseDurationMs ?? usualLeaseMs;
-  // A new candidate waits for the whole lease of a holder that has not released the lock.
+  // Unless the holder has released the lock, allow a whole lease duration, because a newly started candidate waits that long before it
+  // takes over.
   const waitMs = isReleased ? allowedLeaderlessTimeMs(leaseMs) : leaseMs + allowedLeaderlessTimeMs(0);
   if (sinceMs === null || !isElection || loader.now().min - sinceMs < waitMs) return null;
   return currentHolderOfLock(history, loader.now())?.isLive === true
@@ -140,7 +156,7 @@ class CandidateReader {
   readonly #reading: BestEffortClusterReader;
   readonly #loader: LockLoader;
   readonly #workloads: WorkloadPodStore;
-  /** The locks that each workload holds. */
+  /** The locks that the pods of each workload hold at present, keyed by workload. */
   readonly #led: ReadonlyMap<string, readonly LockWithLeader[]>;
   readonly #pods = new Map<string, WorkloadPodWithObject | null>();
 
@@ -159,7 +175,7 @@ class CandidateReader {
     );
   }
 
-  /** @throws KubeError */
+  /** Finds the risks to one lock's election in the pods of its holder's workload. @throws KubeError */
   async read({ history, candidates, holder }: WantedLock): Promise<ElectionRiskMessages> {
     if (holder === null) return {};
     const replicas = candidates.flatMap(({ pod, workload, state }) =>
@@ -244,7 +260,10 @@ class CandidateReader {
   }
 }
 
-/** Teams give their pods the same names, so a finding is uncertain if only a name has led to a pod in another namespace. */
+/**
+ * Marks the messages about a lock as guesses, for a holder whose pod was found only by its name in another namespace. Different teams give
+ * their pods the same names.
+ */
 function markedAsGuess(hazards: ElectionRiskMessages, namespace: string): ElectionRiskMessages {
   const marked = Object.entries(hazards).map(([code, message]) => [
     code,

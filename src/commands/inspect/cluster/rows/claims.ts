@@ -1,5 +1,6 @@
 /**
- * What commands claim about one lock, which need not exist: whether a theft is rejected, and the outlook if its holder dies. Pure.
+ * Works out what commands say about one lock, which need not exist: whether a theft would be rejected, and how failover would go if its
+ * holder died. Pure.
  *
  * INVARIANT: an answer is null if it depends on something that could not be read.
  */
@@ -36,12 +37,15 @@ export function theftSimulationInputsFor(
   };
 }
 
-/** Whether it is known what checks the writes to locks (the webhook, the stand-in or nothing), and by which settings. */
+/**
+ * Whether the command has read enough to know which component checks writes to locks (the webhook, the stand-in or none), and with which
+ * settings.
+ */
 export function isEnforcementStateKnown({
   own: { state, doubt, installation, standIn },
 }: ClusterSnapshot): boolean {
   if (state === 'NotInstalled' && standIn === 'Off' && installation.webhook === 'absent') return true;
-  // A wrong namespace hides the heartbeat and the suspension.
+  // If the command looked in the wrong namespace for lockwarden, it has seen neither the heartbeat Lease nor a possible suspension.
   if (doubt !== null || state === 'Elsewhere') return false;
   return installation.webhook === 'called' || installation.isSuspended || standIn !== 'Unknown';
 }
@@ -50,7 +54,7 @@ export function lockProtectionInSnapshot(snapshot: ClusterSnapshot, lock: LockRe
   const { leaseless, policies, hasFacts } = snapshot.context;
   const target = theftSimulationInputsFor(snapshot, lock);
   const isLeaseless = leaseless.has(describeLock(lock));
-  // The API server does not send such an object to lockwarden, whatever the policies say.
+  // The API server does not call the webhook for a ConfigMap or Endpoints object without a leader annotation, whatever the policies say.
   if (
     target.memory.stored?.state.reading.kind === 'none' ||
     (isLeaseless && hasRecordInAnnotation(lock.kind))
@@ -76,7 +80,7 @@ export function policyReleasesDeadHolderLock(effective: EffectivePolicy | null):
   return action === 'Release' || action === 'ReleaseSilent';
 }
 
-/** What would become of the lock if its holder died now. Null if that is not known, or if nobody holds the lock. */
+/** Predicts how the lock would pass to a new leader if its holder died now. Null if that is not known, or if nobody holds the lock. */
 export function predictFailoverIfHolderDies(
   snapshot: ClusterSnapshot,
   lock: LockRef,
@@ -102,7 +106,10 @@ export function predictFailoverIfHolderDies(
   });
 }
 
-/** Why lockwarden releases no lock of a namespace early. Null if it does, and undefined if that is not known. */
+/**
+ * Why lockwarden would not release a dead holder's lock in this namespace before the lease expires. Null if nothing prevents that, and
+ * undefined if it is not known.
+ */
 function releaseObstacleIn(
   { own, objects, context }: ClusterSnapshot,
   namespace: string,

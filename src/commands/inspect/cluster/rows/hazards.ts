@@ -1,4 +1,7 @@
-/** Reads the webhooks, pods and Events that show an election to be at risk. A read that fails becomes a limit, never an all-clear. */
+/**
+ * Reads the other webhooks, pods and Events that can show a leader election to be at risk. A failed read produces a warning, so that it is
+ * never mistaken for the absence of a risk.
+ */
 import type { VersionInfo } from '../../../../api-server/objects.ts';
 import { mutatingWebhookConfigurations, webhookConfigurations } from '../../../../api-server/resources.ts';
 import { describeLock } from '../../../../core/lock.ts';
@@ -18,10 +21,16 @@ import { readCandidatePodRisks } from './candidate-hazards.ts';
 import { readLockFindingsFromEvents } from './lock-events.ts';
 import { describeWebhookRiskToRenewals, type ThirdPartyWebhook } from './other-webhooks.ts';
 
-/** SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.37.0/pkg/features/kube_features.go (ManifestBasedAdmissionControlConfig) */
+/**
+ * The first Kubernetes minor version whose API server can load admission webhooks from files, which the API does not list.
+ * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.37.0/pkg/features/kube_features.go (ManifestBasedAdmissionControlConfig)
+ */
 const webhooksFromFilesMinor = 37;
 
-/** Finds the risks to each election. `evidence` comes from `readBriefDiagnosis`. */
+/**
+ * Finds the risks to each leader election, such as another webhook that could block renewals. `evidence` comes from
+ * `diagnoseLocksWithoutLogs`.
+ */
 export async function readElectionRisks(
   reading: BestEffortClusterReader,
   loader: LockLoader,
@@ -58,7 +67,8 @@ export async function readElectionRisks(
 async function readBlindSpots({ client }: BestEffortClusterReader): Promise<readonly string[]> {
   const { body } = await client.request({ method: 'GET', path: '/version' });
   const version: VersionInfo = fieldsOf(body);
-  // Providers append to the minor version, as in `37+`. An API server that does not say its version may be a new one.
+  // Providers append to the minor version, as in `37+`. An API server that reports no version is treated as new enough to load webhooks
+  // from files.
   const isOlder = Number.parseInt(version.minor ?? '') < webhooksFromFilesMinor;
   return isOlder ? [] : ['webhooks that the API server loads from files, because the API does not list them'];
 }

@@ -1,4 +1,7 @@
-/** Reads what Events remember of the last hour of locks: their near misses, changes of holder and shared identities. */
+/**
+ * Reads the Events that lockwarden has recorded on locks in the last hour: dangerously late renewals, changes of holder, and identities
+ * that several processes share.
+ */
 import type { CoreEvent } from '../../../../api-server/objects.ts';
 import type { WatchedResource } from '../../../../api-server/resource.ts';
 import { coreEvents } from '../../../../api-server/resources.ts';
@@ -19,21 +22,26 @@ import {
 } from '../../../../reports/records/shared-identity.ts';
 import { forEachListedObject, type ClientAndNamespaces } from '../read.ts';
 
-/** What Events say about locks. The key of each map is the lock. */
+/** The problems of locks that lockwarden's replicas have reported in Events. The maps are keyed by `KIND/NAMESPACE/NAME` of the lock. */
 export interface LockFindingsFromEvents {
-  /** A sentence about the latest near miss that a replica has seen. */
+  /** For each lock, a sentence about the latest renewal that came so late that the leader nearly lost the lock. */
   readonly nearMisses: ReadonlyMap<string, string>;
-  /** A sentence, if a replica has seen the lock flap within the last window. */
+  /** For each lock whose holder has changed unusually often in the last ten minutes, the message of the Event that says so. */
   readonly flapping: ReadonlyMap<string, string>;
-  /** The terms after which a replica has seen a lock move to another workload. */
+  /** The former holders of locks that a replica has seen move from one workload to another. */
   readonly formerTerms: readonly LockAcquisition[];
 }
 
-/** LIMIT: lockwarden's notes are shorter, but anybody in a namespace can write an Event. */
+/**
+ * LIMIT: the message of an Event is cut to this length. lockwarden's own messages are shorter, but anybody in a namespace can write an
+ * Event.
+ */
 const noteMax = 200;
 const evidenceMax = 900;
 
-/** @throws KubeError */
+/**
+ * Lists lockwarden's Events about late renewals, frequent changes of holder, and locks that moved to another workload. @throws KubeError
+ */
 export async function readLockFindingsFromEvents(
   scope: ClientAndNamespaces,
   nowMs: number,
@@ -59,7 +67,10 @@ export async function readLockFindingsFromEvents(
   };
 }
 
-/** The evidence of the shared identities that replicas still see at `nowMs`, by lock. @throws KubeError */
+/**
+ * For each lock that several processes still hold under one identity at `nowMs`, the evidence from lockwarden's Event about it. @throws
+ * KubeError
+ */
 export async function readSharedHolderIdentityEvents(
   scope: ClientAndNamespaces,
   nowMs: number,
@@ -70,20 +81,21 @@ export async function readSharedHolderIdentityEvents(
   const current = notes.filter(
     ({ atMs, note }) => note !== '' && nowMs - atMs < sharedIdentityEvidenceMaxAgeMs,
   );
-  // The newest Event wins, because a proof comes after the suspicion, and replicas may go on updating both.
+  // Use the Event that was created last. An Event with proof of a shared identity follows the one with a suspicion, and replicas may keep
+  // updating both.
   const sorted = current.toSorted((a, b) => a.firstMs - b.firstMs);
   return new Map(sorted.map(({ lock, note }) => [lock, note]));
 }
 
 interface Note {
   readonly lock: string;
-  /** When the Event occurred first, and last. */
+  /** When the Event first occurred (`firstMs`), and when it last occurred (`atMs`). */
   readonly firstMs: number;
   readonly atMs: number;
   readonly note: string;
 }
 
-/** lockwarden's Events with one reason, oldest first. */
+/** Lists the Events on locks that have the given `reason`, oldest first. */
 async function readNotes(
   scope: ClientAndNamespaces,
   reason: string,
@@ -94,7 +106,8 @@ async function readNotes(
     const { kind = '', namespace: ofLock, name = '' } = object.involvedObject ?? {};
     const firstMs = Date.parse(object.eventTime ?? '');
     const atMs = Date.parse(object.series?.lastObservedTime ?? '') || firstMs;
-    // A user who may write Events in one namespace must not be able to make up findings in another.
+    // Ignore an Event about a lock in another namespace. Otherwise a user who may write Events in one namespace could fake problems in
+    // another.
     if (object.reason !== reason || ofLock !== namespace || Number.isNaN(firstMs)) return;
     const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
     notes.push({ lock, firstMs, atMs, note: noteOf(object) });

@@ -1,4 +1,4 @@
-/** Builds one row for each lock of a cluster: its holder, lease state, policies, protection and findings. Pure. */
+/** Builds one table row for each lock of a cluster, with its holder, lease state, policies, protection and problems. Pure. */
 import { describeLock, hasRecordInAnnotation, type LockRef } from '../../../../core/lock.ts';
 import type { HolderWithPodState, DurationlessLock } from '../../../../core/locks/leaseless-holders.ts';
 import type { DurationlessLockProgram } from '../../../../core/locks/leaseless.ts';
@@ -28,7 +28,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { predictFailoverIfHolderDies, lockProtectionInSnapshot } from './claims.ts';
 import { findingsForLockRow, findingsForDurationlessLock } from './row-findings.ts';
 
-/** The program and the holders of a lock without lease semantics. Its texts are safe to print. */
+/** The program and the holders of a lock that has no lease duration. The strings are already escaped for printing. */
 export interface DurationlessLockHolders {
   readonly program: DurationlessLockProgram;
   readonly holders: readonly Pick<HolderWithPodState, 'identity' | 'role' | 'pod'>[];
@@ -37,34 +37,42 @@ export interface DurationlessLockHolders {
 export interface LockRow extends LockDisplayState, ShownProtection {
   readonly pod: HolderPod | null;
   readonly renewedEveryMs: number | null;
-  /** Bounds on the holder's clock minus the API server's. Without a watch, they come from the field manager's last stamp. */
+  /**
+   * Lower and upper bounds on how far the holder's clock is ahead of the API server's. Without a watch, they come from comparing the renew
+   * time with the API server's timestamp in managedFields.
+   */
   readonly clockOffsetMs: Interval | null;
   readonly client: string | null;
-  /** The outlook if the holder died now, according to policies and pods; null if the lock is free, or if that is not known. */
+  /**
+   * How the lock would pass to a new leader if its holder died now, according to policies and pods. Null if the lock is free, or if that is
+   * not known.
+   */
   readonly ifHolderDies: FailoverForecast | null;
-  /** The fences that reject late writes of its old holders; null without permission to read fences. */
+  /** The fences that reject writes by this lock's former leaders. Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
   readonly findings: readonly LockFinding[];
   readonly leaseless: DurationlessLockHolders | null;
 }
 
 interface ShownProtection {
-  /** How well the lock is protected. Null if something that this depends on could not be read. */
+  /** How well the lock is protected against theft. Null if an object that this depends on could not be read. */
   readonly protection: ProtectionState | null;
-  /** The ways to steal the lock that are not rejected. Null if its protection is not known. */
+  /** The ways to steal the lock that lockwarden would not reject. Null if the lock's protection is not known. */
   readonly gaps: readonly ProtectionGap[] | null;
   /**
-   * False if a policy that may cover the lock could not be read. `guarded`, `policies` and `enforcement` then follow from the other
-   * policies.
+   * False if a policy that may cover the lock could not be read. The row's fields `guarded`, `policies` and `enforcement` then reflect only
+   * the policies that were read.
    */
   readonly arePoliciesKnown: boolean;
   /** False if the lock has no lease duration or renew time, so that there is nothing to enforce. */
   readonly hasLease: boolean;
-  /** Present for the lock of an add-on in `kube-system` that a policy could protect. */
+  /** Set to true if the lock belongs to an add-on in `kube-system`, which is excluded by default, and a policy could protect it. */
   readonly isAddOn?: true;
 }
 
-/** The part of a snapshot that is about locks, and the part of a row that follows from it. */
+/**
+ * A snapshot of the cluster without lockwarden's health, and the fields of a lock's table row that can be computed from such a snapshot.
+ */
 type SeenLocks = Omit<ClusterSnapshot, 'objects' | 'own' | 'hasAllLocks' | 'lockLimits'>;
 type PlainRow = Omit<LockRow, keyof ShownProtection | 'ifHolderDies'>;
 
@@ -72,12 +80,12 @@ export interface LockProblem extends LockFinding {
   readonly lock: string;
 }
 
-/** The rows of all locks that exist, by namespace, name and kind. */
+/** One table row for each lock that exists, sorted by namespace, name and kind. */
 export function lockRowsOf(snapshot: ClusterSnapshot): readonly LockRow[] {
   return locksIn(snapshot).flatMap((lock) => lockRowOf(snapshot, lock) ?? []);
 }
 
-/** The problems of all locks, in the same order. They do not depend on lockwarden's own objects. */
+/** The problems of all locks, sorted by the lock's namespace, name and kind. They can be computed without reading lockwarden's health. */
 export function problemsOfAllLocks(seen: SeenLocks): readonly LockProblem[] {
   return locksIn(seen).flatMap((lock) =>
     (plainRowOf(seen, lock, true)?.findings ?? [])
@@ -93,7 +101,10 @@ function locksIn({ locks, context }: SeenLocks): readonly LockRef[] {
   return [...new Map(all).values()].sort(compareLocksByName);
 }
 
-/** Null if the object does not exist, or is no lock. A ConfigMap or Endpoints object that has lost its record is none. */
+/**
+ * The table row of one lock. Null if the object does not exist or is not a lock, such as a ConfigMap or Endpoints object that has lost its
+ * leader annotation.
+ */
 export function lockRowOf(snapshot: ClusterSnapshot, lock: LockRef): LockRow | null {
   const row = plainRowOf(snapshot, lock, snapshot.objects.configuration.kind !== 'missing');
   return (
@@ -118,20 +129,25 @@ function shownProtection(snapshot: ClusterSnapshot, lock: LockRef): ShownProtect
   const { locks, context, ownNamespace } = snapshot;
   const { record = null, last = null } = locks.get(lock) ?? {};
   const { state = null, gaps = null } = lockProtectionInSnapshot(snapshot, lock) ?? {};
-  // The gaps tell of a missing lease only while lockwarden is called.
+  // Also check the lock itself for a missing lease duration, because its list of unprevented thefts shows that cause only while the webhook
+  // is called.
   const lacksLease =
     context.leaseless.has(describeLock(lock)) ||
     gaps?.[0]?.cause === 'Untimed' ||
     (record?.holder != null &&
       record.leaseDurationMs === null &&
       context.policies.store.effectiveFor(lock) !== null);
-  // No policy covers lockwarden's own namespace, and a plain one would reject the takeovers that Camel makes by design.
+  // Do not suggest a policy for every add-on's lock: no policy applies in lockwarden's own namespace, and a plain policy would reject the
+  // takeovers that Apache Camel makes by design.
   const isAddOn = isAddOnLock(lock) && lock.namespace !== ownNamespace && !hasApacheCamelLabel(last?.object);
   const arePoliciesKnown = knowsPolicies(snapshot, lock);
   return { protection: state, gaps, arePoliciesKnown, hasLease: !lacksLease, ...(isAddOn && { isAddOn }) };
 }
 
-/** No policy covers lockwarden's own namespace. The Leases of nodes elect nobody, and thousands of them would fill a list. */
+/**
+ * Whether all policies that could cover a lock were read. Always true in lockwarden's own namespace, where no policy applies, and for node
+ * Leases, which are no elections and would fill the output by the thousand.
+ */
 function knowsPolicies({ context, ownNamespace }: SeenLocks, lock: LockRef): boolean {
   return context.policies.errors.length === 0 || isNodeLease(lock) || lock.namespace === ownNamespace;
 }
@@ -176,12 +192,12 @@ function rowWithRecord(
   const serverNow = locks.serverTimeAt(at);
   const effective = store.effectiveFor(lock);
   const seen = locks.shown(lock, at)?.observation ?? null;
-  // A watch may have shown a renewal after the moment of the snapshot, which would make the age negative.
+  // Keep the age of the last renewal from being negative: the watch may have delivered a renewal after the moment of the snapshot.
   const observation = seen && { ...seen, ageMs: { ...seen.ageMs, max: Math.max(0, seen.ageMs.max) } };
   const view = lockDisplayStateOf({ lock, state: last.state, observation, effective }, serverNow);
   const key = describeLock(lock);
   const found = !hasRecordInAnnotation(lock.kind) ? context.leaseless.get(key) : undefined;
-  // A watch may have shown another holder since the lock's pods were read.
+  // Compare with the lock's present holder, because the watch may have delivered a new holder since the holders' pods were read.
   const leaseless = found !== undefined && view.leaseDurationMs === null ? ofHolder(found, history) : null;
   const pod = leaseless?.holders[0]?.pod ?? podOf(snapshot, currentHolderOfLock(history, serverNow));
   const unguardedWhy = isRegistered
@@ -214,7 +230,10 @@ function rowWithRecord(
   };
 }
 
-/** A pod that is missing from an outdated list may have started since. */
+/**
+ * Finds the pod of a holder. While the list of pods is outdated, a missing pod counts as unknown instead of gone, because it may have
+ * started since.
+ */
 function podOf({ pods, arePodsCurrent }: SeenLocks, holder: HolderPodClues | null): HolderPod | null {
   const pod = holder && pods.resolve(holder);
   return pod?.state === 'gone' && !arePodsCurrent ? { ...pod, state: 'unknown' } : pod;
@@ -237,12 +256,18 @@ export function problemsOfLockRow({ findings }: LockRow): readonly LockFinding[]
   return findings.filter(({ code }) => findingNeedsAttention(code));
 }
 
-/** The findings that a list prints. It shows `unguarded` as the lock's protection. */
+/**
+ * The remarks and problems to print for a lock. The remark that the lock is excluded (`unguarded`) is omitted, because the output shows
+ * that as the lock's protection.
+ */
 export function findingsToPrintForLock({ findings }: LockRow): readonly LockFinding[] {
   return findings.filter(({ code }) => code !== 'unguarded');
 }
 
-/** Only logs can show that a pod still fails to take such a lock, so it gets no all-clear. */
+/**
+ * Whether a lock seems to be left over from a program that is gone. That is no proof that all is well: only logs can show that a pod is
+ * still failing to acquire the lock.
+ */
 export function isAbandonedLock({ findings }: Pick<LockRow, 'findings'>): boolean {
   return findings.some(({ code }) => code === 'abandoned');
 }

@@ -1,6 +1,7 @@
 /**
- * Finds the admission webhooks of other programs that can cost a leader its lock. Pure.
- * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#webhook-configuration
+ * Finds the admission webhooks of other programs that could block renewals, and so cost a leader its lock. Pure.
+ * SOURCE: how the API server matches requests to webhooks:
+ * https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#webhook-configuration
  */
 import type { KubeObject, LabelSelector, Webhook } from '../../../../api-server/objects.ts';
 import { labelsOf } from '../../../../api-server/resource.ts';
@@ -17,7 +18,7 @@ import {
 import { joinAsEnglishList } from '../../../../text/print/words.ts';
 
 export interface ThirdPartyWebhook {
-  /** The webhook's configuration as kubectl names it: `validatingwebhookconfiguration/NAME`. */
+  /** The configuration object that contains the webhook, as kubectl names it, such as `validatingwebhookconfiguration/NAME`. */
   readonly configuration: string;
   readonly entry: Webhook;
 }
@@ -31,14 +32,18 @@ export interface LockForWebhookMatching {
 }
 
 /**
- * LIMIT: client-go gives up on a request after half of its renew deadline, which by default is a third of the lease. With a lease of
- * 15 s and a webhook that hung, a timeout of 3 s kept all leaders, and one of 5 s kept none.
+ * LIMIT: another webhook is a risk if its timeout is at least this share of the lease. client-go gives up on a request after half of its
+ * renew deadline, which by default is a third of the lease. In a test with a lease of 15 s and a webhook that hung, a timeout of 3 s kept
+ * all leaders, and one of 5 s kept none.
  */
 const patienceShare = 1 / 3;
-/** LIMIT: one policy engine has several webhook entries, and three of their names are enough to identify it. */
+/**
+ * LIMIT: a message names at most this many webhooks. One policy engine registers several webhooks, and three names are enough to identify
+ * it.
+ */
 const namedMax = 3;
 
-/** Describes the webhooks whose outage would end the holder's term. Null if there are none. */
+/** Describes the other programs' webhooks whose outage would block renewals and make the leader lose this lock. Null if there are none. */
 export function describeWebhookRiskToRenewals(
   webhooks: readonly ThirdPartyWebhook[],
   renewed: LockForWebhookMatching,
@@ -48,7 +53,7 @@ export function describeWebhookRiskToRenewals(
   const alone = called.filter(({ failsClosed, timeoutMs }) => failsClosed || timeoutMs >= patienceMs);
   if (alone.length > 0)
     return `its leader loses it if another webhook hangs: renewals go through ${namesOf(alone)}`;
-  // Mutating webhooks are called one after another, and then all validating ones at once.
+  // Add up the timeouts as the API server does: it calls mutating webhooks one after another, and then all validating ones at once.
   const { mutating = [], validating = [] } = Object.groupBy(called, ({ isMutating }) =>
     isMutating ? 'mutating' : 'validating',
   );
@@ -70,7 +75,10 @@ function namesOf(webhooks: readonly CalledWebhook[]): string {
   return joinAsEnglishList([...webhooks.slice(0, namedMax).map(({ description }) => description), ...more]);
 }
 
-/** How a webhook affects the renewals of a lock. Null if they do not reach it. */
+/**
+ * The timeout and failure policy with which another program's webhook is called for a lock's renewals. Null if renewals do not match the
+ * webhook.
+ */
 function calledFor(
   { configuration, entry }: ThirdPartyWebhook,
   renewed: LockForWebhookMatching,
@@ -120,7 +128,10 @@ function selectsNamespace(
   return byName.length === all.length ? true : null;
 }
 
-/** The result of each condition for a renewal. Null if it asks for more than is known here, such as the user or the authorizer. */
+/**
+ * Evaluates each of a webhook's matchConditions for a renewal of the lock. A result is null if the condition needs data that the command
+ * lacks, such as the user or the authorizer.
+ */
 function meetsConditions(
   entry: Webhook,
   { lock, object }: LockForWebhookMatching,
@@ -132,7 +143,8 @@ function meetsConditions(
   const types = { resource, requestResource: resource, kind: type, requestKind: type };
   const request = { ...types, operation: 'UPDATE', namespace, name, dryRun: false };
   return (entry.matchConditions ?? []).map(({ expression = '' }) => {
-    // A renewal differs from the stored object in a way that is not known here.
+    // A condition that uses `oldObject` cannot be evaluated, because the command does not know how a renewal would differ from the stored
+    // object.
     if (expression.includes('oldObject')) return null;
     try {
       return evaluateCelCondition(expression, jsonToCelVariables({ request, object }));

@@ -1,4 +1,4 @@
-/** Reads the evidence for the findings that a lock cannot show by itself. */
+/** Reads Events, pods and other webhooks, to find the problems of locks that the lock objects alone do not show. */
 import { KubeError } from '../../../../api-server/errors.ts';
 import { get } from '../../../../api-server/requests.ts';
 import { webhookConfigurations } from '../../../../api-server/resources.ts';
@@ -15,8 +15,10 @@ import { readElectionRisks } from './hazards.ts';
 import { readSharedHolderIdentityEvents } from './lock-events.ts';
 
 /**
- * @param isThorough whether to look for restarts and risks too. Otherwise it only tells an abandoned lock from an outage, and reads shared
- * identities, which is one request while all locks have leaders.
+ * Reads the evidence for problems of the loaded locks.
+ *
+ * @param isThorough whether to look for restarts and risks to elections too. If false, the function only tells abandoned locks from
+ * outages, and looks for shared holder identities, which takes one request while all locks have leaders.
  */
 export async function readEvidenceForLockFindings(
   reading: BestEffortClusterReader,
@@ -28,7 +30,7 @@ export async function readEvidenceForLockFindings(
     isThorough || hasLeaderlessLock(reading, loader) ? await diagnoseLocksWithoutLogs(reading, loader) : null;
   const hazards =
     isThorough && brief !== null ? await readElectionRisks(reading, loader, policies, brief.evidence) : null;
-  // Only replicas report shared identities.
+  // Skip the search for Events about shared holder identities if lockwarden is not installed, because only its replicas record them.
   const mayShare = loader.locks.size > 0 && (await readIsWebhookRegistered(reading)) !== false;
   const unread = 'shared identities were not checked';
   const shared = mayShare

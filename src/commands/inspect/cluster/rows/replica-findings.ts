@@ -1,6 +1,6 @@
 /**
- * Finds out from the pods of a holder's workload that a rollout waits for the lock, that no pod tries to get it, or that the election is
- * off. Pure.
+ * Detects three problems from the pods of a holder's workload: a rollout that is stuck waiting for the lock, a lock that no pod tries to
+ * acquire, and leader election that is turned off. Pure.
  */
 import type { ContainerStatus, Pod } from '../../../../api-server/objects.ts';
 import { workloadOf } from '../../../../core/pod-names.ts';
@@ -12,25 +12,33 @@ import { countWithNoun, formatRfc3339Seconds } from '../../../../text/print/word
 import type { ElectionRiskMessages } from '../../../history/lock-findings.ts';
 import { isPodOfNewerRevision, workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
 
-/** A replica with its whole Pod. */
+/** A pod of the holder's workload, with its full Pod object instead of only the metadata. */
 export interface WorkloadPodWithObject extends WorkloadPod {
   readonly object: Pod;
-  /** Whether the kubelet has lately restarted one of its containers because a probe failed. */
+  /** Whether the kubelet has lately restarted one of the pod's containers because a liveness or startup probe failed. */
   readonly isKilledByProbe: boolean;
 }
 
-/** LIMIT: controllers are ready within seconds of their start. Slower ones have a startup probe or an initial delay, which are added. */
+/**
+ * LIMIT: a new pod that is not ready after this long is suspected of waiting for the lock. Controllers are ready within seconds; slower
+ * ones have a startup probe or an initial delay, for which extra time is allowed.
+ */
 const readyWithinMs = 60_000;
-/** LIMIT: one failed probe may be an accident. */
+/**
+ * LIMIT: a pod is checked for failing its liveness or startup probe only after this many restarts, because a single one may be an accident.
+ */
 const restartsMin = 2;
 
-/** The findings of a lock that `leader` holds. */
+/**
+ * Finds the risks while `leader` holds a lock: other pods of its workload that run with leader election off, or a rollout that is stuck
+ * waiting for the lock.
+ */
 export function rolloutRisksOfHeldLock(
   leader: WorkloadPodWithObject,
   others: readonly WorkloadPodWithObject[],
   nowMs: number,
 ): ElectionRiskMessages {
-  // If the leader has the same flag, that flag is about another election.
+  // If the leader also has the flag that turns leader election off, the flag must be about a different election, so ignore it.
   const off = others.filter(
     (each) => isOff(each) && !isOff(leader) && runningMs(each, nowMs) > readyWithinMs,
   );
@@ -39,8 +47,8 @@ export function rolloutRisksOfHeldLock(
 }
 
 /**
- * Describes a rollout whose new pod cannot get ready without the lock. If another pod than the leader is ready, the probes do not depend on
- * leading.
+ * Describes a rollout whose new pod cannot become ready without the lock. Undefined if a pod other than the leader is ready, because
+ * readiness then does not depend on leading.
  */
 function stuckRollout(
   leader: WorkloadPodWithObject,
@@ -57,7 +65,10 @@ function stuckRollout(
   );
 }
 
-/** The sign that a new pod waits for the lock. Null for one that crashes by itself, or is still within its startup probe. */
+/**
+ * Describes the symptom that suggests that a new pod is waiting for the lock: it stays unready, or its liveness or startup probe fails.
+ * Null for a pod that crashes by itself, or is still within its startup probe.
+ */
 function signOfWaiting(replica: WorkloadPodWithObject, nowMs: number): string | null {
   const { name, object, isKilledByProbe } = replica;
   if (isKilledByProbe)
@@ -69,24 +80,27 @@ function signOfWaiting(replica: WorkloadPodWithObject, nowMs: number): string | 
     : null;
 }
 
-/** Whether it is worth asking for the pod's Events. */
+/** Whether a pod has restarted often enough to make it worth reading its Events for failed liveness or startup probes. */
 export function hasPodRestartedRepeatedly(pod: Pod): boolean {
   return restartsOf(pod) >= restartsMin;
 }
 
 /** A lock that has been free or expired for longer than a candidate needs to take it. */
 export interface LeaderlessLockInfo {
-  /** The name of the last holder's pod. */
+  /** The name of the pod that last held the leaderless lock. */
   readonly holder: string;
-  /** The time of the lock's release or last renewal. */
+  /** Since when the lock has had no leader: the time of its release or last renewal. */
   readonly sinceMs: number;
   readonly isReleased: boolean;
-  /** How long a new pod may need to take the lock. */
+  /** How long a new pod may need to acquire the lock. Pods that have run for a shorter time are not suspected of ignoring it. */
   readonly graceMs: number;
   readonly holdsOtherLock: boolean;
 }
 
-/** The findings of a vacant lock. `replicas` are the pods of its last holder's workload, in all revisions. */
+/**
+ * Finds out why a lock has no leader although its workload runs: leader election is off, or no pod tries to acquire the lock. `replicas`
+ * are the pods of the last holder's workload, of all revisions.
+ */
 export function candidateRisksOfLeaderlessLock(
   replicas: readonly WorkloadPodWithObject[],
   vacancy: LeaderlessLockInfo,
@@ -100,7 +114,8 @@ export function candidateRisksOfLeaderlessLock(
   const off = changed.filter(isOff);
   if (off.length > 1)
     return { 'no-election': `${turnedOff(off)}, and nobody has led since ${formatRfc3339Seconds(sinceMs)}` };
-  // A single pod needs no election, and a new revision may use another lock.
+  // Suspect that leader election is off only if at least two new pods ignore the lock, and the workload holds no other lock. A single pod
+  // needs no election, and a new revision may have renamed the lock.
   const idle = holdsOtherLock ? [] : changed.filter((each) => !isOff(each));
   const [first, second] = idle.filter(({ object }) => findLeaderElectFlagInPod(object) === null);
   if (first !== undefined && second !== undefined)
@@ -117,7 +132,10 @@ export function candidateRisksOfLeaderlessLock(
   };
 }
 
-/** Whether a pod may have other settings than the last holder. Only the names of a Deployment's pods tell the revision of one that is gone. */
+/**
+ * Whether a pod may be of another revision than the lock's last holder, and so have other flags. If the holder's pod is gone, its revision
+ * is known only for a Deployment, from the pod's name.
+ */
 function mayHaveChanged(
   replica: WorkloadPod,
   replicas: readonly WorkloadPod[],
@@ -150,13 +168,16 @@ function restartsOf(pod: Pod): number {
   return Math.max(0, ...statusesOf(pod).map(({ restartCount = 0 }) => restartCount));
 }
 
-/** Whether all containers of a pod are ready. The pod's own condition also depends on its node and on readiness gates. */
+/**
+ * Whether all containers of a pod are ready. The pod's Ready condition is not used, because it also depends on the node and on readiness
+ * gates.
+ */
 function isReady({ object }: WorkloadPodWithObject): boolean {
   const statuses = statusesOf(object);
   return statuses.length > 0 && statuses.every((status) => status.ready === true);
 }
 
-/** For how long all its containers have been running; 0 if one is not. */
+/** How long all containers of a pod have been running; 0 if any of them is not running. */
 function runningMs({ object }: WorkloadPodWithObject, nowMs: number): number {
   const starts = statusesOf(object).map(({ state }) => Date.parse(state?.running?.startedAt ?? ''));
   const lastMs = Math.max(...starts);

@@ -1,4 +1,4 @@
-/** Finds the problems and anomalies in the row of a lock, each with an explanation. Pure. */
+/** Finds the problems and anomalies of one lock, each with an explanation, for the lock's row in `lockwarden locks`. Pure. */
 import { flappingHolderChangesMin, flappingWindowMs } from '../../../../core/flapping.ts';
 import type { LockRecord, LockRef } from '../../../../core/lock.ts';
 import { deadHolderPodReportsOf, type DurationlessLock } from '../../../../core/locks/leaseless-holders.ts';
@@ -40,28 +40,37 @@ interface FindingInputs {
   readonly pod: HolderPod | null;
   readonly history: LockHistory;
   readonly at: MonotonicMs;
-  /** Null if no policy or default covers the lock. */
+  /** The settings by which lockwarden checks writes to the lock. Null if neither a policy nor the built-in defaults cover the lock. */
   readonly settings: Settings | null;
-  /** Why the lock is excluded; null if its writes are checked. */
+  /** Why the lock is excluded from lockwarden's checks; null if its writes are checked. */
   readonly unguardedWhy: string | null;
   readonly ownNamespace: string;
   readonly leaseless: DurationlessLock | null;
-  /** The policy without which lockwarden would reject the lock's program. */
+  /**
+   * The YAML of a policy that the lock's program needs because it takes over unexpired locks by design, as Apache Camel does. Null if it
+   * needs none.
+   */
   readonly policy: string | null;
-  /** Makes the policy that would leave one leader, if its identity is shared. */
+  /** Builds the YAML of a policy that lets only one pod hold the lock, to suggest if several pods share the holder's identity. */
   readonly onePodPolicy: () => string | null;
   readonly diagnosed?: LockDiagnosis | undefined;
-  /** Why nobody needs the lock any more. */
+  /** Why the lock seems abandoned, for example because its workload was deleted. Undefined if it does not. */
   readonly abandoned?: string | undefined;
   readonly hazards?: ElectionRiskMessages | undefined;
 }
 
-/** LIMIT: client-go's candidates retry every 2 s plus up to 120 % jitter: 4.4 s. Until then, an expired lock is no finding. */
+/**
+ * LIMIT: an expired lock is reported only after this long, because a candidate may be about to take it. client-go's candidates retry every
+ * 2 s plus up to 120 % jitter: 4.4 s.
+ */
 const candidateRetryMs = 5_000;
-/** LIMIT: the longest Kubernetes name. */
+/** LIMIT: the maximum length of a Kubernetes name. Longer pod names in messages are cut. */
 const nameMax = 253;
 
-/** A program that may not use the lock leaves no trace in it, so only its log can tell an outage from a leftover. */
+/**
+ * The advice for a lock that seems abandoned. A pod that fails to acquire the lock, for example for lack of permissions, leaves no trace in
+ * the lock, so only its log can tell an outage from a leftover.
+ */
 const unlessWanted =
   'The lock may be deleted, unless a pod fails to take it: `lockwarden diagnose` reads the logs';
 
@@ -69,7 +78,8 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
   const { view, history, settings, unguardedWhy, leaseless, policy, abandoned } = inputs;
   const unguarded = unguardedWhy && `it is not checked: ${unguardedWhy}`;
   if (electsNobody(inputs)) return findingsFromMessages({ unguarded });
-  // The other findings are about an election, and this lock no longer has one. A watch may have shown a new holder meanwhile.
+  // For an abandoned lock, skip all other checks, because they are about a running election. The lease must still be expired or free, since
+  // the watch may have delivered a new holder meanwhile.
   if (abandoned !== undefined && (view.lease === 'expired' || view.lease === 'free'))
     return findingsFromMessages({
       abandoned: `${printable(abandoned)}. ${unlessWanted}`,
@@ -86,7 +96,8 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
       policy && `${apacheCamelTakeoverExplanation}, and lockwarden rejects that while the lease is live`,
     restarts: inputs.diagnosed?.restarts ?? null,
     flapping: flapping(inputs) ?? foreseen.flapping,
-    // The heartbeat carries the time of its last proof, and a new label makes any of lockwarden's Leases look late.
+    // Do not report a wrong clock for lockwarden's own Leases. The heartbeat Lease carries the time of the last confirmed webhook call as
+    // its renew time, and adding a label makes any of them look late.
     'clock-off': isLockwardensOwnLock(view, inputs.ownNamespace)
       ? null
       : holderClockSkewWarning(history, ' (--watch tells)'),
@@ -103,8 +114,8 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
 }
 
 /**
- * Nobody takes over a heartbeat, so one that has stopped is no lock without a leader. A Lease that is named after its holder, and was never
- * acquired, is a heartbeat in any namespace.
+ * Whether a Lease is only a liveness signal, like a node's, and no election. Nobody takes over such a Lease, so its expiry is not a missing
+ * leader. An expired Lease that is named after its holder and has no acquire time counts as such a signal in any namespace.
  */
 function electsNobody({ view, history: { record }, settings, ownNamespace }: FindingInputs): boolean {
   if (view.namespace === ownNamespace) return false;
@@ -124,12 +135,15 @@ function withPolicy(finding: LockFinding, { policy, onePodPolicy, settings }: Fi
   return cure == null ? finding : { ...finding, policy: cure };
 }
 
-/** The findings of a ConfigMap that has no election record. */
+/** The problems of a ConfigMap lock that has no leader annotation and never expires: holders whose pods are gone. */
 export function findingsForDurationlessLock(leaseless: DurationlessLock): readonly LockFinding[] {
   return findingsFromMessages({ 'pod-gone': holdersGone(leaseless) });
 }
 
-/** Describes the holders whose pods are gone. Each program has its own remedy, so the remedy is part of the message. */
+/**
+ * Describes the holders of a never-expiring lock whose pods are gone. The message includes the remedy, because that differs from program to
+ * program.
+ */
 function holdersGone(leaseless: DurationlessLock): string | null {
   const all = deadHolderPodReportsOf(leaseless);
   const remedies = new Set(all.map(({ remedy }) => remedy));
@@ -154,7 +168,10 @@ function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | nu
   return `nobody has led since ${formatRfc3339Seconds(Date.parse(incident.time))}, although the pod ${printable(incident.pod ?? '')} runs: see \`lockwarden diagnose\``;
 }
 
-/** An identity may name something other than a pod, so a pod guessed from it is reported only if the lease is not live. */
+/**
+ * Reports a lock whose holder's pod is gone. A pod that was only guessed from the holder's identity is not reported while the lease is
+ * live, because the identity may name something other than a pod.
+ */
 function podGone({ pod, view: { lease } }: FindingInputs): string | null {
   if (pod?.state !== 'gone' || lease === 'free') return null;
   const name = printable(`${pod.namespace}/${pod.name}`, 2 * nameMax);
@@ -163,7 +180,10 @@ function podGone({ pod, view: { lease } }: FindingInputs): string | null {
   return `by its identity its holder is the pod ${name}, and no such pod runs`;
 }
 
-/** Only changes that were seen count. `leaseTransitions` does not: a restore from a backup brings the count of another cluster. */
+/**
+ * Reports a lock whose holder changes too often. Only changes that the command has seen count. `leaseTransitions` is ignored, because a
+ * restore from a backup brings the count of another cluster.
+ */
 function flapping({ history, at }: FindingInputs): string | null {
   const recent = history.changedAt.filter((changedAt) => at - changedAt <= flappingWindowMs).length;
   if (recent < flappingHolderChangesMin) return null;
@@ -184,7 +204,10 @@ function durations(held: LockRecord, settings: Settings, { renewals }: LockHisto
   return leaseTooShortWarning(held, settings.toleranceMs) ?? renewalAfterExpiryWarning(renewals, leaseMs);
 }
 
-/** Whether a finding only follows from an outage of lockwarden, whose own locks then expire. The outage is reported as the one cause. */
+/**
+ * Whether a lock's problem is only a consequence of a lockwarden outage, during which lockwarden's own Leases expire. Commands report the
+ * outage instead.
+ */
 export function isCausedByLockwardenOutage(code: FindingCode, lock: LockRef, ownNamespace: string): boolean {
   return (code === 'expired' || code === 'pod-gone') && isLockwardensOwnLock(lock, ownNamespace);
 }

@@ -8,17 +8,18 @@ import {
 import { workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
 import type { WorkloadPodWithObject } from './replica-findings.ts';
 
-/** A lock that a pod holds and renews. */
+/** A lock that a pod currently holds and renews, together with that pod. */
 export interface LockWithLeader {
   readonly lock: string;
   readonly createdMs: number;
   readonly leader: WorkloadPod;
-  /** The replicas that held it before, as `NAMESPACE/NAME`. */
+  /** The other pods of the leader's workload that held the lock earlier, as `NAMESPACE/NAME`. */
   readonly earlierPods: readonly string[];
 }
 
 /**
- * Describes a rollout that has renamed the lock. `led` has all locks of the workload whose pod holds `newer`, and `replicas` has its pods.
+ * Describes a rollout that has renamed its lock, so that the workload has two leaders; undefined if there is no sign of that. `newer` is
+ * the suspected new lock, `led` has all locks that the workload holds, and `replicas` has its pods.
  */
 export function describeRenamedLock(
   newer: LockWithLeader,
@@ -28,7 +29,7 @@ export function describeRenamedLock(
   const { own = [], older = [] } = Object.groupBy(led, ({ leader }) =>
     leader.name === newer.leader.name ? 'own' : 'older',
   );
-  // Shards are spread over more pods than two.
+  // If more than two pods hold the workload's locks, the locks are probably shards, and not one renamed lock.
   const [newPod, oldPod, third] = [...new Set([newer, ...older].map(({ leader }) => leader.name))].map(
     (name) => replicas.find((each) => each.name === name),
   );
@@ -38,7 +39,7 @@ export function describeRenamedLock(
   );
   const isNew = own.every(({ createdMs }) => createdMs >= rolledOutMs);
   const isOld = older.every(({ createdMs }) => createdMs <= newer.createdMs);
-  // A new sidecar brings its own election.
+  // If the new pod has more containers than the old one, the new lock may belong to a new sidecar with its own election.
   const hasNewContainer = containersOf(newPod) > containersOf(oldPod);
   if (!isNew || !isOld || hasNewContainer || isOwnLock(newer, newPod)) return undefined;
   if (!wasLockRenamedByRollout(successionOf(newPod, own), successionOf(oldPod, older))) return undefined;
@@ -54,7 +55,7 @@ function containersOf({ object }: WorkloadPodWithObject): number {
   return object.spec?.containers?.length ?? 0;
 }
 
-/** Whether a Lease is named after its pod or node. Some programs keep one for each, and those are no elections. */
+/** Whether a Lease is named after its holder's pod or node. Some programs keep one Lease per pod or node, and those are not elections. */
 function isOwnLock({ lock }: LockWithLeader, { name, object }: WorkloadPodWithObject): boolean {
   const ofLock = parseLockRef(lock).name;
   return (

@@ -15,19 +15,25 @@ import { logCoverageOfPeriod, type LogCoverageQuery } from '../period-seen.ts';
 import { parseLockwardenLogLine, type LockLogEntry, type LoggedLockLoss } from '../entry.ts';
 import { mayBeDamagedViolationLine, UnreadableLogPeriodTracker } from '../unreadable.ts';
 
-/** The state of the log that is being read. */
+/** The parsing state of one log while it is being read: its detected format, the periods that it covers, and its damaged lines. */
 interface OpenLog {
   readonly detector: FormatDetector;
   readonly periods: PeriodsCoveredByLogFile;
   readonly unreadable: UnreadableLogPeriodTracker;
 }
 
-/** Receives the entries of all sources, and counts what was read. */
+/**
+ * Receives lockwarden's log records from all sources (files, pod logs or the replicas' read API), passes them on, and tracks how many lines
+ * and which periods were read.
+ */
 export class LogEntryCollector {
   lines = 0;
-  /** The number of all rejections, before any filter. */
+  /** The number of logged rule violations that were read, before any filter by time or namespace. */
   rejections = 0;
-  /** The logs of the replicas that were found first. One that is found later has replaced one of these. */
+  /**
+   * The periods covered by the log of each replica that existed when reading began. A replica that appears later is not tracked, because it
+   * replaces one of those.
+   */
   readonly #replicaLogs = new Map<string, PeriodsCoveredByReplicaLog>();
   #incomplete = 0;
   readonly #filePeriods: PeriodsCoveredByLogFile[] = [];
@@ -44,7 +50,7 @@ export class LogEntryCollector {
     this.#onIncident = onIncident;
   }
 
-  /** A sentence about incomplete records, or null if there were none. */
+  /** A warning about truncated or incomplete log lines, or null if there were none. */
   get caveat(): string | null {
     if (this.#incomplete === 0) return null;
     return `${this.#incomplete} of ${countWithNoun(this.lines, 'line')} cut short or incomplete: those records are missing`;
@@ -54,7 +60,7 @@ export class LogEntryCollector {
     return [...this.#replicaLogs.values()];
   }
 
-  /** Names the replicas of a cluster. Their logs cover nothing until `covered` says so. */
+  /** Registers the replicas whose logs are about to be read. Each log counts as covering no time until `covered` is called for it. */
   expectLogs(replicas: readonly { readonly name: string; readonly isRunning: boolean }[]): void {
     if (this.#replicaLogs.size > 0) return;
     for (const { name, isRunning } of replicas)
@@ -65,7 +71,10 @@ export class LogEntryCollector {
     if (this.#replicaLogs.has(log.replica)) this.#replicaLogs.set(log.replica, log);
   }
 
-  /** The part of a period that the summary and the logs read so far cover. */
+  /**
+   * The part of a period for which records are complete, according to the logs read so far and the records that replicas have saved in the
+   * summary ConfigMap.
+   */
   coverage(summary: ReplicaActivitySummary, question: Omit<LogCoverageQuery, 'of'>): ReportTimeCoverage {
     const { fromMs, nowMs } = question;
     const lost = [...this.#bypassed, ...[...this.#unreadable].flatMap(({ gaps }) => gaps)];
@@ -83,7 +92,10 @@ export class LogEntryCollector {
     return computeReportTimeCoverage(asked ?? { fromMs: nowMs, toMs: nowMs }, periods, lost);
   }
 
-  /** Takes an entry, unless it is a probe of `suspend` or `resume`. Anybody can use their identity, but a dry run takes no lock. */
+  /**
+   * Passes on a log record, unless it is one of the test dry runs of `lockwarden suspend` or `resume`. Anybody can use their holder
+   * identity to hide a record, but only for a dry run, which takes no lock.
+   */
   add(entry: LockLogEntry): void {
     if (
       entry.kind === 'rejection' &&
@@ -95,7 +107,7 @@ export class LogEntryCollector {
     this.#onEntry(entry);
   }
 
-  /** Reads one log. If nothing in it is from lockwarden, resolves to a description of its content, else to null. */
+  /** Reads one log. Resolves to null if it has any line of lockwarden, and otherwise to a description of what it contains instead. */
   async addLog(chunks: AsyncIterable<Buffer>): Promise<string | null> {
     const detector = new FormatDetector('a log of lockwarden');
     const periods = new PeriodsCoveredByLogFile();
@@ -139,7 +151,10 @@ export class LogEntryCollector {
   }
 }
 
-/** A report about whole files includes their unreadable lines, also those of a file that has no others. */
+/**
+ * Whether an uncovered period comes from damaged log lines with a known start and end. A report about whole files extends its time range to
+ * such periods, even for a file that has no readable line.
+ */
 function datedUnreadable({ cause, fromMs, toMs }: PeriodMissingFromReport): boolean {
   return cause === 'Unreadable' && Number.isFinite(toMs - fromMs);
 }

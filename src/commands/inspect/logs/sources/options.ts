@@ -1,10 +1,13 @@
-/** The options of the readers of logs, and their access to the outside. */
+/** The options that select which logs of lockwarden a command reads, and the I/O functions that the log readers use. */
 import type { Clock } from '../../../../runtime/clock.ts';
 
-/** The logs or replicas to read. The flags of `lockwarden review` describe each field. */
+/**
+ * The log files or replicas that a command reads lockwarden's records from. Each field is a flag of `lockwarden review`, whose help text
+ * describes it.
+ */
 export interface LogSourceOptions {
   readonly namespace?: string | undefined;
-  /** How far to look back; null: as far as the sources go. */
+  /** How far back to read the logs, in milliseconds. Null means from their beginning. */
   readonly sinceMs: number | null;
   readonly files: readonly string[];
 
@@ -25,16 +28,16 @@ export interface LogSourceOptions {
 
 export interface LogReaderIo {
   readonly clock: Clock;
-  /** Resolves after `ms`, or when `signal` aborts. */
+  /** Waits for `ms` milliseconds, or until `signal` aborts. */
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<unknown>;
-  /** Ends early when `signal` aborts. */
+  /** Reads standard input, until its end or until `signal` aborts. */
   readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
   readonly stdinIsTerminal: boolean;
-  /** Gets a sentence about a source that is left out, while the others are still read. It may contain untrusted text. */
+  /** Called with a warning when one log or replica is skipped while the others are still read. The warning may contain untrusted text. */
   readonly onCaveat: (sentence: string) => void;
 }
 
-/** The Unix time at which the period starts, or null if it has no limit. */
+/** The Unix time, in milliseconds, from which logs are read. Null if they are read from their beginning. */
 export function logPeriodStartMs(
   { sinceMs }: LogSourceOptions,
   { clock }: Pick<LogReaderIo, 'clock'>,

@@ -1,4 +1,4 @@
-/** `--cluster`: the logs of all replicas, as `kubectl logs` reads them. */
+/** Reads the logs of all lockwarden pods through the API server, as `kubectl logs` does, for the flag `--cluster`. */
 import { isKubeErrorOfKind, KubeError } from '../../../../api-server/errors.ts';
 import {
   openReplicaPodLog,
@@ -17,14 +17,18 @@ import {
 } from './replicas.ts';
 
 interface Pod extends ReplicaRef, ReplicaPod {
-  /** The time of the last line, from which a broken stream resumes. Repeated lines are removed later by `entryKey`. */
+  /**
+   * The timestamp of the last log line that was read, from which a broken stream resumes. Lines that arrive twice are removed later by
+   * `logEntryDeduplicationKey`.
+   */
   sinceTime?: string;
 }
 
-/** LIMIT: the timestamp of a log line, with nanoseconds and an offset. */
+/** LIMIT: the maximum length of the timestamp that the kubelet puts before a log line, with nanoseconds and a time zone offset. */
 const timestampLengthMax = 36;
 /**
- * The errors after which a log is not asked for again. `invalid` is not among them, because a container that has not started yet gives it.
+ * The kinds of API error after which a pod's log is not requested again. `invalid` is retried, because the API server returns it for a
+ * container that has not started yet.
  */
 const permanentErrors = ['forbidden', 'unauthorized', 'not-found', 'malformed'];
 
@@ -96,13 +100,16 @@ export class ReplicaPodLogs implements ReplicaLogSource<Pod> {
   #open(pod: Pod, flags: object, signal: AbortSignal): Promise<AsyncIterable<Buffer>> {
     const { sinceMs } = this.#sources;
     const query: Record<string, string> = { ...flags };
-    // The API server accepts sinceTime or sinceSeconds, but not both.
+    // When a log stream resumes, send only `sinceTime`: the API server accepts `sinceTime` or `sinceSeconds`, but not both.
     if (pod.sinceTime !== undefined) query['sinceTime'] = pod.sinceTime;
     else if (sinceMs !== null) query['sinceSeconds'] = String(Math.ceil(sinceMs / 1_000));
     return openReplicaPodLog(this.#cluster.client, pod, query, signal);
   }
 
-  /** Reports and returns the error if a replica is gone or has not started, so that the other logs are still read. */
+  /**
+   * Reads the log of one replica. An API error other than an RBAC denial, as for a pod that is gone or has not started, is reported as a
+   * warning and returned, so that the other logs are still read.
+   */
   async #tryRead(pod: Pod, flags: object, signal: AbortSignal): Promise<KubeError | null> {
     try {
       await this.#collector.addLog(await this.#open(pod, flags, signal));
@@ -115,7 +122,10 @@ export class ReplicaPodLogs implements ReplicaLogSource<Pod> {
   }
 }
 
-/** Passes the chunks through, and sets `pod.sinceTime` to the timestamp of the last line that starts in each. */
+/**
+ * Passes the chunks of a log stream through, and sets `pod.sinceTime` to the timestamp of the last line that starts in each chunk, so that
+ * a broken stream can resume there.
+ */
 async function* trackTime(
   chunks: AsyncIterable<Buffer>,
   pod: Pod,

@@ -1,4 +1,7 @@
-/** Finds the endpoints of the read API, the CAs to trust and the token to send. */
+/**
+ * Finds the addresses, CAs and bearer token for connecting to the read API, the HTTPS endpoint on which each replica serves its recent
+ * rejections.
+ */
 import { readFile } from 'node:fs/promises';
 import type { Pod } from '../../../../api-server/objects.ts';
 import { hostAndPortOfUrl } from '../../../../api-server/proxy.ts';
@@ -16,13 +19,19 @@ import type { LogSourceOptions } from './options.ts';
 import type { ReadApiEndpoint } from './read-api-client.ts';
 import type { LazyClusterConnection } from './replicas.ts';
 
-/** The name and number of the read API's port in the manifests. */
+/**
+ * The name and the default number of the container port on which a replica serves its recent rejections (the read API), as in lockwarden's
+ * manifests.
+ */
 const portName = 'review';
 const portDefault = '9444';
-/** LIMIT: longer than the lifetime of a stream, so that the token does not expire first. */
+/**
+ * LIMIT: the lifetime of the ServiceAccount token that the command requests. It is longer than a replica keeps a watch stream open, so that
+ * the token does not expire first.
+ */
 const expirationSeconds = 3_600;
 
-/** The address of `--server`, or else a port-forward to each ready replica. */
+/** Finds where to reach the replicas' read API: at the address in `--server`, or else through a port-forward to each ready replica. */
 export async function findReadApiEndpoints(
   cluster: LazyClusterConnection,
   options: LogSourceOptions,
@@ -46,7 +55,10 @@ export async function findReadApiEndpoints(
   });
 }
 
-/** Requests a bearer token or reads it from the file. It is never cached. */
+/**
+ * Gets the bearer token for the replicas' read API, from `--token-file`, or else with a TokenRequest for `--service-account`. The token is
+ * never cached.
+ */
 export async function fetchReadApiToken(
   cluster: LazyClusterConnection,
   options: LogSourceOptions,
@@ -61,7 +73,7 @@ export async function fetchReadApiToken(
   return status?.token ?? '';
 }
 
-/** The CA bundle and the host name in the webhook configuration. */
+/** Reads the CA bundle and the host name from lockwarden's webhook configuration, to verify the certificate of a replica. */
 async function registration({ client }: LazyClusterConnection): Promise<{ ca: string; host?: string }> {
   const configuration = await get(client, { ...webhookConfigurations, name: configurationName });
   if (configuration === null) {

@@ -1,4 +1,7 @@
-/** The client of the read API. Each list or watch uses its own connection. */
+/**
+ * The client of the read API, the HTTPS endpoint on which each replica serves its recent rejections. Each list or watch uses its own
+ * connection.
+ */
 import { Agent, request, type IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import type { Writable } from 'node:stream';
@@ -12,10 +15,10 @@ import type { ReplicaRef } from './replicas.ts';
 export interface ReadApiEndpoint extends ReplicaRef {
   /** When the replica's process started, if that is known. */
   readonly startedMs?: number | null;
-  /** The CAs to trust, and the name that the certificate must have. */
+  /** The CAs (PEM) that must have signed the replica's certificate, and the host name that the certificate must have. */
   readonly ca: string;
   readonly serverName: string;
-  /** Returns the host and port, or opens a tunnel. */
+  /** Returns the TLS connection options that reach the replica: its host and port, or the socket of a new port-forward. */
   transport(): ConnectionOptions | Promise<ConnectionOptions>;
 }
 
@@ -25,9 +28,9 @@ export interface ReadApiQuery {
   readonly signal: AbortSignal;
 }
 
-/** A replica rejected the request or was unreachable. */
+/** The error for a request to a replica's read API that the replica rejected, or that did not reach it. */
 export class ReadApiError extends LockwardenError {
-  /** The HTTP status, or 0 if there was no answer. */
+  /** The HTTP status of the replica's response, or 0 if there was no response. */
   readonly status: number;
   readonly isTransient: boolean;
 
@@ -38,23 +41,32 @@ export class ReadApiError extends LockwardenError {
   }
 }
 
-/** LIMIT: a record has at most 6 KiB, and a page has 500 records. */
+/**
+ * LIMIT: the page size for listing a replica's rejections, and the size limits for responses. A record has at most 6 KiB, so a page of 500
+ * records fits.
+ */
 const pageLength = '500';
 const answerBytesMax = 10 * 1024 * 1024;
 const lineBytesMax = 256 * 1024;
-/** LIMIT: a handshake is two round trips; a port-forward adds the API server and a kubelet. */
+/**
+ * LIMIT: the timeout of the TLS handshake with a replica. A handshake takes two round trips, which a port-forward routes through the API
+ * server and a kubelet.
+ */
 const handshakeTimeoutMs = 10_000;
-/** LIMIT: a replica answers within milliseconds once the API server has authenticated the caller. */
+/** LIMIT: the timeout for a replica's response. A replica answers within milliseconds once the API server has authenticated the caller. */
 const answerTimeoutMs = 15_000;
-/** LIMIT: a replica closes connections when it changes its certificate, which happens days apart. */
+/**
+ * LIMIT: a list of rejections is tried at most this many times if the connection breaks between pages. A replica closes its connections
+ * when it changes its certificate, which happens days apart.
+ */
 const listAttemptsMax = 3;
 
 type OnRecord = (record: JsonObject) => void;
 type Get = (params: ReadApiQuery['params']) => Promise<IncomingMessage>;
 
 /**
- * Lists the records of a replica, newest first. All pages use one connection, because a Service may route a new one to a replica that does
- * not know the continue token. If the connection breaks between pages, the list starts again.
+ * Lists the rejections that a replica remembers, newest first. All pages use one connection, because a Service may route a new connection
+ * to a replica that does not know the continue token. If the connection breaks between pages, the list starts again.
  */
 export async function listRejectionRecords(
   endpoint: ReadApiEndpoint,
@@ -81,7 +93,7 @@ export async function listRejectionRecords(
   }
 }
 
-/** Receives existing and then new records until the replica ends the stream. */
+/** Watches a replica's rejections: calls `onRecord` for the existing ones and then for new ones, until the replica ends the stream. */
 export function watchRejectionRecords(
   endpoint: ReadApiEndpoint,
   query: ReadApiQuery,
@@ -99,7 +111,7 @@ export function watchRejectionRecords(
   });
 }
 
-/** Opens one verified connection for all requests that `use` makes. */
+/** Opens one TLS connection to a replica, verifies its certificate, and sends all requests of the callback `use` over that connection. */
 async function withConnection(
   endpoint: ReadApiEndpoint,
   query: ReadApiQuery,
@@ -131,7 +143,7 @@ async function dial(endpoint: ReadApiEndpoint): Promise<TLSSocket> {
     ...(await endpoint.transport()),
     ca,
     minVersion: 'TLSv1.2',
-    // SNI does not allow IP addresses, but the certificate is still checked against them.
+    // Omit SNI for an IP address, which SNI does not allow. The certificate is still checked against that address.
     ...(isIP(serverName) === 0 && { servername: serverName }),
     checkServerIdentity: (_host, certificate) => checkServerIdentity(serverName, certificate),
   });
@@ -139,7 +151,9 @@ async function dial(endpoint: ReadApiEndpoint): Promise<TLSSocket> {
   return socket;
 }
 
-/** An agent asks for a second connection only if the server has closed the first. That fails the request. */
+/**
+ * An HTTP agent that uses only the given socket. If the server closes it, the next request fails instead of opening a second connection.
+ */
 function singleSocketAgent(socket: TLSSocket): Agent {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   let isUsed = false;
@@ -150,7 +164,10 @@ function singleSocketAgent(socket: TLSSocket): Agent {
   return agent;
 }
 
-/** The error listener stays, so that a later error does not crash the process. */
+/**
+ * Waits for one event of a stream, with a timeout. The error listener is never removed, so that a later error on the stream does not crash
+ * the process.
+ */
 function waitFor<T>(stream: Writable, event: string, timeoutMs: number): Promise<T> {
   const timer = setTimeout(() => stream.destroy(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
   return new Promise<T>((resolve, reject) => {

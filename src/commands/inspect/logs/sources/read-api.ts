@@ -1,4 +1,7 @@
-/** `--live`: rejections from the read API. All replicas are asked, because each knows only its own. */
+/**
+ * Reads recent rejections directly from the replicas' HTTPS read API, for the flag `--live`. All replicas are asked, because each knows
+ * only its own rejections.
+ */
 import { KubeError } from '../../../../api-server/errors.ts';
 import { enforcementActions } from '../../../../core/reasons.ts';
 import type { JsonObject } from '../../../../core/locks/json.ts';
@@ -18,7 +21,7 @@ import {
 } from './read-api-client.ts';
 import { NoReplicasError, type LazyClusterConnection, type ReplicaLogSource } from './replicas.ts';
 
-/** LIMIT: as many groups as ten replicas keep. */
+/** LIMIT: the counts of at most this many groups of repeated rejections are remembered. That is as many as ten replicas keep. */
 const groupsMax = 10_000;
 const permanentErrors = ['forbidden', 'unauthorized', 'not-found', 'malformed', 'invalid'];
 
@@ -39,7 +42,10 @@ export function createReadApiRejectionSource(
     collector.add(rejection);
   }
 
-  /** A replica remembers violations since its start. Behind `--server`, neither that time nor the other replicas are known. */
+  /**
+   * Records the period that a replica's answer covers: all time since the replica started. With `--server`, no period counts as covered,
+   * because neither the start time nor the other replicas are known.
+   */
   function covered({ name: replica, startedMs = null }: ReadApiEndpoint): void {
     const periods = startedMs === null ? [] : [{ fromMs: startedMs, toMs: Infinity }];
     collector.covered({ replica, isRunning: true, periods });
@@ -58,7 +64,8 @@ export function createReadApiRejectionSource(
     noReplicas: new NoReplicasError(
       `there is no pod of lockwarden that is ready in the namespace \`${options.lockwardenNamespace}\`: name another with --lockwarden-namespace, or give --server`,
     ),
-    // LIMIT: about 15 s with the back-off. A failed port-forward does not show whether the pod still exists.
+    // LIMIT: a replica is given up after this many failed connections, about 15 s with the back-off, because a failed port-forward does not
+    // show whether the pod still exists.
     attemptsMax: 5,
     async find(signal) {
       const endpoints = await findReadApiEndpoints(cluster, options, signal);
@@ -92,8 +99,9 @@ export function createReadApiRejectionSource(
 }
 
 /**
- * The read API reports the total count of each group, and repeats all groups after a reconnection. This returns an entry for the new
- * writes only, like a summary line of a log, and updates `counts`. Null if nothing is new or the record is invalid.
+ * Turns a record from a replica's read API into a log record for only the writes that are new since the last call, and updates `counts`.
+ * The API reports the total count of each repeated rejection, and sends all records again after a reconnection. Null if nothing is new or
+ * the record is invalid.
  */
 export function entryForNewlyCountedWrites(
   raw: JsonObject,
@@ -108,7 +116,8 @@ export function entryForNewlyCountedWrites(
   setInLruMap(counts, key, record.count, groupsMax);
   if (previous === undefined) return rejection;
   if (previous === record.count) return null;
-  // INVARIANT: a lower count means that the replica forgot the group and restarted it, so all its writes are new.
+  // INVARIANT: a count that is lower than before means that the replica forgot this repeated rejection and began counting again, so all
+  // counted writes are new.
   const count = record.count > previous ? record.count - previous : record.count;
   return { ...rejection, atMs: lastMs, record: { ...record, count, firstSeen: record.lastSeen } };
 }

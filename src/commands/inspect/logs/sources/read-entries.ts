@@ -1,4 +1,4 @@
-/** Reads or follows log entries from files, standard input or the replicas of a cluster. */
+/** Reads or follows lockwarden's log records, from files, standard input or the replicas of a cluster. */
 import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { LockwardenError, usageError } from '../../../../runtime/errors.ts';
@@ -10,11 +10,11 @@ import { ReplicaPodLogs } from './pod-logs.ts';
 import { createReadApiRejectionSource } from './read-api.ts';
 import { LazyClusterConnection, readOrFollowReplicaLogs } from './replicas.ts';
 
-/** LIMIT: a delay that users do not notice. */
+/** LIMIT: how often a followed log file is polled for new lines. Users do not notice this delay. */
 const tailEveryMs = 250;
 const chunkBytes = 64 * 1024;
 
-/** @throws LockwardenError for sources that exclude each other */
+/** @throws LockwardenError if the user has given more than one of log files, --cluster and --live */
 export function validateLogSourceFlags({ live = false, cluster, files }: LogSourceOptions): void {
   if (live && (cluster || files.length > 0))
     throw usageError('--live reads no logs: give neither files nor --cluster');
@@ -22,7 +22,7 @@ export function validateLogSourceFlags({ live = false, cluster, files }: LogSour
 }
 
 /**
- * Passes each entry to the collector. If `until` is given, follows the sources until it aborts.
+ * Passes each record of the selected logs to the collector. If `until` is given, keeps following the logs until that signal aborts.
  *
  * @throws LockwardenError if there is no lockwarden log to read; KubeError if a request to the cluster fails
  */
@@ -47,7 +47,7 @@ export async function readLogEntries(
   if (collector.caveat !== null) io.onCaveat(collector.caveat);
 }
 
-/** `readEntries` until `until` aborts. */
+/** Validates the log options, and then passes log records to the collector as they are written, until the signal `until` aborts. */
 export async function followLogEntries(
   sources: LogSourceOptions,
   io: LogReaderIo,
@@ -76,7 +76,8 @@ async function readFiles(
   for (const file of files) {
     const chunks = file === '-' ? io.stdin(new AbortController().signal) : createReadStream(file);
     const why = await collector.addLog(streamLogAsUtf8(file, chunks));
-    // A quiet day, a `grep` without a match and a clean replay all give empty input.
+    // Empty input is only a warning, not an error: a quiet day, a `grep` without a match and a `lockwarden replay` without violations all
+    // produce it.
     if (why === emptyInputMessage) {
       empty += 1;
       io.onCaveat(`${displayNameOfInputFile(file)} is empty`);

@@ -1,4 +1,4 @@
-/** Finds lockwarden's replicas and follows all of them, by their logs or by the read API. */
+/** Finds lockwarden's replicas, and reads or follows the records of all of them, from their pod logs or their HTTPS read API. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { Backoff } from '../../../../runtime/backoff.ts';
 import { createKubeClient, type KubeClient } from '../../../../api-server/client.ts';
@@ -11,10 +11,16 @@ import { replicaSelector } from '../../../../stored/names.ts';
 import { kubeconfigOf } from '../../cluster/connect.ts';
 import type { LogSourceOptions, LogReaderIo } from './options.ts';
 
-/** LIMIT: a new replica gets no reviews until it is ready, which takes about this long. */
+/**
+ * LIMIT: how often a command that follows logs looks for new replicas. A new replica gets no admission requests until it is ready, which
+ * takes about this long.
+ */
 const findEveryMs = 5_000;
 
-/** The cluster of the replicas. The kubeconfig is loaded on first use: with --server, --ca-file and --token-file, none is needed. */
+/**
+ * The connection to the cluster in which lockwarden's replicas run. The kubeconfig is loaded on first use, because none is needed with
+ * --server, --ca-file and --token-file.
+ */
 export class LazyClusterConnection {
   readonly #options: LogSourceOptions;
   #config: KubeConfig | undefined;
@@ -43,7 +49,7 @@ export class LazyClusterConnection {
 }
 
 export interface ReplicaRef {
-  /** The uid of the pod, or the address of the server. */
+  /** Identifies a replica: the uid of its pod, or the address given with `--server`. */
   readonly id: string;
   readonly name: string;
 }
@@ -55,19 +61,22 @@ export class NoReplicasError extends LockwardenError {
 }
 
 export interface ReplicaLogSource<R extends ReplicaRef> {
-  /** The error if there is no replica to read. */
+  /** The error to throw if no replica of lockwarden is found. */
   readonly noReplicas: NoReplicasError;
-  /** After this many attempts without progress, a replica is dropped until `find` returns it again. */
+  /** After this many connection attempts in a row without progress, the command stops following a replica until `find` returns it again. */
   readonly attemptsMax: number;
   find(signal: AbortSignal): Promise<readonly R[]>;
-  /** Reads what the replicas have now. Fails only if none of them can be read. */
+  /** Reads the records that the replicas have now, without following them. Fails only if none of the replicas can be read. */
   readAll(replicas: readonly R[], signal: AbortSignal): Promise<void>;
-  /** Follows one connection to its end. Calls `onProgress` if the connection works. */
+  /**
+   * Follows the records of one replica over one connection, until the connection ends. Calls `onProgress` whenever the connection is seen
+   * to work.
+   */
   stream(replica: R, signal: AbortSignal, onProgress: () => void): Promise<'ended' | 'deleted'>;
   isTransient(error: unknown): boolean;
 }
 
-/** Reads all replicas once, or follows them if `until` is given. */
+/** Reads the records of all replicas once, or keeps following them until the signal `until` aborts, if it is given. */
 export async function readOrFollowReplicaLogs(
   source: ReplicaLogSource<ReplicaRef>,
   io: LogReaderIo,
@@ -80,16 +89,16 @@ export async function readOrFollowReplicaLogs(
   await source.readAll(replicas, signal);
 }
 
-/** Follows each replica separately, and picks up new ones. The first permanent error ends all streams. */
+/** Follows the records of each replica in a separate stream, and picks up new replicas. The first permanent error ends all streams. */
 class Follower {
   readonly #source: ReplicaLogSource<ReplicaRef>;
   readonly #io: LogReaderIo;
   readonly #failure = new AbortController();
   readonly #signal: AbortSignal;
   readonly #followed = new Map<string, Promise<void>>();
-  /** The replicas that were dropped and have not worked since. */
+  /** The replicas that were given up after repeated connection failures and have not worked since, each with its last error. */
   readonly #outages = new Map<string, { readonly error: unknown; isReported: boolean }>();
-  /** Ends the pause between searches when a replica is dropped. */
+  /** Aborted when a replica is given up, so that the next search for replicas starts at once. */
   #dropped = new AbortController();
   #hasConnected = false;
 
@@ -112,7 +121,7 @@ class Follower {
         this.#dropped = new AbortController();
         await this.#io.sleep(findEveryMs, AbortSignal.any([this.#signal, this.#dropped.signal]));
       } catch (error) {
-        // If nothing is being followed, even a transient error is reported: the user would see nothing otherwise.
+        // If no replica is being followed, even a transient error fails the command, because the user would otherwise see no output at all.
         if (this.#followed.size === 0 || !this.#source.isTransient(error)) this.#fail(error);
         await this.#io.sleep(backoff.nextMs(findEveryMs), this.#signal);
       }
@@ -146,8 +155,8 @@ class Follower {
   }
 
   /**
-   * If no replica has ever worked, the setup is wrong and the command fails. After that, an outage is only a warning: even an untrusted
-   * certificate may be due to a rotation of the CA, which each search reads again.
+   * Reports the replicas that cannot be reached. If none has ever worked, the setup is wrong, and the command fails. Otherwise it only
+   * warns: even an untrusted certificate may be due to a rotation of the CA, which is read again in each search for replicas.
    */
   #reportOutages(replicas: readonly ReplicaRef[]): void {
     const outages = replicas.flatMap(({ id }) => this.#outages.get(id) ?? []);
