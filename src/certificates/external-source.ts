@@ -11,7 +11,6 @@ import { messageOf, systemErrorCodeOf } from '../runtime/errors.ts';
 import {
   externalCertificateFileNames,
   parseExternalCertificate,
-  certificateFileLengthMax,
   type ExternalCertificateFiles,
 } from './read-external.ts';
 import { observeSecret, type SecretWatchOptions } from './secret-store.ts';
@@ -50,7 +49,7 @@ export function certificateSourceFromSecret(
     for (const key of externalCertificateFileNames) {
       const value = secret.object.data?.[key] ?? '';
       // Treat an empty value in the Secret as a missing file: cert-manager leaves a value empty if its issuer does not provide that part.
-      if (value !== '' && value.length <= certificateFileLengthMax) files[key] = Buffer.from(value, 'base64');
+      if (value !== '') files[key] = Buffer.from(value, 'base64');
     }
     return parseExternalCertificate(files, facts);
   });

@@ -13,7 +13,7 @@ export const externalCertificateFileNames = ['tls.crt', 'tls.key', 'ca.crt'] as 
 export type ExternalCertificateFiles = Partial<Record<(typeof externalCertificateFileNames)[number], Buffer>>;
 
 /** LIMIT: a certificate, key or CA file longer than this is rejected. Chains and bundles take a few kilobytes, even those of public CAs. */
-export const certificateFileLengthMax = 256 * 1024;
+const certificateFileLengthMax = 256 * 1024;
 
 /**
  * Parses an external certificate, and checks that its key, chain and CA belong together, cover the webhook's host names, and are currently

@@ -139,6 +139,7 @@ describe('an external certificate', () => {
   it.each([
     ['is complete', [data], undefined],
     ['has an empty value', [{ ...data, 'tls.key': '' }], '`tls.key` missing'],
+    ['has a huge value', [{ ...data, 'ca.crt': btoa(caPem.repeat(1000)) }], 'a file is longer than 256 KB'],
     ['does not exist', [], 'the Secret does not exist'],
   ])('comes from a Secret that %s, and a problem is logged once', async (_, secrets, reason) => {
     const server = await startFakeApiServer();
