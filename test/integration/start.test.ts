@@ -95,43 +95,46 @@ describe('lockwarden start, kept running', { timeout: 180_000 }, () => {
   });
 
   it.runIf(hasTools)('runs docs/first-steps.md and the other commands, and installs lockwarden anew', () =>
-    runPageCommands('docs/first-steps.md', kubeconfig(), async (run) => {
-      const log = printed(/JSON log +(\S+)/);
-      const uid = `$(jq -r 'select(.wouldBeHolder == "thief").reviewUid' ${log} | tail -1)`;
-      const expected = {
-        [`review ${log} -n shop`]: /^3 writes broke a rule/,
-        [`review show ${uid} --cluster`]: /sandbox-admin[\s\S]*lockpolicy\/shop\/on-call/,
-        'review timeline lease/shop/orders --cluster': /2 holders/,
-        'certs status': /^The certificates are in order/,
-        'test shop.locktest.yaml --cluster': /1 passed/,
-        'diagnose -n demo': /^3 incidents[\s\S]*^Crashed: .*2 incidents[\s\S]*^HolderStalled: /m,
-      };
-      for (const [command, pattern] of Object.entries(expected)) {
-        const output: unknown = expect.stringMatching(pattern);
-        expect(await run(`lockwarden ${command}`), command).toEqual({ code: 0, output });
-      }
-      const page = await fetch(printed(/Live page +(\S+)/));
-      expect(await page.text()).toMatch(/by sandbox-admin, for thief/);
+    runPageCommands('docs/first-steps.md', kubeconfig(), {
+      afterwards: async (run) => {
+        const log = printed(/JSON log +(\S+)/);
+        const uid = `$(jq -r 'select(.wouldBeHolder == "thief").reviewUid' ${log} | tail -1)`;
+        const expected = {
+          [`review ${log} -n shop`]: /^3 writes broke a rule/,
+          [`review show ${uid} --cluster`]: /sandbox-admin[\s\S]*lockpolicy\/shop\/on-call/,
+          'review timeline lease/shop/orders --cluster': /2 holders/,
+          'certs status': /^The certificates are in order/,
+          'test shop.locktest.yaml --cluster': /1 passed/,
+          'diagnose -n demo': /^3 incidents[\s\S]*^Crashed: .*2 incidents[\s\S]*^HolderStalled: /m,
+        };
+        for (const [command, pattern] of Object.entries(expected)) {
+          const output: unknown = expect.stringMatching(pattern);
+          expect(await run(`lockwarden ${command}`), command).toEqual({ code: 0, output });
+        }
+        const page = await fetch(printed(/Live page +(\S+)/));
+        expect(await page.text()).toMatch(/by sandbox-admin, for thief/);
 
-      // The demo's fence goes first, because its policy would keep the API server's view of Leases from freezing.
-      const manifest = quoteForShell(packageFilePath('manifests/install.yaml'));
-      const { code, output } = await run(`
+        // The demo's fence goes first, because its policy would keep the API server's view of Leases from freezing.
+        const manifest = quoteForShell(packageFilePath('manifests/install.yaml'));
+        const { code, output } = await run(`
         kubectl delete namespace shop
         kubectl delete validatingadmissionpolicybindings,validatingadmissionpolicies --all
         kubectl delete --ignore-not-found -f ${manifest}
         sleep 2
         kubectl apply -f ${manifest}`);
-      expect(code, output).toBe(0);
-      const status = await run('lockwarden status --wait');
-      const theft = `kubectl patch lease orders -n demo --dry-run=server --type=merge -p '{"spec":{"holderIdentity":"x"}}'`;
-      expect((await run(theft)).output).toContain('admission webhook');
-      // Kubernetes 1.38 no longer freezes the view.
-      if (Number(binaries.version.split('.')[1]) < 38) expect(status.output).toMatch(/fences\s+are\s+lost/);
+        expect(code, output).toBe(0);
+        const status = await run('lockwarden status --wait');
+        const theft = `kubectl patch lease orders -n demo --dry-run=server --type=merge -p '{"spec":{"holderIdentity":"x"}}'`;
+        expect((await run(theft)).output).toContain('admission webhook');
+        // Kubernetes 1.38 no longer freezes the view.
+        if (Number(binaries.version.split('.')[1]) < 38) expect(status.output).toMatch(/fences\s+are\s+lost/);
+      },
     }),
   );
 
   it.runIf(hasTools)('runs docs/first-steps.md again on the second installation', () =>
-    runPageCommands('docs/first-steps.md', kubeconfig()),
+    // `status` reports the frozen view there, as the test above expects.
+    runPageCommands('docs/first-steps.md', kubeconfig(), { differing: /lockwarden status/ }),
   );
 
   it('leaves nothing behind after Ctrl-C, and has touched no other cluster', async () => {

@@ -84,7 +84,7 @@ export class Metrics {
     ),
     unjudged: this.registry.counter(
       'lockwarden_admission_unjudged_total',
-      'Reviews that were allowed because checking them failed or took too long.',
+      'Admission requests whose check failed or took too long.',
       'cause',
     ),
     handshakeFailures: this.registry.counter(
@@ -93,7 +93,7 @@ export class Metrics {
     ),
     connectionsRefused: this.registry.counter(
       'lockwarden_connections_refused_total',
-      'Connections refused because too many were open.',
+      'Connections that were closed because too many were open.',
     ),
   };
 

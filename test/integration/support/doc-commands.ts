@@ -10,12 +10,12 @@ import { ownProgram } from './serve-process.ts';
 
 /**
  * Runs each block of commands with bash and expects the whole output that the next block shows. A command may fail only if the page shows
- * an error. `afterwards` runs more commands in the same folder.
+ * an error. `afterwards` runs more commands in the same folder. The output of commands that match `differing` is not compared.
  */
 export async function runPageCommands(
   path: string,
   kubeconfig: string,
-  afterwards: (run: (commands: string) => Promise<Ran>) => Promise<void> = () => Promise.resolve(),
+  { afterwards, differing }: PageOptions,
 ): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-page-'));
   try {
@@ -31,13 +31,19 @@ export async function runPageCommands(
     expect(blocks.length).toBeGreaterThan(0);
     for (const [, commands = '', shown] of blocks) {
       const { output, code } = await run(commands);
-      if (shown !== undefined) expect(comparable(output), commands).toBe(comparable(shown));
+      if (shown !== undefined && differing?.test(commands) !== true)
+        expect(comparable(output), commands).toBe(comparable(shown));
       expect(code, `${commands}${output}`).toBe(shown?.startsWith('Error') ? 1 : 0);
     }
-    await afterwards(run);
+    await afterwards?.(run);
   } finally {
     await rm(folder, { recursive: true });
   }
+}
+
+interface PageOptions {
+  readonly afterwards?: (run: (commands: string) => Promise<Ran>) => Promise<void>;
+  readonly differing?: RegExp;
 }
 
 interface Ran {
@@ -45,12 +51,13 @@ interface Ran {
   readonly code: number | null;
 }
 
-/** Masks what differs between runs: times, durations, UIDs, white space, and the details that a rejection has only if they fit. */
+/** Masks what differs between runs: times, durations, UIDs, the version, white space, and the details that a rejection has only if they fit. */
 function comparable(output: string): string {
   return output
     .replaceAll(/\s+/g, ' ')
     .replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, 'TIME')
     .replaceAll(/\b[\da-f]{8}(-[\da-f]{4,12})+/g, 'UID')
+    .replaceAll(/\(\d+\.\d+\.\d[\w.-]*,/g, '(VERSION,')
     .replaceAll(/\b[\d.]+ ?(ms|s|m)\b(( to)? [\d.]+ ?s\b)?/g, 'SPAN')
     .replaceAll(/ for SPAN at a time| \(as lockwarden observed\)|; last renewed SPAN ago/g, '')
     .trim();

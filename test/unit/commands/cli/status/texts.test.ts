@@ -32,6 +32,7 @@ import {
   noOpStandInObjects,
   standInObjects,
 } from '../../../../../src/enforcement/stand-in/policies.ts';
+import { withApiServerReport } from '../../../../../src/enforcement/stand-in/server-report.ts';
 import { standInScopeFromPolicies } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { enforcementLabel } from '../../../../../src/policy/built-in.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
@@ -127,9 +128,13 @@ function run(agoMs = 2_000): void {
     leaseDurationSeconds: 10,
     renewTime: formatMicroTime(t0 - agoMs),
   };
-  for (const name of [heartbeatLeaseName, ownElectionLeaseName]) objects.set(`${leases}/${name}`, { spec });
+  const servers = { count: 1, proven: 1, uncalled: [], clockSkewMs: null, isViewStale: false };
+  const heartbeat = withApiServerReport({ spec }, { ...servers, by: 'lockwarden-0', atMs: t0 - agoMs });
+  objects
+    .set(`${leases}/${heartbeatLeaseName}`, heartbeat)
+    .set(`${leases}/${ownElectionLeaseName}`, { spec });
   const { fingerprint: servesLeaf, notAfterMs: leafNotAfterMs } = authority.leaf!.certificate;
-  const report = JSON.stringify({ servesLeaf, leafNotAfterMs, version: '0.1.0', saidAtMs: t0 - agoMs });
+  const report = JSON.stringify({ servesLeaf, leafNotAfterMs, version: '0.2.0-dev', saidAtMs: t0 - agoMs });
   objects.set(`${own}/configmaps/${replicasConfigMapName}`, { data: { 'lockwarden-0': report } });
   objects.set(secret, { data: encodeCaSecretData(authority) });
 }
