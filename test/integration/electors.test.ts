@@ -16,7 +16,7 @@ import { ElectorGroup, untilRenewed } from './support/pod-elector.ts';
 import { clientFor, mergePatch } from './support/requests.ts';
 import { startServe, sumOf, untilInCharge, type ServeProcess } from './support/serve-process.ts';
 
-/** The default of `DemoElector`. */
+/** The default of `CandidateProcess`. */
 const leaseDurationMs = 3_000;
 
 let controlPlane: ControlPlane;

@@ -55,7 +55,7 @@ const lastingEndings: readonly LockLoss['ending'][] = ['blocked', 'waiting', 'sh
 const neighbours = 8;
 
 /**
- * Returns each loss of a lock once, with the reports from all sources merged. `evidence` must have been passed through `withPodsCorrected`,
+ * Returns each loss of a lock once, with the reports from all sources merged. `evidence` must have been passed through `evidenceWithPodNamesCorrected`,
  * or a loss whose pod is named in two ways may count twice.
  */
 export function mergeDuplicateLockLosses(evidence: DiagnosisEvidence): readonly LockLoss[] {

@@ -117,7 +117,7 @@ export function parseOptionalTimestampMs(time: string | null | undefined): numbe
 }
 
 /**
- * Guesses a holder's pod, as `NAMESPACE/NAME`, from the holder's identity and the lock's namespace. The pod need not exist, so `KnownPods`
+ * Guesses a holder's pod, as `NAMESPACE/NAME`, from the holder's identity and the lock's namespace. The pod need not exist, so `GuessedPodNameVerifier`
  * verifies the guess before it is shown.
  */
 export function guessPodFromHolderIdentity(lock: string, holder: string): string | null {

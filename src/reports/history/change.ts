@@ -75,7 +75,7 @@ export function classifyLateRenewal(
   isNext: boolean,
 ): LeadershipTermEndKind | null {
   const gapMs = atMs - term.renewedMs;
-  // The interval is first compared with a third of the lease, because that cheap test settles nearly all renewals, whereas `lateAfterMs`
+  // The interval is first compared with a third of the lease, because that cheap test settles nearly all renewals, whereas `lateRenewalThresholdMs`
   // has to sort the recent intervals.
   if (gapMs <= term.leaseMs / 3 || gapMs <= lateRenewalThresholdMs(term)) return null;
   // In an audit log without request bodies, the lease duration is unknown, so a renewal can be called late only once the holder's usual

@@ -95,7 +95,7 @@ export class CandidateLockoutLogReader {
     const inferred = [...Map.groupBy(sorted, ({ lock }) => lock).values()].flatMap((ofLock) =>
       lockoutsIn(ofLock, this.#origin.pod),
     );
-    // While candidates stay locked out, a replica logs that again every third of `lockoutTimeoutMs`. So a report that is older than that
+    // While candidates stay locked out, a replica logs that again every third of `lockoutReportExpiryMs`. So a report that is older than that
     // timeout at the log's end means that the rejections have stopped.
     return [...this.#stated, ...inferred].map((each) =>
       each.endedAtMs === null && endMs - each.refusedAtMs > lockoutReportExpiryMs

@@ -1,6 +1,6 @@
 /**
  * The patterns of the messages that leader-election libraries log, and of the messages that show faults of the control plane. To support
- * another library, add one element to `electionClients`.
+ * another library, add one element to `logPatternsOfElectionLibraries`.
  */
 import type { DiagnosisFactOfKind } from '../evidence.ts';
 

@@ -12,7 +12,7 @@ export interface Output {
   errors: string;
 }
 
-/** An `Io` that collects its output, and is never interrupted. */
+/** An `CommandIo` that collects its output, and is never interrupted. */
 export function testIo({ input = '', terminal = false, ...rest }: Surroundings = {}): CommandIo & Output {
   const io: CommandIo & Output = {
     ...processIo(),

@@ -1,4 +1,4 @@
-/** One `Failover` on fake timers, with the simulation's API server and faults to switch on. */
+/** One `EarlyReleaseController` on fake timers, with the simulation's API server and faults to switch on. */
 import { PassThrough } from 'node:stream';
 import { vi } from 'vitest';
 import type {
