@@ -2,7 +2,7 @@
 import { asText } from '../core/locks/json.ts';
 import { defaultRequestTimeoutMs } from '../api-server/client.ts';
 import type { Secret } from '../api-server/objects.ts';
-import { SingleObjectWatch, type SingleObjectWatchOptions } from '../api-server/observed-object.ts';
+import { SingleObjectWatch, type SingleObjectWatchOptions } from '../api-server/single-object-watch.ts';
 import type { ObjectApiLocation } from '../api-server/paths.ts';
 import { secrets } from '../api-server/resources.ts';
 import type { Term } from '../election/term.ts';

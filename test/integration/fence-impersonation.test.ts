@@ -11,7 +11,7 @@ import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { checkImpersonationPermission } from '../../src/enforcement/fence/impersonation.ts';
-import { FenceReconciler } from '../../src/enforcement/fence/keeper.ts';
+import { FenceReconciler } from '../../src/enforcement/fence/reconciler.ts';
 import { objectsWith } from '../../tools/render.ts';
 import { Namespace } from '../unit/api-server/support/cluster.ts';
 import { RecordingLogger } from '../unit/api-server/support/recorder.ts';

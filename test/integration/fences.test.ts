@@ -10,7 +10,7 @@ import { runFenceProveCommand } from '../../src/commands/cli/fence/prove.ts';
 import { runFenceSuggestCommand } from '../../src/commands/cli/fence/suggest.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { findFenceProtectionGaps } from '../../src/enforcement/fence/gaps.ts';
-import { FenceReconciler } from '../../src/enforcement/fence/keeper.ts';
+import { FenceReconciler } from '../../src/enforcement/fence/reconciler.ts';
 import {
   fencePolicyAndBindings,
   fenceObjectsWithExpiredRenewTime,

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { isObject, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { ObjectReconciler } from '../../src/api-server/kept-object.ts';
+import { ObjectReconciler } from '../../src/api-server/object-reconciler.ts';
 import {
   webhookConfigurationPlace,
   desiredConfiguration,

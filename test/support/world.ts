@@ -9,7 +9,7 @@ import type { LockState, Requester } from '../../src/core/lock.ts';
 import type { HolderProcessState } from '../../src/core/process.ts';
 import type { SharedLockFacts } from '../../src/core/shared-facts.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { JudgingReplica } from './judging-replica.ts';
+import { JudgingReplica } from './checking-replica.ts';
 import { lock, record, stored, t0, wholeSecond, type RecordOptions } from './locks.ts';
 
 export interface Outcome {

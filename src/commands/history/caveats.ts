@@ -5,7 +5,7 @@
 import { countWithNoun } from '../../text/print/words.ts';
 import { printable } from '../../text/print/text.ts';
 import type { AuditLogReadStatistics } from './audit-reader.ts';
-import type { PastWriteChecker } from './history.ts';
+import type { PastWriteChecker } from './past-write-checker.ts';
 
 /** LIMIT: the name of an audit level is cut to this many characters in messages, because it comes from the log, and may be any text. */
 const levelMax = 256;

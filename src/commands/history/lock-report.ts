@@ -8,7 +8,7 @@ import { whyExcluded } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { DetectedElectionClient } from './client-form.ts';
 import { apacheCamelTakeoverExplanation, wouldRejectApacheCamelTakeover } from './exception.ts';
-import type { PastWriteCheckerOptions } from './history.ts';
+import type { PastWriteCheckerOptions } from './past-write-checker.ts';
 import { electionRiskFindings, type LockFinding } from './lock-findings.ts';
 import type { LockHistory } from './lock-history.ts';
 import { printableTruncatedName } from '../../enforcement/judge/lock-view.ts';

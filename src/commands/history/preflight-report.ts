@@ -6,7 +6,7 @@ import type { LockLossIncident } from '../../reports/diagnosis/incident.ts';
 import type { Settings } from '../../core/settings.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import type { PastWriteChecker } from './history.ts';
+import type { PastWriteChecker } from './past-write-checker.ts';
 import { buildPreflightLockReport, type PreflightLockReport } from './lock-report.ts';
 import { compareLocksByName } from './lock-store.ts';
 import { suggestExceptionPoliciesYaml, suggestStrictPoliciesYaml } from './suggested-policies.ts';

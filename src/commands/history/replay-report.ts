@@ -2,7 +2,7 @@
 import type { LockLossIncident } from '../../reports/diagnosis/incident.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { AuditLogReadStatistics } from './audit-reader.ts';
-import type { PastWriteChecker } from './history.ts';
+import type { PastWriteChecker } from './past-write-checker.ts';
 import { caveatsOfAuditLog } from './caveats.ts';
 import type { PastViolationRecord } from './past-records.ts';
 

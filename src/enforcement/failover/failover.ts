@@ -18,7 +18,7 @@ import {
   type LocksTrackedForEarlyRelease,
 } from './holding.ts';
 import { DeadHolderEvidenceCollector } from './inquiries.ts';
-import { EarlyReleaseBlockers } from './obstacles.ts';
+import { EarlyReleaseBlockers } from './blockers.ts';
 import { forecastFailoverIfHolderDies, type FailoverForecast } from './outlook.ts';
 import {
   lateLocksToSuspectOutageMin,
@@ -30,7 +30,7 @@ import {
 } from './plan.ts';
 import { DeadHolderLockReleaser, type DeadHolderLockReleaserOptions } from './releaser.ts';
 import { missedRenewalDeadlinesOf } from './rhythm.ts';
-import { HolderPodAndFenceCache } from './surveys.ts';
+import { HolderPodAndFenceCache } from './holder-cache.ts';
 
 export interface EarlyReleaseControllerOptions extends DeadHolderLockReleaserOptions {
   readonly renewals: LocksTrackedForEarlyRelease;

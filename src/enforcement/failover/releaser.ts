@@ -11,7 +11,7 @@ import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { whyDualLockIsNotReleased } from './dual-lock.ts';
 import type { HolderFenceChecker } from './fences.ts';
 import type { LockTrackedForEarlyRelease, LateHolderInvestigation } from './holding.ts';
-import type { EarlyReleaseBlockers, EarlyReleaseBlockersOptions } from './obstacles.ts';
+import type { EarlyReleaseBlockers, EarlyReleaseBlockersOptions } from './blockers.ts';
 import type { EarlyReleaseReason, NextEarlyReleaseStep } from './plan.ts';
 import { releaseLease } from './release.ts';
 import { wasHolderWronglyDeclaredDead } from './self-check.ts';

@@ -1,7 +1,7 @@
 /**
  * Wraps the pure decision on a write with state and I/O: gathers what is known about the lock, decides, looks up the holder's process if
  * needed, and remembers an allowed write. An admission request waits only for that lookup, for the read that confirms which pod used an
- * identity first, and in `fact-waits.ts`.
+ * identity first, and in `update-waiter.ts`.
  */
 import type { HolderProcessLookupResult } from '../../api-server/holder-processes.ts';
 import { canaryLeasePolicySettings, isDryRunTakeoverOfCanary } from '../../core/canary.ts';
@@ -15,9 +15,9 @@ import { holderPodInSharedFacts } from '../../core/second-pod.ts';
 import type { Settings } from '../../core/settings.ts';
 import type { SharedLockFacts } from '../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import type { LockUpdateWaiter, PendingAdmissionRequest } from './fact-waits.ts';
+import type { LockUpdateWaiter, PendingAdmissionRequest } from './update-waiter.ts';
 import type { LockMemories } from './lock-memories.ts';
-import { PodLookupRateLimiter } from './lookup-budget.ts';
+import { PodLookupRateLimiter } from './lookup-limiter.ts';
 
 export function resolvedProcessLookup(state: HolderProcessState): HolderProcessLookupResult {
   const given = Promise.resolve(state);

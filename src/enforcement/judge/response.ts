@@ -68,7 +68,7 @@ export function errorResponse(uid: string, code: number, message: string): Admis
 
 /**
  * Builds the response that allows a write that lockwarden failed to check, with a warning and an audit annotation, because a broken webhook
- * must not block the cluster. If a policy asks to reject such writes, `unjudged.ts` does so.
+ * must not block the cluster. If a policy asks to reject such writes, `unchecked.ts` does so.
  */
 export function allowedWithoutCheckResponse(uid: string, why: string): AdmissionReviewResponse {
   return allowedResponse(uid, {

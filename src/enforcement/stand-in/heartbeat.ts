@@ -15,7 +15,7 @@ import type { KubeClient } from '../../api-server/client.ts';
 import type { Logger, Sleep } from '../../runtime/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Loop } from '../../runtime/loop.ts';
-import { SingleObjectWatch } from '../../api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../api-server/single-object-watch.ts';
 import { isOlderResourceVersion } from '../../api-server/resource.ts';
 import { retryOnConflict } from '../../api-server/retry-on-conflict.ts';
 import type { Lease } from '../../api-server/objects.ts';

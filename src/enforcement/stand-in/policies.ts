@@ -71,7 +71,7 @@ export interface StandInOptions {
 }
 
 /**
- * The names of the stand-in's two admission policies, and of their bindings: `locks` rejects thefts, and `guard` protects lockwarden's own
+ * The names of the stand-in's two admission policies, and of their bindings: `locks` rejects thefts, and `heartbeat` protects lockwarden's own
  * heartbeat Lease.
  */
 export const standInNames = { locks: 'lockwarden-switch', heartbeat: 'lockwarden-guard' } as const;

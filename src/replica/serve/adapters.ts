@@ -6,7 +6,7 @@ import { EventRecorder } from '../../api-server/event-recorder.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { legacyLockKindAlsoHeld } from '../../enforcement/failover/dual-lock.ts';
 import { EarlyReleaseController } from '../../enforcement/failover/failover.ts';
-import { FenceReconciler, type FencesDisabledReason } from '../../enforcement/fence/keeper.ts';
+import { FenceReconciler, type FencesDisabledReason } from '../../enforcement/fence/reconciler.ts';
 import { fenceQuotaExemptionLabel } from '../../enforcement/fence/limits.ts';
 import { lockDisplayStateOf } from '../../enforcement/judge/lock-view.ts';
 import { defaultDeadHolderSettings } from '../../policy/policy.ts';

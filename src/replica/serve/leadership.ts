@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { Backoff } from '../../runtime/backoff.ts';
 import type { KubeClient } from '../../api-server/client.ts';
-import { SingleObjectWatch } from '../../api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../api-server/single-object-watch.ts';
 import type { Lease } from '../../api-server/objects.ts';
 import { leases } from '../../api-server/resources.ts';
 import type { ElectionConfig } from '../config.ts';

@@ -14,7 +14,7 @@ import { isForeignLockInOwnNamespace, lockInOwnNamespaceAdvice } from '../../cor
 import { parseVersion } from '../../core/resource-version.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
-import { mayBeDurationlessLock } from '../../core/locks/leaseless.ts';
+import { mayBeDurationlessLock } from '../../core/locks/durationless.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import type { CommonDependencyKeys, PickDependencies } from './context.ts';

@@ -24,9 +24,9 @@ import {
 } from '../../enforcement/claims/protection.ts';
 import type { TheftTarget } from '../../enforcement/claims/thefts.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { installationStateOf } from '../../enforcement/stand-in/guard.ts';
+import { installationStateOf } from '../../enforcement/stand-in/installation-state.ts';
 import type { HeartbeatLeaseRenewer } from '../../enforcement/stand-in/heartbeat.ts';
-import type { StandInReconciler } from '../../enforcement/stand-in/keeper.ts';
+import type { StandInReconciler } from '../../enforcement/stand-in/reconciler.ts';
 import type { ApiServerProber } from './canary/prober.ts';
 import type { ReplicaRoster } from './roster.ts';
 import type { PickDependencies } from './context.ts';

@@ -2,7 +2,7 @@
  * Publishes this replica's state in a ConfigMap that lists all replicas (the roster), and watches the states of the other replicas there.
  */
 import type { ConfigMap } from '../../api-server/objects.ts';
-import { SingleObjectWatch } from '../../api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../api-server/single-object-watch.ts';
 import { configMaps } from '../../api-server/resources.ts';
 import { abortAfter, untilAborted } from '../../runtime/ports.ts';
 import type { ReplicaTaskFailure } from '../../enforcement/claims/failures.ts';

@@ -15,7 +15,7 @@ import type { Log } from '../../reports/records/logger.ts';
 import { RecentRejectionsStore } from '../../reports/records/recent-rejections.ts';
 import { processStartLogMessage } from '../../reports/records/record.ts';
 import { HeartbeatLeaseRenewer } from '../../enforcement/stand-in/heartbeat.ts';
-import { StandInReconciler } from '../../enforcement/stand-in/keeper.ts';
+import { StandInReconciler } from '../../enforcement/stand-in/reconciler.ts';
 import type { Readiness } from '../webhook/readiness.ts';
 import * as adapters from './adapters.ts';
 import { WebhookBypassMonitor } from './bypasses/bypass-check.ts';

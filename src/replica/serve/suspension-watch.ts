@@ -5,7 +5,7 @@
 import { isKubeErrorOfKind, nullOnErrorKind } from '../../api-server/errors.ts';
 import type { RoleBinding } from '../../api-server/objects.ts';
 import { Loop, retryAfterOf } from '../../runtime/loop.ts';
-import { SingleObjectWatch } from '../../api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../api-server/single-object-watch.ts';
 import { remove } from '../../api-server/requests.ts';
 import { suspensionRoleBindingName } from '../../enforcement/cel/suspension.ts';
 import { messageOf } from '../../runtime/errors.ts';
@@ -15,7 +15,7 @@ import {
   suspensionRoleBindingPlace,
   type Suspension,
 } from '../../enforcement/judge/suspension.ts';
-import { probeRoundIntervalMs } from './canary/view.ts';
+import { probeRoundIntervalMs } from './canary/probe-state.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 
 /**

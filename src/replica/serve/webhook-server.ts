@@ -1,6 +1,6 @@
 /** Creates the webhook's HTTPS listener, and connects it to the logic that decides whether to allow a write to a lock. */
 import { lockExists } from '../../api-server/lock-exists.ts';
-import { LockUpdateWaiter } from '../../enforcement/judge/fact-waits.ts';
+import { LockUpdateWaiter } from '../../enforcement/judge/update-waiter.ts';
 import { createAdmissionRequestHandler, type DecisionListener } from '../../enforcement/judge/handler.ts';
 import { Judge } from '../../enforcement/judge/judge.ts';
 import type { LockRef } from '../../core/lock.ts';

@@ -10,7 +10,7 @@ import { NotLeading, type Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { defaultRequestTimeoutMs } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
-import { ObjectReconciler, type ObjectReconcileResult } from '../../api-server/kept-object.ts';
+import { ObjectReconciler, type ObjectReconcileResult } from '../../api-server/object-reconciler.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { untilAborted } from '../../runtime/ports.ts';
 import {
@@ -21,7 +21,7 @@ import {
 import { webhookDrift } from '../../enforcement/cel/webhook-drift.ts';
 import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
 import { webhookAddress } from './address.ts';
-import { SingleObjectWatch } from '../../api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../api-server/single-object-watch.ts';
 import { groupNamespacesByWebhookSettings, nonElectionLeasesWithoutPolicy } from '../../policy/classes.ts';
 import { RateLimitedPolicyComputation } from '../../policy/derived.ts';
 import type { PolicyStore } from '../../policy/store.ts';

@@ -24,7 +24,7 @@ import {
   parseReview,
   type AdmissionRequest,
 } from '../../enforcement/judge/review.ts';
-import { responseForUncheckedWrite } from './unjudged.ts';
+import { responseForUncheckedWrite } from './unchecked.ts';
 
 export interface AdmissionAppOptions {
   readonly judge: AdmissionRequestHandler;

@@ -8,7 +8,7 @@ import {
   deadHolderPodReportsOf,
   type DeadHolderPodReport,
   type DurationlessLock,
-} from '../../core/locks/leaseless-holders.ts';
+} from '../../core/locks/durationless-holders.ts';
 import { storedRecordOf } from '../../core/locks/lock-object.ts';
 import { printable } from '../../text/print/text.ts';
 import { capitalised } from '../../text/print/words.ts';

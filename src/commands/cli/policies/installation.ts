@@ -5,7 +5,7 @@
 import type { KubeClient } from '../../../api-server/client.ts';
 import { describeSuspension } from '../../../enforcement/judge/suspension.ts';
 import { systemClock } from '../../../runtime/clock.ts';
-import type { LockwardenHealth } from '../../inspect/cluster/guard.ts';
+import type { LockwardenHealth } from '../../inspect/cluster/health.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import { readPoliciesCollectingErrors } from '../../inspect/cluster/policies.ts';
 import { readHealthOnlySnapshot } from '../../inspect/cluster/read-cluster.ts';

@@ -10,7 +10,7 @@ import { parseNamespace } from '../../../replica/config.ts';
 import { usageError } from '../../../runtime/errors.ts';
 import { formatAsJsonOrYaml, type DataFormat } from '../../../text/print/data.ts';
 import { supportsColour, terminalWidthOrDefault } from '../../../text/print/terminal.ts';
-import type { PastWriteCheckerOptions } from '../../history/history.ts';
+import type { PastWriteCheckerOptions } from '../../history/past-write-checker.ts';
 import type { PreflightReport } from '../../history/preflight-report.ts';
 import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { unreadDataWarningLines } from '../../inspect/cluster/limits.ts';

@@ -1,5 +1,5 @@
 /** Formats the report of `lockwarden replay` as a table, JSON, YAML or CSV, without any I/O. */
-import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
+import { lockNameInLogRecord } from '../../../reports/diagnosis/checked-writes.ts';
 import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
 import { Table, type Column } from '../../../text/print/table.ts';

@@ -13,7 +13,7 @@ import {
   type ReviewCommandSourceFlags,
 } from '../shared/review-io.ts';
 import type { LockLossWithFacts } from '../../../reports/diagnosis/incident-record.ts';
-import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
+import { lockNameInLogRecord } from '../../../reports/diagnosis/checked-writes.ts';
 import { loggedLockKey } from '../../inspect/logs/entry.ts';
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';

@@ -6,7 +6,7 @@ import {
   describeUncheckedWrites,
   managedClusterAuditLogAdvice,
 } from '../../history/caveats.ts';
-import type { PastWriteChecker } from '../../history/history.ts';
+import type { PastWriteChecker } from '../../history/past-write-checker.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { CommandIo } from '../io.ts';
 import { ProgressLine } from '../progress.ts';

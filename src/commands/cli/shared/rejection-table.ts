@@ -1,5 +1,5 @@
 /** Formats logged rejections of writes to locks as a table, JSON, YAML or CSV, without any I/O. */
-import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
+import { lockNameInLogRecord } from '../../../reports/diagnosis/checked-writes.ts';
 import { formatJsonOrYamlStreamItem } from '../../../text/print/data.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { durationCell, emptyCell } from '../../../text/print/cells.ts';

@@ -23,7 +23,7 @@ import { recentWebhookBypasses } from '../../../stored/bypasses.ts';
 import { printable } from '../../../text/print/text.ts';
 import { capitalised, countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { worstApiServerFaultOf, faultLetsTheftsPass } from './api-servers.ts';
-import type { WebhookNotCalledReason } from './guard.ts';
+import type { WebhookNotCalledReason } from './health.ts';
 import { foundObjectOrNull } from './installation.ts';
 import { holderPodsGuessedMessage } from './lock-loader.ts';
 import type { LockWithRejectedCandidates } from './lockouts.ts';

@@ -14,7 +14,7 @@ import {
 } from '../../../stored/fact-shard.ts';
 import { LockHistoryStore } from '../../history/lock-store.ts';
 import { missingDateHeaderError } from './installation.ts';
-import { DurationlessLockCollector } from './leaseless-locks.ts';
+import { DurationlessLockCollector } from './durationless-locks.ts';
 import { HolderPodLoader } from './pods/holder-pods.ts';
 import { currentHoldersOfLocks, type HolderPodClues } from './pods/holder.ts';
 import { forEachListedObject, type ClientAndNamespaces } from './read.ts';

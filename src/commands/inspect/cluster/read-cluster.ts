@@ -12,7 +12,7 @@ import { hasApacheCamelLabel } from '../../history/client-form.ts';
 import type { ApiServerWebhookCallResult } from './api-servers.ts';
 import { recordApiServerClockSkew } from './clocks.ts';
 import { readFenceNamesByLock } from './fences.ts';
-import { readLockwardenHealthObjects } from './guard-objects.ts';
+import { readLockwardenHealthObjects } from './health-objects.ts';
 import { foundObjectOrNull } from './installation.ts';
 import { holderPodsGuessedMessage, LockLoader } from './lock-loader.ts';
 import type { HolderPodClues } from './pods/holder.ts';

@@ -4,7 +4,7 @@
  */
 import type { KubeError } from '../../../api-server/errors.ts';
 import type { LockKind, Requester } from '../../../core/lock.ts';
-import type { DurationlessLock } from '../../../core/locks/leaseless-holders.ts';
+import type { DurationlessLock } from '../../../core/locks/durationless-holders.ts';
 import type { HolderProcessState } from '../../../core/process.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
 import type { FailoverForecastInput } from '../../../enforcement/failover/outlook.ts';
@@ -12,8 +12,8 @@ import type { PolicyStore } from '../../../policy/store.ts';
 import type { LockLossIncident } from '../../../reports/diagnosis/incident.ts';
 import type { ElectionRiskMessages } from '../../history/lock-findings.ts';
 import type { LockHistoryStore } from '../../history/lock-store.ts';
-import type { LockwardenHealthObjects } from './guard-objects.ts';
-import { lockwardenHealthOf, type LockwardenHealth } from './guard.ts';
+import type { LockwardenHealthObjects } from './health-objects.ts';
+import { lockwardenHealthOf, type LockwardenHealth } from './health.ts';
 import { distinctUnreadData, type UnreadData } from './limits.ts';
 import type { PodIndex } from './pods/pod-index.ts';
 import type { LoadedPolicies } from './policies.ts';

@@ -10,7 +10,7 @@ import { Watch, type WatchEventHandler } from '../../../api-server/watch.ts';
 import type { PodRef } from '../../../core/facts.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
 import type { ObservedLockWrite } from '../../history/seen-write.ts';
-import { markHealthObjectsUnread } from './guard-objects.ts';
+import { markHealthObjectsUnread } from './health-objects.ts';
 import type { UnreadData } from './limits.ts';
 import type { LockLoader } from './lock-loader.ts';
 import { LockStoreWatches, silentLogger } from './lock-watches.ts';

@@ -6,7 +6,7 @@ import { decide } from '../../../core/decide.ts';
 import { emptyDecisionFacts } from '../../../core/facts.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type Requester } from '../../../core/lock.ts';
 import { leaderAnnotation } from '../../../core/locks/annotation.ts';
-import { deadHolderPodReportsOf, type DurationlessLock } from '../../../core/locks/leaseless-holders.ts';
+import { deadHolderPodReportsOf, type DurationlessLock } from '../../../core/locks/durationless-holders.ts';
 import { releaseCommandLine } from '../../../core/message.ts';
 import {
   podCompletedLeavingLockHeld,

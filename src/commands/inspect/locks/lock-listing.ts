@@ -2,7 +2,7 @@
 import type { FindingCode } from '../../history/finding-codes.ts';
 import { assessCluster, worstProblemForAllLocks } from '../cluster/assessment.ts';
 import type { ClusterProblem } from '../cluster/causes.ts';
-import type { LockwardenHealth } from '../cluster/guard.ts';
+import type { LockwardenHealth } from '../cluster/health.ts';
 import type { UnreadData } from '../cluster/limits.ts';
 import { locksWithRejectedCandidatesIn, type LockWithRejectedCandidates } from '../cluster/lockouts.ts';
 import type { LockRow } from '../cluster/rows/lock-rows.ts';

@@ -13,7 +13,7 @@ import { addLockLossToEvidence } from '../../../reports/diagnosis/incident-recor
 import {
   addEvidenceFromHolderChange,
   addEvidenceFromViolation,
-} from '../../../reports/diagnosis/judged-writes.ts';
+} from '../../../reports/diagnosis/checked-writes.ts';
 import { splitLogIntoLinesOrObjects } from '../../../text/input/log-pieces.ts';
 import type { TimePeriod } from '../../../reports/records/coverage.ts';
 import { PeriodsCoveredByLogFile } from './log-periods.ts';

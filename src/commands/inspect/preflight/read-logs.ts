@@ -5,8 +5,8 @@
 import type { AuditLogSource } from '../../history/audit-log.ts';
 import type { AuditLogReadStatistics } from '../../history/audit-reader.ts';
 import { caveatsOfAuditLog } from '../../history/caveats.ts';
-import { PastWriteChecker, type PastWriteCheckerOptions } from '../../history/history.ts';
-import { checkAndDiagnoseAuditLogs, throwIfAuditLogIsInconclusive } from '../../history/judge-logs.ts';
+import { PastWriteChecker, type PastWriteCheckerOptions } from '../../history/past-write-checker.ts';
+import { checkAndDiagnoseAuditLogs, throwIfAuditLogIsInconclusive } from '../../history/check-logs.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
 import { displayNameOfInputFile } from '../../../text/input/files.ts';
 import { PolicyStore } from '../../../policy/store.ts';

@@ -8,7 +8,7 @@ import { mayBeElectionLock } from '../../../reports/diagnosis/elections.ts';
 import { renewalIntervalsPerAnalysis } from '../../../reports/records/renewal-series.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
 import { caveatsOfWriteChecking } from '../../history/caveats.ts';
-import { PastWriteChecker } from '../../history/history.ts';
+import { PastWriteChecker } from '../../history/past-write-checker.ts';
 import { electionRiskFindings } from '../../history/lock-findings.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
 import { describeUnreadData, type UnreadData } from '../cluster/limits.ts';

@@ -2,7 +2,7 @@
  * Answers `lockwarden review --may-enforce`: whether a cluster or a namespace can change from audit-only to enforcing, judging by the
  * writes that lockwarden has recorded and the present policies.
  */
-import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
+import { lockNameInLogRecord } from '../../../reports/diagnosis/checked-writes.ts';
 import { formatPolicyAsYaml, type ExceptionPolicy } from '../../history/exception.ts';
 import { enforcementLabel, isExcludedNamespace } from '../../../policy/built-in.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';

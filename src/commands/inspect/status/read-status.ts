@@ -5,8 +5,8 @@ import { authoritySecretPlace } from '../../../certificates/secret-store.ts';
 import { ownElectionLeaseName } from '../../../stored/names.ts';
 import { checkApiServersCallWebhook } from '../cluster/api-servers.ts';
 import { assessCluster } from '../cluster/assessment.ts';
-import { dryRunReplicaStatusWrite } from '../cluster/guard-objects.ts';
-import { reportsOfLiveReplicas } from '../cluster/guard.ts';
+import { dryRunReplicaStatusWrite } from '../cluster/health-objects.ts';
+import { reportsOfLiveReplicas } from '../cluster/health.ts';
 import { LockLoader } from '../cluster/lock-loader.ts';
 import {
   completeSnapshotWithHealth,

@@ -14,7 +14,7 @@ import { worstApiServerFaultOf, type ApiServerFault } from '../cluster/api-serve
 import { assessCluster, type ClusterAssessment, type ProtectionVerdict } from '../cluster/assessment.ts';
 import { recentWebhookBypassesIn } from '../cluster/causes.ts';
 import { slowestApiServerTimeMs } from '../cluster/clocks.ts';
-import type { LockwardenHealth, WebhookCallProof, StandInState } from '../cluster/guard.ts';
+import type { LockwardenHealth, WebhookCallProof, StandInState } from '../cluster/health.ts';
 import { foundObjectOrNull, type InstallationCertObjects } from '../cluster/installation.ts';
 import { describeUnreadData, unreadDataWarningLines } from '../cluster/limits.ts';
 import type { LockWithRejectedCandidates } from '../cluster/lockouts.ts';

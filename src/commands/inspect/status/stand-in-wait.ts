@@ -13,10 +13,10 @@ import {
   policySkipsFrozenLeaseViews,
   type CachedHeartbeatRenewTime,
 } from '../../../enforcement/stand-in/frozen-view.ts';
-import { isHeartbeatLive } from '../../../enforcement/stand-in/guard.ts';
+import { isHeartbeatLive } from '../../../enforcement/stand-in/installation-state.ts';
 import { leaseRecordFromSpec } from '../../../election/record.ts';
 import { fetchHeartbeatsSeenByApiServers } from '../../../replica/probe/canary-path.ts';
-import type { LockwardenHealthObjects } from '../cluster/guard-objects.ts';
+import type { LockwardenHealthObjects } from '../cluster/health-objects.ts';
 import { foundObjectOrNull } from '../cluster/installation.ts';
 import type { ClientAndNamespaces } from '../cluster/read.ts';
 

@@ -8,7 +8,7 @@ import { isTransientError, KubeError } from '../../../api-server/errors.ts';
 import type { LockRef } from '../../../core/lock.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
 import type { LockLossWithFacts } from '../../../reports/diagnosis/incident-record.ts';
-import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
+import { lockNameInLogRecord } from '../../../reports/diagnosis/checked-writes.ts';
 import type { TimePeriod } from '../../../reports/records/coverage.ts';
 import { recordTextFieldMaxLength } from '../../../reports/records/record-schema.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';

@@ -11,7 +11,7 @@ import {
   apiServersReachingWebhook,
   type ProbedApiServer,
   type ApiServerProbeState,
-} from './view.ts';
+} from './probe-state.ts';
 
 /**
  * LIMIT: a successful probe counts for this long as proof that an API server calls the webhook. Four probe rounds are enough to survive one

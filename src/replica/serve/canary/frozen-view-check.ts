@@ -6,9 +6,9 @@ import { isDeepStrictEqual } from 'node:util';
 import type { LeaderTask } from '../../../election/leader-task.ts';
 import type { Term } from '../../../election/term.ts';
 import type { CachedHeartbeatRenewTime } from '../../../enforcement/stand-in/frozen-view.ts';
-import { isHeartbeatLive } from '../../../enforcement/stand-in/guard.ts';
+import { isHeartbeatLive } from '../../../enforcement/stand-in/installation-state.ts';
 import type { HeartbeatLeaseRenewer } from '../../../enforcement/stand-in/heartbeat.ts';
-import type { StandInReconciler } from '../../../enforcement/stand-in/keeper.ts';
+import type { StandInReconciler } from '../../../enforcement/stand-in/reconciler.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { Loop } from '../../../runtime/loop.ts';
 import { fetchHeartbeatsSeenByApiServers } from '../../probe/canary-path.ts';
@@ -20,7 +20,7 @@ import {
   cacheEvidenceFromPreviousLeader,
   isLeaseCacheEvidenceStable,
   type StaleLeaseCacheEvidence,
-} from './sightings.ts';
+} from './cache-evidence.ts';
 
 interface Options extends PickDependencies<CommonDependencyKeys | 'metrics' | 'nowMs', 'namespace'> {
   readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'record' | 'frozenViews' | 'foundFrozen'>;

@@ -4,7 +4,7 @@
  */
 import { isIP } from 'node:net';
 import type { Endpoints } from '../../../api-server/objects.ts';
-import { SingleObjectWatch } from '../../../api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../../api-server/single-object-watch.ts';
 import { endpoints } from '../../../api-server/resources.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 

@@ -6,7 +6,7 @@
 import { KubeError } from '../../../api-server/errors.ts';
 import type { Endpoints } from '../../../api-server/objects.ts';
 import { Loop } from '../../../runtime/loop.ts';
-import type { SingleObjectWatch } from '../../../api-server/observed-object.ts';
+import type { SingleObjectWatch } from '../../../api-server/single-object-watch.ts';
 import { deliberateReconnectReason } from '../../../api-server/watch.ts';
 import { skipsCanaryWhileSuspended } from '../../../enforcement/cel/webhook-configuration.ts';
 import type { HeartbeatLeaseRenewer } from '../../../enforcement/stand-in/heartbeat.ts';
@@ -26,7 +26,7 @@ import { CachedCanaryLease } from '../../probe/canary-kept.ts';
 import { ownElectionLeaseName } from '../../../stored/names.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 import type { WebhookConfigurationWriter } from '../webhook-writer.ts';
-import { ProbeResultReporter } from './announcer.ts';
+import { ProbeResultReporter } from './result-reporter.ts';
 import {
   nameSharedByAllApiServers,
   isLeaseWatchBehindEtcd,
@@ -45,7 +45,7 @@ import {
   apiServersReachingWebhook,
   type ApiServerProbeResponse,
   type ProbeStateEvent,
-} from './view.ts';
+} from './probe-state.ts';
 
 interface Options extends PickDependencies<
   | CommonDependencyKeys

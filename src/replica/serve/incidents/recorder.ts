@@ -29,7 +29,7 @@ import {
   lockNameInLogRecord,
   failedRequestsFromRejection,
   type LoggedViolatingWrite,
-} from '../../../reports/diagnosis/judged-writes.ts';
+} from '../../../reports/diagnosis/checked-writes.ts';
 import { guessPodFromHolderIdentity } from '../../../reports/diagnosis/pod-facts.ts';
 import {
   afterLeaseMs,

@@ -44,7 +44,7 @@ import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 import type { Leadership } from '../leadership.ts';
 import type { PolicyMistakeChecker } from './policy-checks.ts';
 import type { PolicyWatch, WatchedPolicy } from './policies.ts';
-import type { StandInReconciler } from '../../../enforcement/stand-in/keeper.ts';
+import type { StandInReconciler } from '../../../enforcement/stand-in/reconciler.ts';
 import type { LockProtectionReporter } from '../protection-report.ts';
 
 interface Options extends PickDependencies<

@@ -9,7 +9,7 @@ import { apiVersion } from '../../../policy/api.ts';
 import { quoteForShell } from '../../../text/print/shell.ts';
 import { uncheckedLeaseLimitWarning } from './bounds.ts';
 import type { LeaderElectionDurations } from './durations.ts';
-import { proposeEarlyReleasePolicy, type EarlyLockReleasePrediction } from './prospect.ts';
+import { proposeEarlyReleasePolicy, type EarlyLockReleasePrediction } from './release-prediction.ts';
 import { joinApplicableSentences, buildRemedyStep, type RemedyStep } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 

@@ -29,7 +29,7 @@ import {
   probeKillsWaitingCandidateHint,
 } from './pod-hints.ts';
 import { electionLibraryWithoutDurations } from './programs.ts';
-import { predictEarlyLockRelease, type EarlyLockReleasePrediction } from './prospect.ts';
+import { predictEarlyLockRelease, type EarlyLockReleasePrediction } from './release-prediction.ts';
 import {
   nodeBoundLeaderWarning,
   currentRenewDeadlineMs,

@@ -3,7 +3,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
 import { jsonValueAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
-import { readDurationlessLock, type DurationlessLockProgram } from '../../../../src/core/locks/leaseless.ts';
+import {
+  readDurationlessLock,
+  type DurationlessLockProgram,
+} from '../../../../src/core/locks/durationless.ts';
 import { storedRecordOf } from '../../../../src/core/locks/lock-object.ts';
 import { eve, replaced, type AuditEvent } from './support/audit-events.ts';
 import { auditReport, newHistory, clusterPolicy } from './support/reports.ts';

@@ -1,7 +1,7 @@
 /** `replay` takes a short way for routine renewals. Nothing may depend on which way a write took. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { PastWriteChecker } from '../../../../src/commands/history/history.ts';
+import type { PastWriteChecker } from '../../../../src/commands/history/past-write-checker.ts';
 import { writesOf, type RecordedWrite } from '../../../support/recordings.ts';
 import { eventOf, eventsOf, microTime, type AuditEvent } from './support/audit-events.ts';
 import { lease, orders, t0, type Written } from './support/leases.ts';

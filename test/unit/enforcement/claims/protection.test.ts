@@ -20,7 +20,7 @@ import { simulatedPodRequester, type TheftTarget } from '../../../../src/enforce
 import {
   installationStateOf,
   type InstallationStateInput,
-} from '../../../../src/enforcement/stand-in/guard.ts';
+} from '../../../../src/enforcement/stand-in/installation-state.ts';
 import { neverRenewedHeartbeatRecord } from '../../../../src/enforcement/stand-in/heartbeat-record.ts';
 import { standInScopeFromPolicies } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';

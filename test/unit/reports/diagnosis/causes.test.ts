@@ -15,7 +15,7 @@ import {
 import {
   addEvidenceFromHolderChange,
   addEvidenceFromViolation,
-} from '../../../../src/reports/diagnosis/judged-writes.ts';
+} from '../../../../src/reports/diagnosis/checked-writes.ts';
 import {
   applyWriteToLeadershipHistory,
   emptyLeadershipHistory,

@@ -1,6 +1,6 @@
 /** Draws the timeline of a lock's holders and rejected writes as text for a terminal. */
 import { enforcementActions } from '../../../../core/reasons.ts';
-import { lockNameInLogRecord } from '../../../../reports/diagnosis/judged-writes.ts';
+import { lockNameInLogRecord } from '../../../../reports/diagnosis/checked-writes.ts';
 import { shortenHolderIdentity } from '../../../../text/print/cells.ts';
 import { Table, truncateMiddle } from '../../../../text/print/table.ts';
 import {

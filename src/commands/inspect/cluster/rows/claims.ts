@@ -7,7 +7,7 @@
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../../../core/lock.ts';
 import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../../core/time.ts';
 import { legacyLockKindAlsoHeld } from '../../../../enforcement/failover/dual-lock.ts';
-import { missingPatchPermissionMessage } from '../../../../enforcement/failover/obstacles.ts';
+import { missingPatchPermissionMessage } from '../../../../enforcement/failover/blockers.ts';
 import {
   forecastFailoverIfHolderDies,
   type FailoverForecast,

@@ -1,7 +1,7 @@
 /** Builds one table row for each lock of a cluster, with its holder, lease state, policies, protection and problems. Pure. */
 import { describeLock, hasRecordInAnnotation, type LockRef } from '../../../../core/lock.ts';
-import type { HolderWithPodState, DurationlessLock } from '../../../../core/locks/leaseless-holders.ts';
-import type { DurationlessLockProgram } from '../../../../core/locks/leaseless.ts';
+import type { HolderWithPodState, DurationlessLock } from '../../../../core/locks/durationless-holders.ts';
+import type { DurationlessLockProgram } from '../../../../core/locks/durationless.ts';
 import { mayBeLock } from '../../../../core/locks/registry.ts';
 import type { Interval } from '../../../../core/time.ts';
 import type { FailoverForecast } from '../../../../enforcement/failover/outlook.ts';

@@ -1,7 +1,10 @@
 /** Finds the problems and anomalies of one lock, each with an explanation, for the lock's row in `lockwarden locks`. Pure. */
 import { flappingHolderChangesMin, flappingWindowMs } from '../../../../core/flapping.ts';
 import type { LockRecord, LockRef } from '../../../../core/lock.ts';
-import { deadHolderPodReportsOf, type DurationlessLock } from '../../../../core/locks/leaseless-holders.ts';
+import {
+  deadHolderPodReportsOf,
+  type DurationlessLock,
+} from '../../../../core/locks/durationless-holders.ts';
 import { formatDurationInSeconds } from '../../../../core/message.ts';
 import {
   isForeignLockInOwnNamespace,

@@ -9,7 +9,7 @@ import { objectAt, textAt, type JsonObject } from '../../../../../src/core/locks
 import { lease, orders } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../inspect/support/installed.ts';
-import { leaseless, objectIn, pod } from '../../../../support/leaseless.ts';
+import { leaseless, objectIn, pod } from '../../../../support/durationless.ts';
 import { resultOf, testIo } from '../support/io.ts';
 import { patience } from '../../../../support/patience.ts';
 

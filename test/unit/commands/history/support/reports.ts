@@ -10,7 +10,7 @@ import {
 import {
   PastWriteChecker,
   type PastWriteCheckerOptions,
-} from '../../../../../src/commands/history/history.ts';
+} from '../../../../../src/commands/history/past-write-checker.ts';
 import {
   preflightReport,
   type PreflightReport,

@@ -14,7 +14,7 @@ import {
   shouldStatusCommandFail,
 } from '../../../../../src/commands/inspect/cluster/assessment.ts';
 import { protectionAnswerLabels } from '../../../../../src/commands/inspect/cluster/causes.ts';
-import type { LockwardenHealthObjects } from '../../../../../src/commands/inspect/cluster/guard-objects.ts';
+import type { LockwardenHealthObjects } from '../../../../../src/commands/inspect/cluster/health-objects.ts';
 import { toObjectReadResult } from '../../../../../src/commands/inspect/cluster/installation.ts';
 import type { ClusterSnapshot } from '../../../../../src/commands/inspect/cluster/snapshot.ts';
 import { lockExplanationOf } from '../../../../../src/commands/inspect/explain/explanation.ts';

@@ -1,6 +1,6 @@
 /** Snapshots of a cluster in which lockwarden runs and enforces, unless a test says otherwise. */
 import type { LockHistoryStore } from '../../../../../src/commands/history/lock-store.ts';
-import type { LockwardenHealthObjects } from '../../../../../src/commands/inspect/cluster/guard-objects.ts';
+import type { LockwardenHealthObjects } from '../../../../../src/commands/inspect/cluster/health-objects.ts';
 import type { ObjectReadResult } from '../../../../../src/commands/inspect/cluster/installation.ts';
 import { PodIndex } from '../../../../../src/commands/inspect/cluster/pods/pod-index.ts';
 import {

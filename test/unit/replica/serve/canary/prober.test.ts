@@ -8,7 +8,7 @@ import { untilAborted } from '../../../../../src/runtime/ports.ts';
 import { canaryWouldRejectWarning } from '../../../../../src/core/canary.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { ApiServerProber } from '../../../../../src/replica/serve/canary/prober.ts';
-import { probeLoopIntervalMs } from '../../../../../src/replica/serve/canary/view.ts';
+import { probeLoopIntervalMs } from '../../../../../src/replica/serve/canary/probe-state.ts';
 import { failure, type Asked } from '../../../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time, renewFixture } from '../fixture.ts';
 import { patience } from '../../../../support/patience.ts';

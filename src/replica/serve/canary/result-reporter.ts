@@ -22,7 +22,7 @@ import {
   type ApiServerProbeResponse,
   type ProbedApiServer,
   type ApiServerProbeState,
-} from './view.ts';
+} from './probe-state.ts';
 
 /**
  * LIMIT: failed probes are not logged for this long after the first probe, because an API server takes up to a second to load a new webhook

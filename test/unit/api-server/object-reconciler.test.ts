@@ -4,7 +4,7 @@ import {
   ObjectReconciler,
   type ObjectReconcileResult,
   type ReconcileWriteOptions,
-} from '../../../src/api-server/kept-object.ts';
+} from '../../../src/api-server/object-reconciler.ts';
 import { webhookConfigurationPlace } from '../../../src/enforcement/cel/webhook-configuration.ts';
 import { driftedSpecFieldPaths } from '../../../src/enforcement/cel/webhook-drift.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';

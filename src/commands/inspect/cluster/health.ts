@@ -26,7 +26,7 @@ import {
   installationStateOf,
   isHeartbeatLive,
   type InstallationStateInput,
-} from '../../../enforcement/stand-in/guard.ts';
+} from '../../../enforcement/stand-in/installation-state.ts';
 import { installedStandInScope } from '../../../enforcement/stand-in/installed.ts';
 import { heartbeatLeaseName, standInNames } from '../../../enforcement/stand-in/policies.ts';
 import {
@@ -47,7 +47,7 @@ import {
 } from '../../../stored/presence.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { describeFailedWebhookCall } from './failed-call.ts';
-import type { LockwardenHealthObjects } from './guard-objects.ts';
+import type { LockwardenHealthObjects } from './health-objects.ts';
 import { foundObjectOrNull, type ObjectReadResult } from './installation.ts';
 import { describeUnreadData } from './limits.ts';
 import { ownNamespaceInWebhookSelector } from './own-namespace.ts';

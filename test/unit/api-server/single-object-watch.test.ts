@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Secret } from '../../../src/api-server/objects.ts';
-import { SingleObjectWatch } from '../../../src/api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../../src/api-server/single-object-watch.ts';
 import { secrets } from '../../../src/api-server/resources.ts';
 import { startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';

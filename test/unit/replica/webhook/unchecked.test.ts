@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { AdmissionRequest } from '../../../../src/enforcement/judge/review.ts';
-import { responseForUncheckedWrite } from '../../../../src/replica/webhook/unjudged.ts';
+import { responseForUncheckedWrite } from '../../../../src/replica/webhook/unchecked.ts';
 import type { Enforcement } from '../../../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { parsedLeaseRequest } from '../../../support/admission-review.ts';

@@ -6,7 +6,7 @@ import { HolderProcessChecker } from '../../../../src/api-server/holder-processe
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { LockUpdateWaiter } from '../../../../src/enforcement/judge/fact-waits.ts';
+import { LockUpdateWaiter } from '../../../../src/enforcement/judge/update-waiter.ts';
 import {
   resolvedProcessLookup,
   Judge,

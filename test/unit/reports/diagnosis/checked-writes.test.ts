@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { failedRequestsFromRejection } from '../../../../src/reports/diagnosis/judged-writes.ts';
+import { failedRequestsFromRejection } from '../../../../src/reports/diagnosis/checked-writes.ts';
 import { record } from '../records/support/records.ts';
 
 const [leader, sibling] = ['orders-7d4b9c6f5d-x2b4k', 'orders-7d4b9c6f5d-q8w2z'];

@@ -9,7 +9,7 @@ import { readAuditLogs, unusableLogError, type AuditLogSource } from './audit-lo
 import { AuditLogReadStatistics, extractLockWritesAndCountSkips } from './audit-reader.ts';
 import { PolicyTestRequestDetector } from './audit-tests.ts';
 import { whyAuditLogCannotPassCiCheck, whyAuditLogIsUnusable } from './caveats.ts';
-import type { PastWriteChecker } from './history.ts';
+import type { PastWriteChecker } from './past-write-checker.ts';
 import { AuditLogDiagnosisCollector } from './incident-audit.ts';
 import type { AuditEvent } from './audit-check.ts';
 

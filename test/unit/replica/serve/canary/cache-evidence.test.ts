@@ -6,7 +6,7 @@ import {
   heartbeatsInFrozenLeaseViews,
   cacheEvidenceFromPreviousLeader,
   isLeaseCacheEvidenceStable,
-} from '../../../../../src/replica/serve/canary/sightings.ts';
+} from '../../../../../src/replica/serve/canary/cache-evidence.ts';
 
 const startMs = Date.UTC(2026, 0, 1);
 /** The heartbeat that is stored at a time. It is renewed every 2.8 s. */

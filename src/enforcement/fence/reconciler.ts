@@ -6,7 +6,7 @@ import { admissionPolicies, admissionPolicyBindings } from '../../api-server/res
 import { get, patch } from '../../api-server/requests.ts';
 import type { KubeClient } from '../../api-server/client.ts';
 import { isTransientError, isKubeErrorOfKind, nullOnErrorKind } from '../../api-server/errors.ts';
-import { ObjectReconciler } from '../../api-server/kept-object.ts';
+import { ObjectReconciler } from '../../api-server/object-reconciler.ts';
 import { withSuspensionCheck } from '../cel/suspension.ts';
 import { list } from '../../api-server/list.ts';
 import { Loop } from '../../runtime/loop.ts';

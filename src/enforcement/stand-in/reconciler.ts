@@ -9,7 +9,7 @@ import { messageOf } from '../../runtime/errors.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { defaultRequestTimeoutMs, type KubeClient } from '../../api-server/client.ts';
 import { isKubeErrorOfKind, isPathNotServedError, KubeError } from '../../api-server/errors.ts';
-import { ObjectReconciler } from '../../api-server/kept-object.ts';
+import { ObjectReconciler } from '../../api-server/object-reconciler.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { untilAborted, type Logger, type Sleep } from '../../runtime/ports.ts';
 import { readOwnUsername } from '../../api-server/own-user.ts';

@@ -12,13 +12,13 @@ import {
   type LockRef,
   type LockState,
 } from '../../../core/lock.ts';
-import type { HolderWithPodState, DurationlessLock } from '../../../core/locks/leaseless-holders.ts';
+import type { HolderWithPodState, DurationlessLock } from '../../../core/locks/durationless-holders.ts';
 import {
   podTerminationKindOf,
   readDurationlessLock,
   mayBeDurationlessLock,
   type DurationlessLockHolder,
-} from '../../../core/locks/leaseless.ts';
+} from '../../../core/locks/durationless.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
 import { forEachListedObject, type ClientAndNamespaces } from './read.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 
-import { ProbeResultReporter } from '../../../../../src/replica/serve/canary/announcer.ts';
+import { ProbeResultReporter } from '../../../../../src/replica/serve/canary/result-reporter.ts';
 import {
   isLeaseWatchBehindEtcd,
   hasUnconfirmedClockSkew,
@@ -12,7 +12,7 @@ import {
   type ApiServerProbeResponse,
   type ProbeStateEvent,
   type ApiServerProbeState,
-} from '../../../../../src/replica/serve/canary/view.ts';
+} from '../../../../../src/replica/serve/canary/probe-state.ts';
 import type { CanaryCheckFailure } from '../../../../../src/stored/canary-outcome.ts';
 import { context, logger, renewFixture } from '../fixture.ts';
 

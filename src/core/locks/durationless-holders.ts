@@ -8,7 +8,7 @@ import {
   type DurationlessLockRecord,
   type DurationlessLockHolder,
   type PodTerminationKind,
-} from './leaseless.ts';
+} from './durationless.ts';
 
 interface HoldingPod {
   readonly namespace: string;

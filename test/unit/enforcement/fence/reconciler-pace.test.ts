@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { KubeClient } from '../../../../src/api-server/client.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { FenceReconciler } from '../../../../src/enforcement/fence/keeper.ts';
+import { FenceReconciler } from '../../../../src/enforcement/fence/reconciler.ts';
 import { RecordingLogger } from '../../api-server/support/recorder.ts';
 
 /** The pause after each pass, if the lists of LockFences take these times. */

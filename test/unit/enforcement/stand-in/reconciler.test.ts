@@ -5,7 +5,7 @@ import type { KubeClient } from '../../../../src/api-server/client.ts';
 import { KubeError } from '../../../../src/api-server/errors.ts';
 import { untilAborted } from '../../../../src/runtime/ports.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
-import { StandInReconciler } from '../../../../src/enforcement/stand-in/keeper.ts';
+import { StandInReconciler } from '../../../../src/enforcement/stand-in/reconciler.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import {
   configure,

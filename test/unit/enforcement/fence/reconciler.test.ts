@@ -6,7 +6,7 @@ import { monotonicMs } from '../../../../src/core/time.ts';
 import { admissionObjectPathOf } from '../../../../src/enforcement/cel/admission-paths.ts';
 import type { LockFence } from '../../../../src/enforcement/fence/api.ts';
 import { expiredRenewTimeInFencePolicy } from '../../../../src/enforcement/fence/expressions.ts';
-import { FenceReconciler } from '../../../../src/enforcement/fence/keeper.ts';
+import { FenceReconciler } from '../../../../src/enforcement/fence/reconciler.ts';
 import type { FenceNamespaceLeases } from '../../../../src/enforcement/fence/lease-facts.ts';
 import { fencePolicyAndBindings } from '../../../../src/enforcement/fence/objects.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';

@@ -7,8 +7,8 @@ import {
   readDurationlessLock,
   adviceForDeadHolder,
   mayBeDurationlessLock,
-} from '../../../../src/core/locks/leaseless.ts';
-import { leaseless, objectIn, pod } from '../../../support/leaseless.ts';
+} from '../../../../src/core/locks/durationless.ts';
+import { leaseless, objectIn, pod } from '../../../support/durationless.ts';
 
 const ownedBy = (...kinds: readonly string[]) => ({
   ownerReferences: kinds.map((kind) => ({ apiVersion: 'v1', kind, name: 'a-0' })),
