@@ -13,9 +13,7 @@ import {
 import { unusableCertificateSource, type CertificateSourceContent } from './source.ts';
 
 export interface PreparedNextAuthority extends CertificateWithKey {
-  /**
-   * The cross-signed certificate of the next CA: its public key, signed by the current CA. Null if there was no valid current CA to sign.
-   */
+  /** The next CA's public key, cross-signed by the current CA. Null if there was no valid current CA to sign it. */
   readonly cross: Certificate | null;
   readonly preparedAtMs: number;
 }
@@ -27,24 +25,22 @@ export interface PreparedNextAuthority extends CertificateWithKey {
  */
 export interface CaSecretState {
   readonly createdAtMs: number;
-  /** The ID of the cluster that the CA was created for, to detect a Secret copied from another cluster. Null if the ID was unknown. */
+  /** The ID of the cluster that the CA was created for, to detect a copied Secret. Null if the ID was unknown. */
   readonly cluster: string | null;
   readonly current: CertificateWithKey | null;
   readonly next: PreparedNextAuthority | null;
-  /** The CAs that rotations have replaced, latest first. Their private keys are deleted, but they stay in the `caBundle` for a while. */
+  /** The CAs that rotations have replaced, latest first. Their keys are deleted, but they stay in the `caBundle` for a while. */
   readonly retired: readonly { readonly certificate: Certificate; readonly retiredAtMs: number }[];
   readonly leaf: LeafCertificate | null;
   /** When the current CA began to sign the serving certificate; null before the first CA is in use. */
   readonly switchedAtMs: number | null;
   /** When every live replica was seen serving a certificate signed by the current CA; null until then. */
   readonly confirmedAtMs: number | null;
-  /** The token of the last manual rotation request that was carried out, so that the same request is not carried out twice. */
+  /** The token of the last manual rotation request that was carried out, so that the request is not repeated. */
   readonly rotatedFor: string | null;
 }
 
-/**
- * The result of parsing lockwarden's CA Secret: missing, broken, or its content. A Secret whose CA has expired does not count as broken.
- */
+/** The result of parsing lockwarden's CA Secret. A Secret whose CA has expired does not count as broken. */
 export type CaSecretReadResult =
   | { readonly kind: 'missing' }
   | { readonly kind: 'broken'; readonly why: string }
@@ -56,7 +52,7 @@ export type CaSecretReadResult =
  */
 export const retiredAuthoritiesMax = 8;
 
-/** For each data key of the CA Secret, a function that returns the value to store. A key with an empty value is left out of the Secret. */
+/** Computes the value of each data key of the CA Secret. A key with an empty value is left out. */
 const encoders = {
   'ca.crt': ({ current }) => current?.certificate.pem,
   'ca.key': ({ current }) => current?.keyPem,
@@ -72,7 +68,7 @@ const encoders = {
 export type CaSecretDataKey = keyof typeof encoders;
 export const caSecretDataKeys = Object.keys(encoders) as readonly CaSecretDataKey[];
 
-/** Encodes the CAs and certificates as the `data` of the CA Secret. Data keys that other writers have added are copied from `before`. */
+/** Encodes the CAs and certificates as the CA Secret's `data`. Keys that other writers have added are copied from `before`. */
 export function encodeCaSecretData(state: CaSecretState, before: object = {}): Record<string, string> {
   const data = new Map<string, string>(Object.entries(before));
   for (const key of caSecretDataKeys) {
@@ -97,7 +93,7 @@ function stateJson(state: CaSecretState): object {
   };
 }
 
-/** The current, next and retired CAs that have not expired, as a PEM bundle for API servers to trust. Empty if all have expired. */
+/** The unexpired current, next and retired CAs, as a PEM bundle for API servers to trust. Empty if all have expired. */
 export function caBundleOfSecretState({ current, next, retired }: CaSecretState, nowMs: number): string {
   const all = [current, next, ...retired].flatMap((each) => each?.certificate ?? []);
   return pemOf(distinctCertificates(all).filter((each) => !each.isExpiredAt(nowMs)));

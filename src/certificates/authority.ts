@@ -15,7 +15,7 @@ const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as con
 /** The period in which a certificate is valid, in Unix milliseconds. Certificates round both ends down to whole seconds. */
 export type ValidityPeriod = Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>;
 
-/** A distinguished name with its key pair, for use as the subject or the issuer of a certificate. */
+/** The subject or the issuer of a certificate: a distinguished name with its key pair. */
 export interface NamedKeyPair {
   readonly name: x509.Name | string;
   readonly publicKey: x509.PublicKey | webcrypto.CryptoKey;
@@ -25,12 +25,12 @@ export interface NamedKeyPair {
 }
 
 const caExtensions = [
-  // The CA certificate has no path length limit, because a limit of 0 would keep the CA from cross-signing its successor.
+  // The CA has no path length limit, because a limit of 0 would keep it from cross-signing its successor.
   new x509.BasicConstraintsExtension(true, undefined, true),
   new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
 ];
 
-/** Generates a P-256 key pair for a certificate subject, given as a distinguished name such as `CN=lockwarden`. */
+/** Generates a P-256 key pair for a distinguished name such as `CN=lockwarden`. */
 export async function generateNamedKeyPair(name: string): Promise<NamedKeyPair> {
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();

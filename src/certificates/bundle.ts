@@ -31,22 +31,18 @@ export function bundleToPublish(offer: CertificateSourceContent, facts: Observed
   );
   if (needed !== null && extra.length === 0) return caPem;
   const wide = caPem + pemOf(extra.slice(0, extraAuthoritiesMax));
-  // Reuse a published bundle that has the same CAs in another order. Reordering would count as a change, and restart the wait for API
-  // servers to load the bundle.
+  // Reuse a published bundle with the same CAs in another order: reordering would restart the wait for API servers.
   return (
     facts.bundles.find((each) => bundleContainsAllCas(each, wide) && bundleContainsAllCas(wide, each)) ?? wide
   );
 }
 
-/**
- * The fingerprints of the CAs that the live replicas need in the `caBundle`. Null if their needs are unknown, in which case every published
- * CA must stay.
- */
+/** The fingerprints of the CAs that the live replicas need. Null if that is unknown, so that every published CA must stay. */
 function neededByReplicas(
   { leaf, isUnconfirmed }: CertificateSourceContent,
   { replicas }: ObservedTrustState,
 ): string[] | null {
-  // Replicas of earlier lockwarden releases report only the certificate that they serve, and not the CAs that they need.
+  // Replicas of earlier lockwarden releases report only the certificate that they serve, not the CAs that they need.
   const silent = replicas.filter(({ needs }) => needs === undefined);
   if (
     leaf === null ||
@@ -58,7 +54,6 @@ function neededByReplicas(
   return replicas.flatMap(({ needs }) => needs ?? []);
 }
 
-/** The names of the replicas that serve a certificate other than `leaf`, or none at all. */
 export function replicasNotServingLeaf(
   leaf: LeafCertificate | null,
   replicas: ObservedTrustState['replicas'],
@@ -66,7 +61,7 @@ export function replicasNotServingLeaf(
   return replicas.filter((each) => each.servesLeaf !== leaf?.certificate.fingerprint).map(({ name }) => name);
 }
 
-/** Returns `bundle` with the CAs of `caPem` added. No CA is removed, so any replica may safely write the result, not only the leader. */
+/** Adds the CAs of `caPem` to `bundle`. No CA is removed, so any replica may write the result, not only the leader. */
 export function bundleWithAddedAuthorities(bundle: string, caPem: string): string {
   return pemOf(splitBundle(`${bundle}\n${caPem}`));
 }
@@ -88,13 +83,12 @@ export function bundleContainsAllCas(bundle: string, caPem: string): boolean {
   return authoritiesMissingFrom(bundle, caPem).length === 0;
 }
 
-/** The CA certificates in the PEM text `caPem` that are not in the PEM bundle `bundle`. */
 export function authoritiesMissingFrom(bundle: string, caPem: string): readonly Certificate[] {
   const trusted = new Set(splitBundle(bundle).map(({ fingerprint }) => fingerprint));
   return splitBundle(caPem).filter(({ fingerprint }) => !trusted.has(fingerprint));
 }
 
-/** Parses a PEM bundle into its distinct certificates. Unparsable certificates are skipped, because API servers skip them too. */
+/** Parses a PEM bundle into its distinct certificates. Unparsable ones are skipped, as API servers skip them. */
 export function splitBundle(pem: string): readonly Certificate[] {
   return distinctCertificates(parsePemCertificates(pem, blocksMax).filter((each) => each !== null));
 }

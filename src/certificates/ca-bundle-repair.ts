@@ -33,7 +33,7 @@ export class CaBundleRepair {
   }
 
   /**
-   * Adds CAs to the `caBundle` once they have been missing for two seconds. Call about once a second.
+   * Adds CAs to the `caBundle` once they have been missing for `delayMs`. Call about once a second.
    *
    * @param missing the CAs that this replica needs, in PEM, if the `caBundle` lacks any of them; otherwise null
    */
@@ -66,8 +66,7 @@ export class CaBundleRepair {
         return { ...entry, clientConfig: { ...entry.clientConfig, caBundle } };
       });
       if (JSON.stringify(webhooks) === JSON.stringify(entries)) return;
-      // The update includes the resourceVersion that was just read, so it cannot overwrite a concurrent change of the webhook
-      // configuration.
+      // The update carries the resourceVersion that was just read, so it cannot overwrite a concurrent change.
       await update(
         client,
         webhookConfigurationPlace,
@@ -76,7 +75,7 @@ export class CaBundleRepair {
       );
       logger.warn({ authorities: splitBundle(needed).length }, 'trust widened in the place of a leader');
     } catch (error) {
-      // Somebody changed or deleted the webhook configuration concurrently. That is no error: the watch will deliver the new version.
+      // A concurrent change or deletion of the webhook configuration is no error: the watch will deliver it.
       if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'not-found')) return;
       logger.warn({ reason: messageOf(error) }, 'trust not widened');
     }

@@ -53,7 +53,7 @@ async function changesFor(
       return { confirmedAtMs: options.nowMs };
     case 'retire': {
       const retired = action.keep ?? [];
-      // The cross-signed intermediates serve only API servers that trust an old CA, so drop them together with the last retired CA.
+      // Cross-signed intermediates are for API servers that trust only an old CA, so drop them with the last retired CA.
       return { retired, leaf: leaf !== null && retired.length === 0 ? { ...leaf, intermediates: [] } : leaf };
     }
   }

@@ -40,10 +40,7 @@ const retryCapMs = 3_000;
 export class CertificateRotator implements LeaderTask {
   readonly #options: CertificateRotatorOptions;
   #loop: Loop | null = null;
-  /**
-   * Whether to read the CA Secret from the API server before the next rotation step, because the watch cache may lack a write by another
-   * replica.
-   */
+  /** Whether to read the CA Secret directly before the next step, because the watch may not show another writer's change yet. */
   #mustRead = true;
   #stepping: Promise<unknown> | null = null;
 
@@ -77,7 +74,7 @@ export class CertificateRotator implements LeaderTask {
       .finally(() => (this.#stepping = null));
   }
 
-  /** Waits for a rotation step that this replica has started without being the leader, if one is running. */
+  /** Waits for a running rotation step that this replica has started without being the leader. */
   async stop(): Promise<void> {
     await this.#stepping;
   }
@@ -103,8 +100,7 @@ export class CertificateRotator implements LeaderTask {
       await store.write(await issuer.carryOut(action, before, { ...facts, cluster }), secret, term);
     } catch (error) {
       this.#mustRead = true;
-      // A conflict means that somebody else wrote the Secret, for example to request a rotation. That is no failure: the next round plans
-      // again.
+      // A concurrent write of the CA Secret, such as a rotation request, is no failure: the next round plans the step again.
       if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists')) return tickMs;
       throw error;
     }

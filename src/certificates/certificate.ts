@@ -1,4 +1,4 @@
-/** Parses certificates and verifies signatures. Results are cached, because a replica checks the same few certificates every second. */
+/** Parses certificates and verifies signatures. Results are cached, because a replica checks the same few every second. */
 import { createPrivateKey, hash, X509Certificate, type AsymmetricKeyDetails } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { messageOf } from '../runtime/errors.ts';
@@ -6,10 +6,7 @@ import { certificateDetailsOf, type CertificateDetails } from './details.ts';
 
 /** LIMIT: a PEM block longer than this is not parsed. Even a certificate with an RSA key of 8192 bits takes only 3 KB. */
 const pemMax = 16 * 1024;
-/**
- * LIMIT: the cache of parsed certificates and signature checks holds this many results, a few megabytes at most. Only a few certificates
- * are in use at any time.
- */
+/** LIMIT: this many cached parse and signature results take a few megabytes at most. Only a few certificates are in use. */
 const cacheMax = 1024;
 /** LIMIT: this many parsed PEM chains and bundles are cached. A replica reads only a handful of them, again and again. */
 const recentMax = 32;
@@ -45,10 +42,7 @@ export class Certificate {
     return this.notAfterMs <= nowMs;
   }
 
-  /**
-   * Whether the key of `issuer` has signed this certificate. Names and validity are not checked. False if OpenSSL does not support the key
-   * type.
-   */
+  /** Whether `issuer` has signed this certificate. Nothing else is checked. False if OpenSSL does not support the key type. */
   isSignedBy({ x509: issuer, fingerprint }: Certificate): boolean {
     const verify = (): boolean => this.x509.verify(issuer.publicKey);
     return cached(`signature ${this.fingerprint} ${fingerprint}`, verify) === true;
@@ -108,7 +102,7 @@ export function parsePemCertificates(pem: string, max = Infinity): readonly (Cer
     const parsed = block.length > pemMax ? null : cached(block, () => new Certificate(block));
     return parsed instanceof Certificate ? parsed : null;
   });
-  // Cache the PEM text only if it consists of nothing but certificates, because any other text may contain a private key.
+  // Cache the PEM text only if it is nothing but certificates, because any other text may contain a private key.
   if (pem.length <= pemMax && pem === certificates.map((each) => each?.pem).join('')) {
     if (recentBlocks.size >= recentMax) recentBlocks.clear();
     recentBlocks.set(pem, certificates);
@@ -129,9 +123,7 @@ export function readCertificate(pem: string): Certificate {
   return certificate;
 }
 
-/**
- * OpenSSL's error when it loads a serving certificate into a TLS context, for example for a key that is too short. Null if loading works.
- */
+/** OpenSSL's error on loading a serving certificate, for example for a key that is too short. Null if loading works. */
 export function whyOpenSslRejectsLeaf(leaf: LeafCertificate): string | null {
   const cert = chainPemOfLeaf(leaf);
   const error = cached(`context ${cert} ${leaf.keyPem}`, () => {
@@ -148,7 +140,7 @@ export function fingerprintOf(x509: X509Certificate): string {
 
 const cache = new Map<string, unknown>();
 
-/** Memoizes the result or the error message of `compute`. The cache key is a hash of `input`, because `input` may contain a private key. */
+/** Memoizes the result or error message of `compute`. The cache key is a hash, because `input` may contain a private key. */
 function cached<T>(input: string, compute: () => T): T | { readonly message: string } {
   const key = hash('sha256', input);
   if (!cache.has(key)) {

@@ -11,17 +11,14 @@ import type { CertificateSourceContent } from './source.ts';
 import { fingerprintsOfVerifyingCas, whyLeafWouldBeRejected } from './verify.ts';
 
 export interface LeafTrustStatus {
-  /**
-   * Why API servers would reject the serving certificate for at least one of lockwarden's webhooks; null if they accept it for all
-   * webhooks.
-   */
+  /** Why API servers would reject the serving certificate for at least one webhook; null if they accept it for all webhooks. */
   readonly problem: string | null;
   /** Whether API servers would accept the serving certificate for at least one of lockwarden's webhooks. */
   readonly works: boolean;
 }
 
 export interface ServingCertificateChoice extends LeafTrustStatus {
-  /** The best existing certificate for the replica to serve; null if the replica should serve no certificate. */
+  /** The best existing certificate for the replica to serve; null if the replica should serve none. */
   readonly leaf: LeafCertificate | null;
   readonly why: string;
   /**
@@ -65,8 +62,7 @@ export function chooseServingCertificate(
   const usableMs = [offered, served].map((each) => (each?.problem === null ? each.leftMs : expiryMarginMs));
   const issuer = usableIssuer(offer, Math.max(...usableMs) + 1000, facts);
   if (offered?.works && isBetter(offered, served)) return { ...offered, why, issuer };
-  // Keep the current certificate even if no published `caBundle` trusts it: an API server with an older webhook configuration may still
-  // accept it.
+  // Keep the current certificate even if no `caBundle` trusts it: an API server with an older configuration may accept it.
   if (served !== null && served.leftMs > expiryMarginMs) return { ...served, why, issuer };
   return { leaf: null, problem: served?.problem ?? why, works: false, why, issuer };
 }
@@ -122,8 +118,7 @@ function usableIssuer(
   if (!issuer?.certificate.isValidAt(nowMs)) return null;
   if (Math.min(lifetimes.leafValidityMs, issuer.certificate.notAfterMs - nowMs) < minimumMs) return null;
   const intermediates = leaf?.intermediates ?? [];
-  // A `caBundle` may contain the issuing CA itself, or only an earlier CA that has cross-signed the issuing CA's key. Try both kinds of
-  // chain.
+  // A `caBundle` may contain the issuing CA itself, or only an earlier CA that has cross-signed it. Try both chains.
   const chains = [issuer.certificate, ...intermediates]
     .filter(({ details }) => details.publicKey === issuer.certificate.details.publicKey)
     .map((each) => pemOf([each, ...intermediates]));

@@ -10,7 +10,7 @@ import * as asn from '@peculiar/asn1-x509';
 import { altNamesAndConstraintsOf, type AltNamesAndConstraints } from './name-constraints.ts';
 
 export interface CertificateDetails {
-  /** The subject, issuer and public key are kept as their raw bytes in hexadecimal, because Go compares them byte for byte. */
+  /** The subject, issuer and public key are raw bytes in hexadecimal, because Go compares them byte for byte. */
   readonly subject: string;
   readonly issuer: string;
   readonly publicKey: string;
@@ -19,10 +19,7 @@ export interface CertificateDetails {
    * is itself in the trusted bundle.
    */
   readonly isVersion3: boolean;
-  /**
-   * The path length constraint of a CA certificate: how many intermediate CAs may be below it in a chain. Infinity if there is no
-   * constraint.
-   */
+  /** How many intermediate CAs may be below this CA certificate in a chain; Infinity if there is no constraint. */
   readonly pathLength: number;
   readonly names: AltNamesAndConstraints;
   /**

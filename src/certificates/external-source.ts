@@ -33,10 +33,7 @@ interface Reporting {
   readonly onRejected?: () => void;
 }
 
-/**
- * Provides an externally issued certificate by watching its Secret through the API. A mounted Secret would show changes up to two minutes
- * later.
- */
+/** Watches the Secret of an externally issued certificate. A mounted Secret would show changes up to two minutes later. */
 export function certificateSourceFromSecret(
   name: string,
   options: SecretWatchOptions & Reporting,
@@ -48,7 +45,7 @@ export function certificateSourceFromSecret(
     const files: ExternalCertificateFiles = {};
     for (const key of externalCertificateFileNames) {
       const value = secret.object.data?.[key] ?? '';
-      // Treat an empty value in the Secret as a missing file: cert-manager leaves a value empty if its issuer does not provide that part.
+      // An empty value counts as a missing file: cert-manager leaves a value empty if its issuer does not provide that part.
       if (value !== '') files[key] = Buffer.from(value, 'base64');
     }
     return parseExternalCertificate(files, facts);

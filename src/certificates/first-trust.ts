@@ -14,12 +14,9 @@ const loadsMs = 3_000;
 
 export class StartupCaPropagationWait {
   readonly #clock: MonotonicClock;
-  /** An upper bound on when the `caBundle` was last changed, from the managedFields timestamps of the webhook configuration. */
+  /** The latest time, by the API server's clock, at which the `caBundle` may have changed according to managedFields. */
   #writtenMs = -Infinity;
-  /**
-   * The monotonic time from which API servers can be assumed to have loaded this replica's CA. Null while the replica serves no
-   * certificate.
-   */
+  /** The monotonic time from which API servers are assumed to trust this replica's CA. Null while it serves no certificate. */
   #trustedAt: number | null = null;
 
   constructor(clock: MonotonicClock) {

@@ -22,10 +22,7 @@ import type { ObservedTrustState } from './observed-bundle.ts';
 
 export type IssueOptions = Pick<ObservedTrustState, 'nowMs' | 'hosts' | 'lifetimes'>;
 
-/**
- * Issues a serving certificate signed by the CA `authority`, with the configured lifetime. Its chain gets those `intermediates` that have
- * not expired.
- */
+/** Issues a serving certificate with the configured lifetime. Its chain gets those `intermediates` that have not expired. */
 export async function issueLeafWithIntermediates(
   authority: CertificateWithKey,
   intermediates: readonly Certificate[],

@@ -1,24 +1,15 @@
-/**
- * How long certificates are valid, and how long the steps of a CA rotation wait. Values as short as seconds are allowed, so that a test can
- * run many rotations.
- */
+/** How long certificates are valid, and how long a CA rotation waits. Seconds are allowed, so that tests see many rotations. */
 import { formatTimeSpan } from '../core/span.ts';
 import type { ValidityPeriod } from './authority.ts';
 
 export interface Lifetimes {
   readonly caValidityMs: number;
   readonly leafValidityMs: number;
-  /**
-   * How long a new CA must have been in every webhook's `caBundle` before replicas serve a certificate that it signed. API servers load the
-   * change in this time.
-   */
+  /** How long a new CA must have been in every webhook's `caBundle` before replicas serve a certificate that depends on it. */
   readonly publishDwellMs: number;
   /** How long a replaced CA stays in the `caBundle` after every replica was seen serving a certificate of the new CA. */
   readonly retireAfterMs: number;
-  /**
-   * If the shared serving certificate is this close to its expiry because no leader has renewed it, each replica issues a certificate for
-   * itself.
-   */
+  /** If no leader has renewed the serving certificate by this long before its expiry, each replica issues one for itself. */
   readonly breakGlassMs: number;
 }
 
@@ -26,17 +17,14 @@ const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
 export const defaultLifetimes: Lifetimes = {
-  // LIMIT: a CA is valid for a year, and renewed in its ninth month. The rotation can then be blocked for four months, for example by an
-  // unwritable webhook configuration.
+  // LIMIT: a CA is renewed in its ninth month, which leaves four months in which the webhook configuration may be unwritable.
   caValidityMs: 365 * dayMs,
-  // LIMIT: a serving certificate is valid for a month, which limits the use of a stolen key. It is renewed ten days before its expiry, so a
-  // failing renewal can go unnoticed over a holiday.
+  // LIMIT: a short life limits the use of a stolen key. Renewal is due ten days before the expiry, which outlasts a holiday.
   leafValidityMs: 30 * dayMs,
-  // LIMIT: API servers get this long to load a new `caBundle`. Their watch delivers it within a second, unless the watch is reconnecting.
+  // LIMIT: API servers get a new `caBundle` through a watch, within a second unless the watch is reconnecting.
   publishDwellMs: 30_000,
   retireAfterMs: dayMs,
-  // LIMIT: replicas issue their own certificates one day before the shared one expires. By then the leader's renewal has failed for nine
-  // days, and a working day is left to investigate.
+  // LIMIT: when replicas issue their own certificates, renewal has failed for nine days, and a day is left to investigate.
   breakGlassMs: dayMs,
 };
 
@@ -48,23 +36,18 @@ const renewFraction = 1 / 3;
  */
 const backdateMs = hourMs;
 
-/**
- * The timing settings for an externally issued certificate. Replicas never issue an emergency certificate for themselves then, because
- * lockwarden lacks the CA's key.
- */
+/** The timing settings for an externally issued certificate. Without the CA's key, replicas cannot issue an emergency one. */
 export function lifetimesForExternalCertificate(publishDwellMs: number): Lifetimes {
   return { ...defaultLifetimes, publishDwellMs, breakGlassMs: 0 };
 }
 
-/** Checks that the configured certificate lifetimes and rotation waits fit together. Returns an error message, or null if they do. */
+/** An error message if the configured certificate lifetimes and rotation waits do not fit together; otherwise null. */
 export function whyLifetimesAreInvalid(lifetimes: Lifetimes): string | null {
   const { caValidityMs, leafValidityMs, publishDwellMs, retireAfterMs, breakGlassMs } = lifetimes;
-  // LIMIT: a CA's validity and its time as a retired CA are at most fifty years, which keeps every date within the four-digit year of
-  // X.509.
+  // LIMIT: fifty years keep every date within the four-digit year of X.509.
   if (Math.max(caValidityMs, retireAfterMs) > 50 * 365 * dayMs)
     return '--ca-validity and --retire-after must be at most 50 years';
-  // LIMIT: a serving certificate is valid for at least ten seconds. X.509 times are whole seconds, so rounding would distort a shorter
-  // lifetime.
+  // LIMIT: X.509 times are whole seconds, so rounding would distort a shorter lifetime.
   if (leafValidityMs < 10_000) return '--certificate-validity must be at least 10 seconds';
   if (caValidityMs < leafValidityMs) return '--ca-validity must not be shorter than --certificate-validity';
   if (caValidityMs * renewFraction <= 2 * publishDwellMs)

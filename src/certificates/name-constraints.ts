@@ -16,7 +16,7 @@ interface Name {
 export interface AltNamesAndConstraints extends Readonly<
   Record<'own' | 'permitted' | 'excluded', readonly Name[]>
 > {
-  /** Whether the certificate has a name constraint on a kind of name that Go's verifier does not check, such as directory names. */
+  /** Whether the certificate constrains a kind of name that Go's verifier does not check, such as directory names. */
   readonly hasOtherConstraints: boolean;
 }
 
@@ -41,7 +41,6 @@ function checkedName(name: GeneralName): readonly Name[] {
   );
 }
 
-/** The first of `names` that violates the name constraints of a CA; null if the constraints allow all names. */
 export function firstNameViolatingConstraints(
   { permitted, excluded }: AltNamesAndConstraints,
   names: readonly Name[],
@@ -73,7 +72,7 @@ function contains(subtree: Name, name: Name): boolean {
   return domain === '' || host === domain || host.endsWith(domain.startsWith('.') ? domain : `.${domain}`);
 }
 
-/** Whether an IP address is inside a network given in CIDR notation, such as `10.0.0.0/8`. */
+/** @param network a network in CIDR notation, such as `10.0.0.0/8` */
 function isInNetwork(address: string, network: string): boolean {
   const [base = '', prefix] = network.split('/');
   const family = (ip: string): 'ipv4' | 'ipv6' => (isIPv6(ip) ? 'ipv6' : 'ipv4');

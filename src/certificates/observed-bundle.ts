@@ -7,30 +7,21 @@ import type { Webhook, WebhookConfiguration } from '../api-server/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 import type { Lifetimes } from './lifetimes.ts';
 
-/**
- * The cluster state that decisions about certificates depend on: the time, the published CA bundles, the replicas, the host names and the
- * configured lifetimes.
- */
+/** The cluster state that decisions about certificates depend on, besides the certificates themselves. */
 export interface ObservedTrustState {
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: number;
-  /**
-   * The `caBundle` of each webhook in lockwarden's ValidatingWebhookConfiguration, in PEM. Empty if there are no webhooks, so that API
-   * servers make no calls.
-   */
+  /** The `caBundle` of each of lockwarden's webhooks, in PEM. Empty if there are no webhooks, so that no calls arrive. */
   readonly bundles: readonly string[];
   /** The time since which this replica has seen no change of any webhook's `caBundle`, in Unix milliseconds. */
   readonly bundleSinceMs: number;
-  /** The live replicas, each with the fingerprints of the certificate that it serves and of the CAs that it needs in the `caBundle`. */
+  /** The live replicas, each with the fingerprints of its serving certificate and of the CAs that it needs in the `caBundle`. */
   readonly replicas: readonly {
     readonly name: string;
     readonly servesLeaf: string | null;
     readonly needs?: readonly string[] | undefined;
   }[];
-  /**
-   * The replicas that have stopped publishing their status without announcing a shutdown. They may be dead, or only cut off from the API
-   * server.
-   */
+  /** The replicas that have stopped reporting without announcing a shutdown. They may be dead, or only cut off. */
   readonly unheard?: ObservedTrustState['replicas'];
   /** The DNS names and IP addresses at which API servers call the webhook. The serving certificate must name them all. */
   readonly hosts: readonly string[];
@@ -56,33 +47,26 @@ export class TrustStateObserver {
     return this.#observed?.bundles ?? [];
   }
 
-  /**
-   * Records the CA bundles of the latest ValidatingWebhookConfiguration, and the time if they have changed. Pass null if the configuration
-   * does not exist.
-   */
+  /** Records the CA bundles of the webhook configuration, and when they changed. Null means that it does not exist. */
   observe(configuration: WebhookConfiguration | null): void {
     const bundles = caBundlesInConfiguration(configuration) ?? [];
     if (isDeepStrictEqual(bundles, this.#observed?.bundles)) return;
     this.#observed = { bundles, at: this.#options.clock.monotonicMs() };
   }
 
-  /**
-   * A snapshot of the published CA bundles, the replicas and the time. Null until the webhook configuration and the API server's time are
-   * known.
-   */
+  /** Returns null until the webhook configuration and the API server's time are known. */
   facts(): ObservedTrustState | null {
     const { clock, replicas, unheard, hosts, lifetimes } = this.#options;
     const nowMs = this.#options.nowMs();
     if (nowMs === null || this.#observed === null) return null;
-    // Measure the age of the `caBundle` with the monotonic clock, so that setting a clock back does not extend a rotation's wait for API
-    // servers.
+    // The age of the `caBundle` is monotonic, so that setting a clock back does not extend a rotation's wait.
     const bundleSinceMs = nowMs - (clock.monotonicMs() - this.#observed.at);
     const roster = { replicas: replicas(), unheard: unheard?.() ?? [] };
     return { nowMs, bundles: this.bundles, bundleSinceMs, ...roster, hosts, lifetimes };
   }
 }
 
-/** The `caBundle` of each webhook in a ValidatingWebhookConfiguration, in PEM. Null if the configuration is missing or has no webhooks. */
+/** The `caBundle` of each webhook, in PEM. Null if the configuration is missing or has no webhooks. */
 export function caBundlesInConfiguration(
   configuration: WebhookConfiguration | null,
 ): readonly string[] | null {

@@ -42,7 +42,7 @@ export const rotationPhases = {
 
 export type RotationPhase = keyof typeof rotationPhases;
 
-/** A user's request to rotate the serving certificate or the CA. The token identifies the request, so that it is carried out only once. */
+/** A user's request to rotate the serving certificate or the CA. Each token is carried out only once. */
 export interface RotationRequest {
   readonly what: 'leaf' | 'authority';
   readonly token: string;
@@ -53,28 +53,20 @@ export interface RotationPlanInput extends ObservedTrustState {
   readonly request: RotationRequest | null;
 }
 
-/** A rotation step that is due and writes the CA Secret. `carryOutRotationStep` computes the new content of the Secret from it. */
+/** A due rotation step that writes the CA Secret. `carryOutRotationStep` computes the Secret's new content from it. */
 export interface CaSecretWriteAction {
   readonly writes: 'secret';
   readonly kind: 'create' | 'replaceBroken' | 'prepare' | 'switch' | 'renewLeaf' | 'confirm' | 'retire';
   readonly why: string;
-  /**
-   * The token of the manual rotation request that this step fulfils, if any. The same write stores the token, to mark the request as done.
-   */
+  /** The token of the manual rotation request that this step fulfils, if any. The same write stores it, to mark it as done. */
   readonly token?: string | null;
-  /**
-   * For a step that creates the first CA or replaces a broken Secret: whether the new CA signs the serving certificate at once, without
-   * first being published in the `caBundle`.
-   */
+  /** For `create` and `replaceBroken`: whether to use the new CA at once, without first publishing it in the `caBundle`. */
   readonly serveAtOnce?: boolean;
-  /** For a step that removes replaced CAs from the Secret: the replaced CAs to keep. By default, all are removed. */
+  /** For `retire`: the replaced CAs that stay in the Secret. By default, all are removed. */
   readonly keep?: CaSecretState['retired'];
 }
 
-/**
- * A rotation step that changes the webhooks' `caBundle`. The plan includes the step only for reporting; `WebhookConfigurationWriter` does
- * the write.
- */
+/** A rotation step that changes the `caBundle`. It is planned only for reporting; `WebhookConfigurationWriter` writes it. */
 interface BundleAction {
   readonly writes: 'bundle';
   readonly kind: 'publish' | 'narrow';
@@ -86,7 +78,7 @@ export type RotationAction = CaSecretWriteAction | BundleAction;
 
 export interface PendingRotationStep {
   readonly what: string;
-  /** When the pending rotation step becomes due, in Unix milliseconds; null if the step waits for a condition and not for a time. */
+  /** When the rotation step becomes due, in Unix milliseconds; null if it waits for a condition and not for a time. */
   readonly atMs: number | null;
   readonly why: string;
 }
@@ -98,16 +90,10 @@ export interface RotationPlan {
   readonly next: PendingRotationStep;
 }
 
-/**
- * The result of planning one kind of rotation step: a write that is due, a description of what the step waits for, or null if the step does
- * not apply.
- */
+/** The plan for one kind of rotation step: a write that is due, what the step waits for, or null if it does not apply. */
 type RotationStep = CaSecretWriteAction | PendingRotationStep | null;
 
-/**
- * The planners of the rotation steps, in order of priority. Steps that keep webhook calls working come before steps that prepare or clean
- * up.
- */
+/** The rotation steps by priority: those that keep webhook calls working come before those that prepare or clean up. */
 const allSteps = [switchStep, renewStep, prepareStep, confirmStep, retireStep, narrowStep];
 
 export function planRotation(facts: RotationPlanInput): RotationPlan {
@@ -190,7 +176,7 @@ function switchStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
   )
     return waiting('switch', atMs, 'API servers are given time to hear of the next authority');
   const why = skipReason ?? 'every webhook entry has trusted the next authority for long enough';
-  // Switching to the next CA also issues a new serving certificate, so it fulfils a user's pending request for a new certificate.
+  // Switching to the next CA also issues a new serving certificate, so it fulfils a pending request for one.
   return due('switch', why, pendingToken('leaf', state, facts));
 }
 
@@ -297,16 +283,13 @@ function narrowStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
   return extra.length === 0 ? null : waitForReplicas('narrow', state, facts);
 }
 
-/**
- * Describes a rotation step's wait for the replicas that do not yet serve the certificate in the CA Secret. Null once every live replica
- * serves that certificate.
- */
+/** Describes a rotation step's wait for replicas to serve the certificate in the CA Secret. Null once all live ones do. */
 function waitForReplicas(
   what: RotationAction['kind'],
   state: CaSecretState,
   facts: ObservedTrustState,
 ): PendingRotationStep | null {
-  // INVARIANT: if no live replica is known, the rotation waits. An empty list does not prove that all replicas serve the new certificate.
+  // INVARIANT: an empty list of replicas does not prove that all replicas serve the new certificate, so the rotation waits.
   if (facts.replicas.length === 0) return waiting(what, null, 'no live replica was seen yet');
   const names = replicasNotServingLeaf(state.leaf, facts.replicas);
   if (names.length === 0) return null;

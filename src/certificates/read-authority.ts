@@ -18,22 +18,13 @@ import {
   type LeafCertificate,
 } from './certificate.ts';
 
-/**
- * LIMIT: a value in the CA Secret may be at most this many bytes. The longest real value, a chain with a cross-signature for each retired
- * CA, takes 8 KB.
- */
+/** LIMIT: the longest real value in the CA Secret, a chain with a cross-signature for each retired CA, takes 8 KB. */
 const valueMax = 64 * 1024;
 /** LIMIT: the cluster ID and the rotation token in the CA Secret may be as long as a Kubernetes object name. */
 const nameMax = 253;
-/**
- * LIMIT: the CA Secret is invalid if a timestamp in it lies further than this in the future. The clocks of API servers that share an etcd
- * differ only by seconds.
- */
+/** LIMIT: a timestamp in the CA Secret may be this far in the future. API servers of one cluster differ only by seconds. */
 const aheadMaxMs = 5 * 60_000;
-/**
- * The most retired CAs or intermediates that a valid CA Secret holds: the limit for manually requested rotations, plus two for scheduled
- * rotations.
- */
+/** The most retired CAs or intermediates in a valid CA Secret: the limit for manual rotations, plus two scheduled ones. */
 const listMax = retiredAuthoritiesMax + 2;
 const keyPattern = /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]+-----END [A-Z ]*PRIVATE KEY-----/;
 
@@ -99,7 +90,7 @@ class SecretReader {
     const certificate = this.#certificate(`${name}.crt`);
     check(certificate.x509.ca, `${name}.crt`, 'is not an authority');
     const keyPem = this.#key(name, certificate);
-    // Require a P-256 key in PKCS #8 for the CA. OpenSSL parses other keys too, but lockwarden's signing code cannot load them.
+    // OpenSSL parses other CA keys too, but lockwarden's signing code loads only P-256 keys in PKCS #8.
     const isP256 = createPrivateKey(keyPem).asymmetricKeyDetails?.namedCurve === 'prime256v1';
     const isPkcs8 = keyPem.includes('-----BEGIN PRIVATE KEY-----');
     check(isP256 && isPkcs8, `${name}.key`, 'is not a P-256 key in PKCS #8');

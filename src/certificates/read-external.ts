@@ -9,16 +9,13 @@ import { untrustedCertificateMessage, whyLeafWouldBeRejected, type HandshakeHost
 
 export const externalCertificateFileNames = ['tls.crt', 'tls.key', 'ca.crt'] as const;
 
-/** The contents of `tls.crt`, `tls.key` and `ca.crt` of an external certificate, in PEM or DER. A missing file has no property. */
+/** The contents of an external certificate's files, in PEM or DER. A missing file has no property. */
 export type ExternalCertificateFiles = Partial<Record<(typeof externalCertificateFileNames)[number], Buffer>>;
 
-/** LIMIT: a certificate, key or CA file longer than this is rejected. Chains and bundles take a few kilobytes, even those of public CAs. */
+/** LIMIT: certificate chains and CA bundles take a few kilobytes, even those of public CAs. */
 const certificateFileLengthMax = 256 * 1024;
 
-/**
- * Parses an external certificate, and checks that its key, chain and CA belong together, cover the webhook's host names, and are currently
- * valid.
- */
+/** Parses an external certificate, and checks that its files belong together, cover the webhook's hosts and are valid now. */
 export function parseExternalCertificate(
   files: ExternalCertificateFiles,
   handshake: HandshakeHostsAndTime,
@@ -67,9 +64,7 @@ function missingFiles(files: ExternalCertificateFiles): string {
     : `${list} missing`;
 }
 
-/**
- * Converts a certificate or key file in PEM or DER to PEM text. Other content is returned unchanged, so that the parser rejects it later.
- */
+/** Converts a certificate or key file from PEM or DER to PEM text. Other content is left for the parser to reject. */
 function toPem(bytes: Buffer): string {
   // A DER file begins with the byte 0x30, the tag of an ASN.1 SEQUENCE, which is the character `0` in text.
   const types = bytes[0] === 0x30 ? (['x509', 'pkcs8', 'pkcs1', 'sec1'] as const) : (['text'] as const);
@@ -90,7 +85,7 @@ function toPem(bytes: Buffer): string {
 
 function keyProblem(keyPem: string): string | null {
   if (keyPem.trim() === '') return 'is empty';
-  // Older tools mark an encrypted key with the header `Proc-Type: 4,ENCRYPTED`, instead of the PEM label `ENCRYPTED PRIVATE KEY`.
+  // Older tools mark an encrypted key with the header `Proc-Type: 4,ENCRYPTED` instead of a PEM label.
   if (/^(-----BEGIN ENCRYPTED|Proc-Type:.*ENCRYPTED)/m.test(keyPem))
     return 'is encrypted, and lockwarden has no passphrase: decrypt it, for example with `openssl pkey`';
   try {
@@ -101,10 +96,7 @@ function keyProblem(keyPem: string): string | null {
   }
 }
 
-/**
- * A suffix for an error message that says what a file contains instead of the `wanted` kind of PEM block. Empty if the content is not
- * recognised.
- */
+/** A suffix for an error message that says what a file contains instead of the `wanted` PEM block. Empty if that is unknown. */
 function hint(wanted: string, text: string): string {
   const labels = [...text.matchAll(/^-----BEGIN ([A-Z0-9 ]{1,40})-----/gm)].map(([, label]) => label ?? '');
   if (labels.some((label) => label.endsWith(wanted))) return '';

@@ -43,13 +43,10 @@ interface StoreOptions extends SecretWatchOptions {
 
 export class CaSecretStore implements ServingCertificateSource {
   readonly #options: StoreOptions;
-  /** The watch of the CA Secret. Null if lockwarden runs standalone, in which case the Secret exists only in memory. */
+  /** The watch of the CA Secret. Null if lockwarden runs standalone, and keeps the Secret only in memory. */
   readonly #observed: SingleObjectWatch<Secret> | null;
   #inMemory: Secret | null = null;
-  /**
-   * Caches the last valid parse result of the CA Secret, because the Secret is consulted several times a second and parsing its keys is
-   * costly.
-   */
+  /** The last valid parse result of the CA Secret, which is consulted several times a second and is costly to parse. */
   #lastValid: {
     readonly secret: Secret | null | undefined;
     readonly cluster: string | null;
@@ -92,8 +89,7 @@ export class CaSecretStore implements ServingCertificateSource {
   authority(nowMs: number): CaSecretReadResult {
     const { secret, cluster } = this;
     const last = this.#lastValid;
-    // Reuse the cached parse result while the Secret is unchanged. The passing of time cannot make a valid Secret invalid, because an
-    // expired CA is not a parse error.
+    // The passing of time cannot make a valid CA Secret invalid, because an expired CA is not a parse error.
     if (last !== null && last.secret === secret && last.cluster === cluster && last.nowMs <= nowMs)
       return last.reading;
     const reading = parseCaSecret(secret?.data ?? {}, nowMs, cluster);
@@ -146,10 +142,7 @@ function secretFor(state: CaSecretState, before: Secret | null, fence: number): 
   };
 }
 
-/**
- * The `leaseTransitions` that the last writer recorded in the CA Secret's annotation `lockwarden.dev/fence`; -1 if the annotation is
- * missing or invalid.
- */
+/** The `leaseTransitions` that the last writer recorded on the CA Secret; -1 if the annotation is missing or invalid. */
 export function leaseTransitionsAnnotatedOn(secret: Secret | null): number {
   const text = asText(secret?.metadata?.annotations?.[fenceAnnotation]);
   return /^\d{1,15}$/.test(text) ? Number(text) : -1;

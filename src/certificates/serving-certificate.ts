@@ -41,16 +41,10 @@ interface ServingCertificateOptions {
   readonly sleep: Sleep;
 }
 
-/**
- * LIMIT: the serving certificate is checked this often. The interval must be shorter than three seconds, because a replica stops serving a
- * certificate that long before its expiry.
- */
+/** LIMIT: checks must be more frequent than the margin before expiry at which a replica stops serving a certificate. */
 const tickMs = 1_000;
 
-/**
- * The control loop that loads the best available certificate into this replica's TLS servers. After the loop stops, the servers keep the
- * last certificate.
- */
+/** The loop that loads the best certificate into this replica's TLS servers. When it stops, they keep the last one. */
 export class ServingCertificate extends Loop {
   readonly #options: ServingCertificateOptions;
   #served: LeafCertificate | null = null;
@@ -80,8 +74,7 @@ export class ServingCertificate extends Loop {
     const facts = view.facts();
     const offer = facts && source.read(facts);
     const bundle = facts && offer && bundleToPublish(offer, facts);
-    // A standalone lockwarden keeps its CA in memory, so it never falls back to the published `caBundle`, which another process must have
-    // left.
+    // A standalone lockwarden keeps its CA in memory, so it never reuses a published `caBundle`, which another process left.
     if (bundle !== null || isStandalone) return bundle;
     // A leader without a usable CA must still update the webhook configuration for policies, so it reuses the published `caBundle`. If the
     // webhooks have different bundles, it reuses none, because any of them could be a manual edit.
@@ -134,7 +127,6 @@ export class ServingCertificate extends Loop {
     onReload();
   }
 
-  /** Logs a problem with the serving certificate only when the problem is new, and not at each check. */
   #logProblem(reason: string): void {
     const { logger } = this.#options;
     if (reason !== '' && reason !== this.#lastProblem) {

@@ -13,9 +13,7 @@ export interface ServingCertificateSource {
   read(facts: ObservedTrustState): CertificateSourceContent | null;
 }
 
-/**
- * The serving certificate and CAs that a certificate source (a Secret or a folder) currently provides, or the reason why they are unusable.
- */
+/** The serving certificate and CAs that a Secret or a folder currently provides, or the reason why they are unusable. */
 export interface CertificateSourceContent {
   readonly leaf: LeafCertificate | null;
   /**
@@ -25,12 +23,9 @@ export interface CertificateSourceContent {
   readonly problem?: string;
   /** The CAs that API servers must trust, in PEM; empty if there are none. */
   readonly caPem: string;
-  /**
-   * The CA that signed the serving certificate, with its private key. Absent for an external certificate, whose CA key lockwarden does not
-   * have.
-   */
+  /** The CA that signed the serving certificate, with its private key. Absent for an externally issued certificate. */
   readonly issuer?: CertificateWithKey;
-  /** True during a CA rotation, until the leader has recorded that all replicas serve a certificate of the new CA. */
+  /** True from the switch to a new CA until the leader has recorded that all replicas serve a certificate of that CA. */
   readonly isUnconfirmed?: boolean;
 }
 

@@ -62,10 +62,7 @@ export function whyLeafWouldBeRejected(
   return rejection === null ? null : `it cannot be served: ${rejection}`;
 }
 
-/**
- * The certificate that expires first in the best chain from the serving certificate to `bundle`: the serving certificate itself, or one of
- * its CAs.
- */
+/** The certificate that expires first in the best chain from `leaf` to `bundle`: the serving certificate, or one of its CAs. */
 export function firstToExpireInChain(leaf: LeafCertificate, bundle: string, nowMs: number): Certificate {
   return earliestOf(bestPath(leaf, bundle, nowMs) ?? [leaf.certificate]);
 }
@@ -80,10 +77,7 @@ export function fingerprintsOfVerifyingCas(
   return [...new Set(paths.flatMap((path) => path.at(-1)?.fingerprint ?? []))];
 }
 
-/**
- * The `hosts` that a certificate is not valid for. As in Go, only subject alternative names count, and a wildcard matches exactly the first
- * label.
- */
+/** As in Go, only subject alternative names count, and a wildcard matches exactly the first label of a host. */
 export function hostsMissingFromCertificate(
   { x509, details }: Certificate,
   hosts: readonly string[],
@@ -110,10 +104,7 @@ function earliestOf(path: Path): Certificate {
   return path.reduce((earliest, each) => (each.notAfterMs < earliest.notAfterMs ? each : earliest));
 }
 
-/**
- * Every chain of signatures from the first certificate of `chainPem` to a certificate in `bundle`, including chains that are expired or
- * otherwise invalid.
- */
+/** Every chain of signatures from the first certificate of `chainPem` to a certificate in `bundle`, valid or not. */
 function pathsOf(chainPem: string, bundle: string): readonly Path[] {
   const [leaf, ...intermediates] = parseCertificateChain(chainPem) ?? [];
   if (leaf === undefined) return [];
@@ -154,8 +145,7 @@ function handshakeProblem({ certificate: leaf, intermediates }: LeafCertificate)
   // advertises SHA-1, so SHA-1 does not fail at this stage.
   const { signature } = leaf.details.flaws;
   if (signature !== null && signature !== sha1SignatureMessage) return `the certificate ${signature}`;
-  // Go accepts a P-224 key for certificate signatures, but not for the signature of a TLS handshake, so the serving certificate cannot have
-  // such a key.
+  // Go accepts a P-224 key for signing certificates, but not for signing a TLS handshake.
   return leaf.key.namedCurve === 'secp224r1' ? `the certificate ${unusableKey}` : null;
 }
 
@@ -164,7 +154,7 @@ function pathProblem(path: Path, nowMs: number): string | null {
     const isAnchor = index === path.length - 1;
     const flaw =
       flawAt(each, nowMs) ??
-      // The signature algorithm of the chain's root does not matter, because a verifier trusts the root without checking its signature.
+      // The signature algorithm of a chain's root does not matter, because a verifier does not check the root's signature.
       (isAnchor ? null : each.details.flaws.signature) ??
       (index === 0 ? null : flawAsIssuer(each, index - 1, isAnchor));
     if (flaw !== null) return `${describeCertificate(each, path[0])} ${flaw}`;
@@ -175,7 +165,7 @@ function pathProblem(path: Path, nowMs: number): string | null {
   return null;
 }
 
-/** Why a certificate is unusable at any position in a chain, for example because it has expired or has a weak key; null if it is usable. */
+/** Why a certificate is unusable at any position in a chain, such as its expiry or a weak key; null if it is usable. */
 function flawAt({ x509, key, details, notBeforeMs, notAfterMs }: Certificate, nowMs: number): string | null {
   const flaw = details.flaws.parsing ?? details.flaws.extension;
   if (flaw !== null) return flaw;
@@ -183,7 +173,7 @@ function flawAt({ x509, key, details, notBeforeMs, notAfterMs }: Certificate, no
     return unusableKey;
   if (nowMs < notBeforeMs) return `is valid only from ${instant(notBeforeMs)}`;
   if (nowMs >= notAfterMs) return `expired at ${instant(notAfterMs)}`;
-  // Node's `keyUsage` is null if the certificate has no extended key usage, although the declared type does not allow null.
+  // Despite its declared type, Node's `keyUsage` is null if the certificate has no extended key usage.
   const usages = (x509.keyUsage as readonly string[] | null | undefined) ?? [anyUsage];
   return usages.includes(serverAuth) || usages.includes(anyUsage) ? null : 'may not be used by servers';
 }
@@ -196,10 +186,8 @@ function flawAsIssuer({ details }: Certificate, intermediatesBelow: number, isAn
     : details.flaws.asIssuer;
 }
 
-/** Names a member of a chain for an error message: "the certificate" for the serving certificate, and a CA by its common name. */
 export function describeCertificate(certificate: Certificate, leaf: Certificate): string {
-  // LIMIT: the CA's name is cut to 64 characters, the maximum of a common name. A CA without a common name is shown by its subject, which
-  // may be very long.
+  // LIMIT: a common name has at most 64 characters, but a CA without one is shown by its subject, which may be very long.
   return certificate === leaf
     ? 'the certificate'
     : `the authority \`${commonNameOf(certificate).slice(0, 64)}\``;

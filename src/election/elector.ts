@@ -66,12 +66,11 @@ type UntimedEvent = StateMachineEvent extends infer E
     ? Omit<E, 'at' | 'random'>
     : never
   : never;
-/** The result of a successful read or write of the Lease, in the form of an event for the state machine. */
 type Answered =
   | { readonly type: 'read'; readonly stored: StoredLease | null }
   | { readonly type: 'written'; readonly stored: StoredLease };
 
-/** One candidate in one leader election. As in client-go, an elector runs only once; create a new elector to take part again. */
+/** One candidate in one leader election. As in client-go, an elector runs only once; create a new one to take part again. */
 export class Elector {
   /** The election's name, for metrics and health checks. */
   readonly name: string;
@@ -89,10 +88,7 @@ export class Elector {
   #isBroken = false;
   #end: ElectionEnd | null = null;
   #term: { readonly controller: AbortController; readonly work: Promise<void> } | null = null;
-  /**
-   * A promise that resolves after the next step of the state machine, to wake code that waits in `term.whenCertain()` for leadership to be
-   * guaranteed.
-   */
+  /** Resolves after the next step of the state machine, to wake the callers that wait in `term.whenCertain()`. */
   #nextStep = Promise.withResolvers<undefined>();
   #request = new AbortController();
   #wake = new AbortController();
@@ -207,10 +203,7 @@ export class Elector {
     this.#happen({ type: 'stopped' });
   }
 
-  /**
-   * Feeds an event to the election's state machine, and performs the resulting effects. An effect may run user code that causes another
-   * event, so such nested events are queued.
-   */
+  /** Feeds an event to the state machine, and performs its effects. Events that those effects cause are queued. */
   #happen(what: UntimedEvent): void {
     if (this.#isBroken) return;
     try {
@@ -224,8 +217,8 @@ export class Elector {
         for (const effect of effects) this.#perform(effect);
       }
       this.#isHandling = false;
-      // Wake the callers that wait in `term.whenCertain()`, unless one of them caused this event by asking for an early renewal. Otherwise
-      // two waiting callers would wake each other in an endless loop.
+      // Wake the callers that wait in `term.whenCertain()`, unless the event only asks for an early renewal. Those callers cause such
+      // events themselves, so two of them would wake each other in an endless loop.
       if (what.type !== 'doubted') this.#wakeWaiters();
     } catch (error) {
       this.#break(error);
@@ -389,10 +382,7 @@ export class Elector {
     return called;
   }
 
-  /**
-   * Calls an auxiliary dependency, such as the metrics or the Event recorder. An error of the call is reported, but does not end
-   * leadership.
-   */
+  /** Calls a dependency such as the metrics or the Event recorder. Its errors are reported, but do not end leadership. */
   #port(call: () => unknown): void {
     void new Promise((resolve) => resolve(call())).catch((error: unknown) => this.#tell(error));
   }

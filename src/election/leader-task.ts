@@ -5,14 +5,11 @@ import type { Term } from './term.ts';
 export interface LeaderTask {
   /** Runs the task until this process's leadership ends. The promise never rejects. */
   run(term: Term): Promise<void>;
-  /** Tells the leader's task that its inputs have changed, so that it reconciles at once instead of at its next interval. */
+  /** Tells the task that its inputs have changed, so that it reconciles at once instead of at its next interval. */
   wake(): void;
 }
 
-/**
- * Options for API writes that only the leader may make. A write is sent only while leadership is guaranteed, and times out when that
- * guarantee ends.
- */
+/** Options for the leader's API writes: a write is sent only while leadership is guaranteed, and times out when that ends. */
 export function leaderOnlyWriteOptions(term: Term): {
   readonly signal: AbortSignal;
   readonly writeTimeoutMs: () => number;

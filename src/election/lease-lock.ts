@@ -40,12 +40,12 @@ export interface ElectionLock {
   readonly identity: string;
   readonly namespace: string;
   readonly name: string;
-  /** Reads the Lease. Resolves to null if the Lease does not exist. */
+  /** Resolves to null if the Lease does not exist. */
   read(patience: Patience): Promise<StoredLease | null>;
   create(record: LeaseRecord, patience: Patience): Promise<StoredLease>;
   /** Updates the Lease with `record`. Rejects with LeaseConflict if the Lease has changed since `stored` was read. */
   replace(stored: StoredLease, record: LeaseRecord, patience: Patience): Promise<StoredLease>;
-  /** Closes the connections to the API server that the lock itself has opened. A client that the caller has passed in stays open. */
+  /** Closes the connections that the lock itself has opened. A client that the caller has passed in stays open. */
   close(): void;
 }
 
@@ -113,8 +113,7 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
     name,
     read: async (patience) => {
       try {
-        // The GET has no resourceVersion, so that the API server reads the Lease from etcd. With `resourceVersion=0` it would answer from
-        // its cache, which may be stale.
+        // Without a resourceVersion, the API server reads the Lease from etcd. With `0` it would use its cache, which may be stale.
         return await send({ method: 'GET', path, ...patience });
       } catch (error) {
         if (statusOf(error) === 404) return null;
@@ -133,7 +132,7 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
     },
     replace: ({ object }, record, patience) => {
       const metadata = labelled(object.metadata ?? {});
-      // Never send an update without a resource version, because the API server would then overwrite the Lease unconditionally.
+      // Without a resource version, the API server would overwrite the Lease unconditionally.
       if ((metadata.resourceVersion ?? '') === '') throw notALease();
       const body = { ...object, metadata, spec: { ...object.spec, ...leaseSpecFromRecord(record) } };
       return send({ method: 'PUT', path, body, ...patience });
@@ -142,10 +141,7 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
   };
 }
 
-/**
- * Returns the API client for Lease requests, and a function that closes it. For a kubeconfig, a new client is created. An existing client
- * is returned as it is, and `close` leaves it open.
- */
+/** The client for Lease requests: a new one for a kubeconfig, or else the given one, which `close` then leaves open. */
 export function leaseClientOf(
   api: KubeConnectionConfig | LeaseClient,
   userAgent: string,

@@ -1,11 +1,11 @@
-/** Builds the `term` object that `onStartedLeading` receives, with which the leader's work checks that it is still the leader. */
+/** Builds the `term` object that `onStartedLeading` receives, with which the leader's work checks that it still leads. */
 import { NotLeading, type ElectedTerm, type LiveTerm } from './term.ts';
 import { requireValidUsage, type StateMachineConfig } from './timing.ts';
 
 interface Election {
   readonly name: string;
   readonly rules: StateMachineConfig;
-  /** Returns for how many more milliseconds this process is guaranteed to be the leader; 0 if leadership is not guaranteed. */
+  /** For how many more milliseconds this process is guaranteed to be the leader; 0 if leadership is not guaranteed. */
   readonly certainMs: () => number;
   /** Asks the elector to renew the Lease at once, instead of waiting for the retry period. */
   readonly doubt: () => void;

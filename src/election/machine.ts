@@ -27,10 +27,7 @@ export interface NextStateAndEffects {
   readonly effects: readonly StateMachineEffect[];
 }
 
-/**
- * Applies one event to the election's state, and returns the next state and the effects for the elector to perform. Any event is accepted
- * in any state.
- */
+/** Applies one event to the election's state. Any event is accepted in any state. */
 export function stepElection(
   rules: StateMachineConfig,
   before: ElectionState,
@@ -63,7 +60,7 @@ function handleEvent(
     case 'read':
     case 'written':
     case 'failed':
-      // Ignore a response that does not belong to the Lease request in flight: it is a late response to a cancelled request.
+      // A response that does not belong to the request in flight is a late response to a cancelled request, so ignore it.
       return state.request?.id === event.id
         ? answer(rules, state, state.request, event)
         : { state, effects: [] };
@@ -160,10 +157,7 @@ interface Replacement {
   readonly fast: boolean;
 }
 
-/**
- * Sends an update that makes this candidate the Lease's holder: a renewal if it is the holder already, and otherwise a takeover that
- * increments `leaseTransitions`.
- */
+/** Sends an update that makes this candidate the holder: a renewal, or a takeover that increments `leaseTransitions`. */
 function replace(
   rules: StateMachineConfig,
   state: ElectionState,
@@ -349,8 +343,7 @@ function failed(
     const isOutdated = event.conflict && request.kind === 'replace';
     return isOutdated ? sendRead(rules, state, event.at, event.at) : finish(state);
   }
-  // If the leader fails to recreate its deleted Lease because somebody else has created it, read the Lease at once, so that the leader
-  // learns of its replacement without delay.
+  // If somebody else has recreated the leader's deleted Lease, read it at once, so that the leader learns of its replacement.
   const isReplaced = event.conflict && request.kind === 'create' && name === 'leading';
   if (request.fast || isReplaced) return sendRead(rules, state, event.at, request.triedAt);
   return scheduleRetry(rules, state, event);
@@ -374,7 +367,7 @@ function sendRelease(
   return { state: next, effects: [{ type: 'replace', id, timeoutMs, record, stored }] };
 }
 
-/** Schedules the next attempt to acquire or renew the Lease after the retry period, with jitter for a candidate that is not leading. */
+/** Schedules the next attempt to acquire or renew the Lease, with jitter for a candidate that is not leading. */
 function scheduleRetry(
   rules: StateMachineConfig,
   state: ElectionState,

@@ -117,19 +117,13 @@ export function findUnknownElectorOptions(
 /** The elector's default logger, which emits warnings and errors as Node process warnings, and drops info messages. */
 export const processWarningLogger: Logger = { info: () => undefined, warn: emitWarning, error: emitWarning };
 
-/**
- * Emits a log message as a Node process warning, with its fields as JSON. A stack trace would be unreadable in JSON, so it goes into the
- * warning's `detail`, which Node prints verbatim.
- */
+/** A stack trace would be unreadable in JSON, so it goes into the process warning's `detail`, which Node prints verbatim. */
 function emitWarning({ stack, ...fields }: { readonly stack?: unknown }, message: string): void {
   const detail = typeof stack === 'string' ? { detail: stack } : {};
   process.emitWarning(`${message}: ${JSON.stringify(fields)}`, { type: 'ElectionWarning', ...detail });
 }
 
-/**
- * LIMIT: a single sleep is capped at this length, because a Node timer fires at once if its delay exceeds 31 bits of milliseconds. Waking
- * early does not harm the elector.
- */
+/** LIMIT: a Node timer fires at once if its delay exceeds 31 bits of milliseconds. Waking early does not harm the elector. */
 const sleepMaxMs = 2 ** 31 - 1;
 
 /** Sleeps on a timer that keeps the process alive, so that a program does not exit while it waits for the election. */
@@ -141,10 +135,7 @@ export const sleepKeepingProcessAlive: Sleep = async (ms, signal) => {
   }
 };
 
-/**
- * The lease duration, renew deadline and retry period from the elector's options, without those that are `undefined`, which would override
- * the defaults when merged.
- */
+/** The durations that the elector's options set. An explicit `undefined` is left out, or it would override a default. */
 export function explicitElectionDurations({
   leaseDurationMs,
   renewDeadlineMs,

@@ -10,10 +10,7 @@ import { join } from 'node:path';
  */
 const accountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/**
- * Returns the namespace of the pod that this process runs in, and a unique holder identity `<hostname>_<uuid>`. Outside a pod, returns an
- * empty object.
- */
+/** The namespace of this process's pod, and a unique holder identity `<hostname>_<uuid>`. Empty outside a pod. */
 export function inPodNamespaceAndIdentity(folder = accountFolder): {
   readonly namespace?: string;
   readonly identity?: string;

@@ -10,7 +10,7 @@ import { asText, type JsonObject } from '../core/locks/json.ts';
 export interface LeaseRecord {
   /** The Lease's `holderIdentity`; empty if nobody holds the Lease. */
   readonly holder: string;
-  /** The Lease's `leaseDurationSeconds`: how long other candidates wait after a renewal before they take over. 0 if the field is absent. */
+  /** How many seconds other candidates wait after a renewal before they take over; 0 if `leaseDurationSeconds` is absent. */
   readonly durationSeconds: number;
   /** The Lease's `acquireTime`, as the unparsed MicroTime text that the holder wrote; empty if the field is absent. */
   readonly acquireTime: string;
@@ -20,10 +20,7 @@ export interface LeaseRecord {
   readonly transitions: number;
 }
 
-/**
- * A Lease object, typed only as far as the elector needs. The type is declared here, so that the library's types do not depend on
- * @kubernetes/client-node.
- */
+/** The fields of a Lease that the elector needs, declared here so that the library's types do not depend on client-node. */
 export type LeaseObject = JsonObject & {
   readonly metadata?: {
     readonly uid?: string;
@@ -48,10 +45,7 @@ export interface StoredLease {
   readonly object: LeaseObject;
 }
 
-/**
- * Converts a Lease's `spec` to an election record. The `spec` may come unvalidated from the caller's own client, so a field of the wrong
- * type counts as absent.
- */
+/** The `spec` may come unvalidated from the caller's own client, so a field of the wrong type counts as absent. */
 export function leaseRecordFromSpec(spec?: Partial<Record<keyof LeaseSpec, unknown>>): LeaseRecord {
   return {
     holder: asText(spec?.holderIdentity),
@@ -66,7 +60,7 @@ function asCount(found: unknown): number {
   return typeof found === 'number' && Number.isSafeInteger(found) && found > 0 ? found : 0;
 }
 
-/** Converts an election record to the fields of a Lease's `spec`. Empty times are left out, because the API server rejects them. */
+/** Converts an election record to a Lease's `spec`. Empty times are left out, because the API server rejects them. */
 export function leaseSpecFromRecord(record: LeaseRecord): LeaseSpec {
   return {
     holderIdentity: record.holder,

@@ -16,7 +16,7 @@ export interface MonotonicAndWallTime {
   readonly wallMs: number;
 }
 
-/** An input to the election's state machine. Each event carries the current time, and a random number in [0, 1) for the retry jitter. */
+/** An input to the election's state machine, with the current time and a random number in [0, 1) for the retry jitter. */
 export type StateMachineEvent = { readonly at: MonotonicAndWallTime; readonly random: number } & (
   | { readonly type: 'started' }
   /** The timer that the state machine asked for has fired, possibly earlier than requested. */
@@ -32,19 +32,13 @@ export type StateMachineEvent = { readonly at: MonotonicAndWallTime; readonly ra
   | { readonly type: 'failed'; readonly id: number; readonly conflict: boolean }
   /** The elector was asked to stop gracefully, because its signal aborted or a callback threw. */
   | { readonly type: 'stopped' }
-  /**
-   * The leader's work checked its leadership at a moment when leadership was not guaranteed. The state machine may respond with an early
-   * renewal.
-   */
+  /** The leader's work checked its leadership while that was not guaranteed. The state machine may renew early in response. */
   | { readonly type: 'doubted' }
-  /** The leader's work and `onStoppedLeading` have finished after the elector was told to stop them, so the Lease may be released. */
+  /** The leader's work and `onStoppedLeading` have finished after an `end` effect, so the Lease may be released. */
   | { readonly type: 'concluded' }
 );
 
-/**
- * A side effect that the state machine asks the elector to perform, such as a request or setting a timer. The elector performs effects in
- * order.
- */
+/** A side effect that the state machine asks the elector to perform. The elector performs effects in order. */
 export type StateMachineEffect =
   | { readonly type: 'read'; readonly id: number; readonly timeoutMs: number }
   | {
@@ -60,22 +54,21 @@ export type StateMachineEffect =
       readonly record: LeaseRecord;
       readonly stored: StoredLease;
     }
-  /** Tells the elector to cancel the Lease request that is in flight. */
   | { readonly type: 'cancel' }
-  /** Tells the elector to replace its timer with one that fires after `afterMs`. If `afterMs` is null, the timer is only cancelled. */
+  /** Tells the elector to replace its timer with one that fires after `afterMs`. Null only cancels the timer. */
   | { readonly type: 'wake'; readonly afterMs: number | null }
-  /** Tells the elector to call `onNewLeader`, because the Lease's holder has changed. `identity` is empty if there is no holder. */
+  /** Tells the elector to call `onNewLeader`, because the holder has changed. `identity` is empty if there is none. */
   | { readonly type: 'leader'; readonly identity: string }
   /** Tells the elector that this process has become the leader, so that it calls `onStartedLeading`. */
   | { readonly type: 'lead'; readonly fence: number; readonly token: string }
-  /** Tells the elector to stop the leader's work, if any is running, and to send the event `concluded` once the work has finished. */
+  /** Tells the elector to stop the leader's work, if any, and to send the event `concluded` once the work has finished. */
   | { readonly type: 'end'; readonly why: 'stopped' | 'lost' }
-  /** Tells the elector to count a renewal that had to read the Lease first. client-go's metrics call such a renewal the slow path. */
+  /** Tells the elector to count a renewal that had to read the Lease first, which client-go's metrics call the slow path. */
   | { readonly type: 'slowpath' }
   /** Tells the elector that this candidate's part in the election is over, so that `Elector.run` resolves. */
   | { readonly type: 'finish' };
 
-/** The state of one uninterrupted period of leadership: the time of the last renewal, and the Lease's `leaseTransitions` (`fence`). */
+/** One uninterrupted period of leadership. `fence` is the Lease's `leaseTransitions` during that period. */
 export interface LeadershipTermState {
   /**
    * When the leader sent its latest successful renewal.
@@ -105,15 +98,11 @@ export type ElectionPhase =
   | { readonly name: 'releasing'; readonly until: MonotonicMs }
   | { readonly name: 'done' };
 
-/** A request for the Lease that the elector has sent, and that has no response yet. */
 export interface InFlightLeaseRequest {
   readonly id: number;
   readonly kind: 'read' | 'create' | 'replace';
   readonly sent: MonotonicAndWallTime;
-  /**
-   * When the attempt to acquire or renew began that this request belongs to. One attempt may consist of several requests, such as a read
-   * and an update.
-   */
+  /** The start of the attempt to acquire or renew that this request belongs to. An attempt may consist of several requests. */
   readonly triedAt: MonotonicAndWallTime;
   readonly until: MonotonicMs;
   /** Whether the request is a renewal sent without reading the Lease first, which client-go calls the fast path. */
@@ -138,10 +127,7 @@ export interface ElectionState {
   readonly request: InFlightLeaseRequest | null;
   /** When the next attempt to acquire or renew the Lease is due. Ignored while a request is in flight. */
   readonly tryAt: MonotonicMs;
-  /**
-   * Whether this candidate may be the Lease's holder, because it has sent a write that may have been stored. If so, the elector tries to
-   * release the Lease when it stops.
-   */
+  /** Whether a write that makes this candidate the holder may have been stored, so that there may be a Lease to release. */
   readonly mayHold: boolean;
   readonly lastId: number;
 }
@@ -212,10 +198,7 @@ export function elapsedUpperBoundMs(then: MonotonicAndWallTime, now: MonotonicAn
   return shownMs < ranMs - setBackMinMs ? Infinity : Math.max(ranMs, shownMs);
 }
 
-/**
- * Whether this process is leading, but has gone without a successful renewal for so long that it must give up leadership. Uses only the
- * monotonic clock.
- */
+/** Whether this process leads, but has gone without a renewal for so long, by the monotonic clock, that it must give up. */
 export function hasLeadershipExpired(
   rules: StateMachineConfig,
   { phase }: ElectionState,
@@ -224,10 +207,7 @@ export function hasLeadershipExpired(
   return phase.name === 'leading' && at.monotonicMs - phase.term.renewed.monotonicMs >= rules.certainMs;
 }
 
-/**
- * Whether the Lease that this candidate last saw has not yet expired, counting its duration from when the candidate first saw the latest
- * renewal.
- */
+/** Whether the Lease that this candidate last saw is unexpired, counted from when it first saw the latest renewal. */
 export function isObservedLeaseUnexpired({ observed }: ElectionState, at: MonotonicAndWallTime): boolean {
   if (observed === null) return false;
   return at.monotonicMs - observed.sinceMs < observed.stored.record.durationSeconds * 1000;

@@ -1,4 +1,4 @@
-/** The types of the `term` object that `onStartedLeading` receives, with which the leader's work checks that it is still the leader. */
+/** The types of the `term` object that `onStartedLeading` receives, with which the leader's work checks that it still leads. */
 
 /** One uninterrupted period of leadership. */
 export interface Term {
@@ -44,10 +44,11 @@ export interface ElectedTerm extends Term {
  */
 export interface LiveTerm extends ElectedTerm {
   /**
-   * Waits until this process is guaranteed to remain the leader for at least `needMs`, by default the timeout of one Lease request. Work
-   * that awaits this method before each write pauses while renewals fail.
+   * Waits until this process is guaranteed to remain the leader for at least `needMs`. The default is the timeout of one Lease request, or
+   * less with a very short lease. Work that awaits this method before each write pauses while renewals fail.
    *
    * @throws NotLeading once leadership has ended
+   * @throws LockwardenError `UsageInvalid` if no renewal can guarantee leadership for `needMs`
    */
   whenCertain(needMs?: number): Promise<void>;
 }

@@ -48,16 +48,12 @@ const marginRatio = 1 / 20;
  */
 const requestTimeoutMinMs = 1_000;
 
-/**
- * The fixed configuration of the election's state machine: the candidate's identity, and the durations derived from the elector's options.
- */
+/** The fixed configuration of the election's state machine, derived from the elector's options. */
 export interface StateMachineConfig {
   readonly identity: string;
-  /** The lease duration in whole seconds, as this candidate writes it to the Lease's `leaseDurationSeconds`. */
   readonly leaseDurationSeconds: number;
   readonly renewDeadlineMs: number;
   readonly retryPeriodMs: number;
-  /** The timeout of a single read or write of the Lease. */
   readonly requestTimeoutMs: number;
   /** For how long a successful renewal guarantees leadership, counted from when the renewal was sent. */
   readonly certainMs: number;
@@ -112,7 +108,7 @@ function marginOf({ leaseDurationMs }: Timing): number {
  * @throws LockwardenError `UsageInvalid`
  */
 export function checkTiming({ leaseDurationMs, renewDeadlineMs, retryPeriodMs }: Timing): void {
-  // Each condition below describes a valid duration rather than an invalid one, so that a duration of NaN is rejected too.
+  // Each condition states the valid case, so that a duration of NaN is rejected too.
   requireValidUsage(
     leaseDurationMs > renewDeadlineMs,
     'the lease duration must be longer than the renew deadline',

@@ -1,7 +1,4 @@
-/**
- * Lets a standby candidate learn of the leader's renewals from a watch of the Lease, so that it sends no requests while the leader keeps
- * renewing.
- */
+/** Lets a standby learn of renewals from a watch of the Lease, so that it sends no requests while the leader keeps renewing. */
 import { isOlderResourceVersion } from '../api-server/resource.ts';
 import type { ElectionLock } from './lease-lock.ts';
 import { leaseRecordFromSpec, type LeaseObject } from './record.ts';

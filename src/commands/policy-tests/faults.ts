@@ -15,10 +15,7 @@ const typeNames: Readonly<Record<string, string>> = {
   number: 'a number',
 };
 
-/**
- * Converts zod's validation issues to readable errors, each with the path of its field. Unknown fields are skipped, because
- * input/unknown-fields.ts reports them.
- */
+/** Converts zod's validation issues to readable errors. Unknown fields are skipped: input/unknown-fields.ts reports them. */
 export function describeSchemaIssues(
   issues: readonly Issue[],
   document: unknown,

@@ -35,7 +35,7 @@ const durationText = z
   );
 const duration = durationText.transform(parseSignedDurationMs);
 
-/** A lease duration in a test file must be a whole number of seconds, at least one, because locks store it in seconds. */
+/** A lease duration must be a whole number of seconds, at least one, because locks store it in seconds. */
 const leaseDuration = durationText
   .refine((given) => {
     const ms = parseDurationToMs(given) ?? 0;
@@ -172,10 +172,7 @@ const namespace = z.strictObject({
   labels: z.record(z.string(), z.string()).optional().describe('Its labels.'),
 });
 
-/**
- * The schema of a policy written inline in a test file accepts any object. suite.ts validates the policy later, as the API server would,
- * and with better error messages.
- */
+/** A policy written inline may be any object here. suite.ts validates it as the API server would, with better messages. */
 const inlinePolicy = anyObject.meta({
   anyOf: [lockPolicyKindDefinition, clusterLockPolicyKindDefinition].map((kind) => ({
     ...editorSchemaOf(kind),
@@ -207,7 +204,7 @@ export type SuiteFileTest = z.infer<typeof test>;
 export type SuiteFileActor = z.infer<typeof actor>;
 export type SuiteFileStep = z.infer<typeof step>;
 
-/** The JSON Schema of a policy test file, for validation and completion in editors. The schema forbids unknown fields. */
+/** The JSON Schema of a policy test file, for validation and completion in editors. It forbids unknown fields. */
 export const suiteJsonSchema: JsonSchema = {
   ...(z.toJSONSchema(suiteSchema, { io: 'input', target: 'draft-7', reused: 'inline' }) as JsonSchema),
   title: 'LockTest',

@@ -5,18 +5,15 @@
 import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import { printable } from '../../text/print/text.ts';
 
-/** All reason codes that a test step can expect: those of lockwarden's webhook, and `NotTheHolder`, which a fence gives. */
+/** All reason codes that a test step can expect: those of lockwarden's webhook, and a fence's `NotTheHolder`. */
 export const possibleViolationReasons = [
   ...(Object.keys(violationReasonDescriptions) as ViolationReason[]),
   'NotTheHolder',
 ] as const;
 
-/** The expected or actual result of a test step: whether its write is allowed, audited, warned about or denied, and for which reasons. */
+/** The expected or actual result of a test step's write. */
 export interface StepVerdict {
-  /**
-   * How the test step's write was treated. `failed` means that the action was impossible, or that something other than lockwarden or a
-   * fence rejected the write; a test cannot expect `failed`.
-   */
+  /** `failed` means that the action was impossible, or was rejected for an unrelated reason. No test step can expect that. */
   readonly kind: 'allow' | 'audit' | 'warn' | 'deny' | 'failed';
   readonly reasons: readonly (typeof possibleViolationReasons)[number][];
 }
@@ -34,17 +31,13 @@ export interface StepOutcome extends StepVerdict {
   readonly skippedWebhook?: boolean;
 }
 
-/** The API server's response to the write of a test step. */
 export interface WriteResponse {
   readonly status: number;
   readonly message?: string;
   readonly warnings?: readonly string[];
-  /**
-   * The violation reasons that lockwarden put into the request's audit annotations. Only offline tests have them, because a real client
-   * cannot see audit annotations.
-   */
+  /** The violation reasons in the request's audit annotations. Only offline tests have them: a real client cannot see them. */
   readonly audited?: readonly string[];
-  /** True if no webhook matched the write, so that the API server did not call lockwarden. Only offline tests can know this. */
+  /** True if no webhook matched the write, so that lockwarden was not called. Only offline tests can know this. */
   readonly skippedWebhook?: boolean;
 }
 
@@ -54,12 +47,9 @@ export function failedOutcome(message: string): StepOutcome {
   return { kind: 'failed', reasons: [], message };
 }
 
-/**
- * Matches the bracketed suffix of a rejection or warning by lockwarden or a fence, and captures the reason code in it, such as
- * `PrematureTakeover`.
- */
+/** Matches the bracketed suffix of a message by lockwarden or a fence, and captures its reason, such as `PrematureTakeover`. */
 const reasonSuffix = /\[(?:lockwarden \w+ )?(\w+)(?:, [^\]]*)?\]$/;
-/** Matches the text that the API server and the client put before a webhook's rejection message, up to `denied the request: `. */
+/** Matches the text that the API server and the client put before a webhook's rejection message. */
 const prefix = /^.*denied the request: /s;
 
 export function stepOutcomeOfResponse(answer: WriteResponse): StepOutcome {
@@ -106,7 +96,7 @@ export function meetsExpectation(
  */
 const generatedSuffix = /(?<=\blocktest)-[0-9a-f]{6}-\d+/g;
 
-/** Formats the expected or actual result of a test step for a report, such as `allow`, `deny PrematureTakeover` or `deny with "ask us"`. */
+/** Formats the result of a test step for a report, such as `allow`, `deny PrematureTakeover` or `deny with "ask us"`. */
 export function describeVerdict({ kind, reasons: given, says }: ExpectedStepVerdict): string {
   const verdict = `${kind} ${given.join(', ')}`.trimEnd();
   return says === undefined ? verdict : `${verdict} with "${printable(says)}"`;

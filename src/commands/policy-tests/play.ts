@@ -25,12 +25,9 @@ import {
 } from './outcome.ts';
 import type { Actor, TestStep, Test } from './test-case.ts';
 
-/**
- * The operations that a policy test needs on its one lock. They are implemented by a simulation with a virtual clock, and by a client for a
- * real cluster.
- */
+/** The cluster on which a policy test writes its one lock: a simulation with a virtual clock, or a real cluster. */
 export interface TestCluster {
-  /** Whether responses to writes include lockwarden's audit annotations, which is true only for the simulated cluster. */
+  /** Whether responses to writes include lockwarden's audit annotations, which only the simulated cluster shows. */
   readonly seesAudit: boolean;
   /** The API server's time, in Unix milliseconds. */
   nowMs(): number;
@@ -53,7 +50,7 @@ export interface StepResult extends TestStep {
 }
 
 export interface ExecutedTestSteps {
-  /** The results of the test steps that were run. A test stops at its first failing step, so only the last result can be a failure. */
+  /** The results of the steps that were run. A test stops at its first failing step, so only the last can be a failure. */
   readonly steps: readonly StepResult[];
   /** Why the test failed apart from any single step, for example because its starting state was rejected; otherwise null. */
   readonly why: string | null;
@@ -72,20 +69,14 @@ export class TestStepRunner {
   readonly #scale: number;
   #wasDeleted = false;
 
-  /**
-   * @param scale the factor for the test's step times, clock offsets and lease durations. A factor below 1 runs the test faster than real
-   * time.
-   */
+  /** @param scale multiplies the test's step times, clock offsets and lease durations; below 1 it speeds the test up */
   constructor(test: Test, cluster: TestCluster, scale: number) {
     this.#test = test;
     this.#cluster = cluster;
     this.#scale = scale;
   }
 
-  /**
-   * Runs the test's steps in order, until one fails. A failing step is part of the result; the promise rejects only for errors outside the
-   * test, such as a lost connection.
-   */
+  /** Runs the test's steps until one fails. The promise rejects only for errors outside the test, such as a lost connection. */
   async play(): Promise<ExecutedTestSteps> {
     const startedMs = this.#cluster.nowMs();
     await this.#cluster.until(startedMs);
@@ -184,16 +175,13 @@ export class TestStepRunner {
     return this.#cluster.nowMs() + clockMs * this.#scale;
   }
 
-  /**
-   * Multiplies a lease duration by the test's time scale.
-   * LIMIT: the result is rounded to whole seconds, at least one, because a Lease stores seconds.
-   */
+  /** LIMIT: a scaled lease duration is rounded to whole seconds, at least one, because a Lease stores seconds. */
   #scaledLease(ms: number): number {
     return Math.max(1, Math.round((ms * this.#scale) / 1_000)) * 1_000;
   }
 }
 
-/** Replaces the placeholders `$(now)`, `$(now-1h)` and the like with timestamps, in all strings of a test step's merge patch. */
+/** Replaces `$(now)`, `$(now-1h)` and the like with timestamps, in all strings of a test step's merge patch. */
 function withTimes(patch: TestStep['patch'], nowMs: number): JsonObject {
   const time = (_: string, offset: string): string => formatMicroTime(nowMs + parseSignedDurationMs(offset));
   return mapScalars(patch, (value) =>

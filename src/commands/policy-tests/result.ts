@@ -10,10 +10,7 @@ export interface TestRun extends ExecutedTestSteps {
   /** The factor by which the test's times were multiplied in this run: 1 is real time, and 0.5 is twice as fast. */
   readonly scale: number;
   readonly tookMs: number;
-  /**
-   * Explains how the cluster's state made the test fail, as a phrase for the report. Absent if the test passed, or if the test or its
-   * policies are at fault.
-   */
+  /** How the cluster's state made the test fail, as a phrase for the report. Absent if it passed, or its suite is at fault. */
   readonly cause?: string;
 }
 
@@ -36,10 +33,7 @@ export function testResultOf(run: TestRun, suite: Suite): TestResult {
   return { ...checked, passed: hasTestPassed(checked), coveredBy: coverageOf(run.test, suite) };
 }
 
-/**
- * The result for a suite file that cannot be parsed: a single failed test, so that the report does not look green while the suite is
- * skipped.
- */
+/** The result for a suite file that cannot be parsed: one failed test, so that the report does not look green without it. */
 export function invalidSuiteResult(path: string, why: string): SuiteResult {
   const lock = { kind: 'Lease', namespace: defaultTestNamespace, name: 'lock' } as const;
   const test = { name: 'the suite is valid', line: 1, lock, start: null, steps: [] };

@@ -29,10 +29,7 @@ import { defaultTestNamespace, resolveTestDefaults, type Test } from './test-cas
 
 export interface SuitePolicy {
   readonly ref: PolicyRef;
-  /**
-   * Whether the policy is a LockPolicy whose manifest names a namespace. A LockPolicy without a namespace applies to the tests that use the
-   * default test namespace.
-   */
+  /** Whether this is a LockPolicy whose manifest names a namespace. One without applies to tests in the default namespace. */
   readonly hasNamespace: boolean;
   readonly spec: unknown;
 }
@@ -44,9 +41,7 @@ export interface Suite {
   readonly fences: readonly LockFence[];
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly tests: readonly Test[];
-  /**
-   * The suite's policies and namespace labels, loaded into the same store that a lockwarden replica uses to find the settings for a lock.
-   */
+  /** The suite's policies and namespace labels, in the kind of store in which a replica looks up a lock's settings. */
   readonly store: PolicyStore;
   /** The admission webhooks that lockwarden would register for the suite's policies and namespaces. */
   readonly webhooks: readonly Webhook[];
@@ -99,7 +94,7 @@ export function readSuite(path: string, text: string): SuiteParseResult {
   return invalid(faults.map((fault) => ({ ...placeOf(fault.path), message: fault.message })));
 }
 
-/** Builds a runnable test suite from a file that has passed schema validation, and collects the errors that the schema cannot detect. */
+/** Builds a runnable suite from a file that matches the schema, and collects the errors that the schema cannot detect. */
 class SuiteReader {
   readonly #path: string;
   readonly #document: YamlDocument;
@@ -152,7 +147,6 @@ class SuiteReader {
       this.#report(['tests', index, 'name'], `the name \`${name}\` appears twice`);
   }
 
-  /** Loads one item of a suite's `policies` list: an inline policy, or the path of a file or folder with policies. */
   #addEntry(entry: JsonObject | string, path: YamlFieldPath): void {
     if (typeof entry !== 'string') {
       const { placeOf } = this.#document;
@@ -183,10 +177,7 @@ class SuiteReader {
       this.#report(path, `there is no policy in the folder \`${this.#relative(folder)}\``);
   }
 
-  /**
-   * Runs `read` for a policy file or folder. If `read` throws, reports the error at the item of the suite's `policies` list that refers to
-   * that file or folder.
-   */
+  /** Runs `read` for a policy file or folder, and reports an error of it at the item of `policies` that refers to that path. */
   #reading(name: string, path: YamlFieldPath, read: () => void): void {
     this.#files.push(name);
     try {
@@ -228,7 +219,7 @@ class SuiteReader {
     this.#policies.push({ ref, hasNamespace, spec });
   }
 
-  /** Records an error at a field of the suite's own file, unless the same message is already recorded for that line. */
+  /** Records an error at a field of the suite's own file, unless that line already has the same message. */
   #report(path: YamlFieldPath, message: string): void {
     const place = this.#document.placeOf(path);
     if (!this.#faults.some((known) => known.line === place.line && known.message === message))

@@ -1,7 +1,4 @@
-/**
- * Turns one test of a suite file into a runnable test: fills in defaults, and checks the rules that the schema cannot express. Durations
- * are in milliseconds.
- */
+/** Makes one test of a suite runnable: fills in defaults, and checks what the schema cannot. Durations are in milliseconds. */
 import type { LockRef } from '../../core/lock.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import type { YamlFieldPath } from '../../text/input/yaml.ts';
@@ -14,18 +11,12 @@ import {
 } from './format.ts';
 import { allowedVerdict, type ExpectedStepVerdict } from './outcome.ts';
 
-/**
- * The namespace of a test's lock if the test names none. On a real cluster, each such test gets its own generated namespace with this
- * prefix instead.
- */
+/** The namespace of tests that name none. On a real cluster, each such test gets its own namespace with this prefix instead. */
 export const defaultTestNamespace = 'locktest';
-/** LIMIT: a test that sets no lease duration uses 15 seconds, client-go's default. */
+/** LIMIT: a test that sets no lease duration uses client-go's default. */
 const defaultLeaseMs = 15_000;
 
-/**
- * The ServiceAccount or user as which a test actor authenticates. `pod` names the pod that the ServiceAccount's token is bound to, or is
- * null for an unbound token.
- */
+/** The identity with which a test actor authenticates. `pod` is the pod that its token is bound to; null if it is unbound. */
 export type UserOrServiceAccount =
   | { kind: 'account'; namespace: string; name: string; pod: string | null }
   | { kind: 'user'; name: string; groups: readonly string[] };
@@ -48,7 +39,7 @@ export interface TestStep extends Omit<SuiteFileStep, 'actor'> {
 
 /** The state in which a test creates its lock before the first step. */
 interface Start {
-  /** The test actor that creates the lock before the first step. If the lock starts out held, this actor is the holder. */
+  /** The test actor that creates the lock. If the lock starts out held, this actor is the holder. */
   readonly actor: Actor;
   readonly isHeld: boolean;
   readonly leaseDurationMs: number;
@@ -59,23 +50,18 @@ interface Start {
 export interface Test extends Pick<SuiteFileTest, 'name' | 'coveredBy'> {
   readonly line: number;
   readonly lock: LockRef;
-  /** The state of the lock before the test's first step; null if the test starts without a lock. */
+  /** Null if the test starts without a lock. */
   readonly start: Start | null;
   readonly steps: readonly TestStep[];
 }
 
-/**
- * Callbacks that find the line number of a test's field in the suite file, and report an error there. Field paths are relative to the test.
- */
+/** Finds the line of a test's field in the suite file, and reports errors there. Field paths are relative to the test. */
 interface Source {
   readonly lineOf: (path: YamlFieldPath) => number;
   readonly report: (path: YamlFieldPath, message: string) => void;
 }
 
-/**
- * Builds a runnable test from its definition in a suite file. The test's own fields override the suite's fields, which override the
- * defaults.
- */
+/** Builds a runnable test. The test's own fields override the suite's fields, which override the defaults. */
 export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lineOf, report }: Source): Test {
   const lock = { ...suite.lock, ...test.lock };
   const {
@@ -87,9 +73,7 @@ export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lin
   const declared = { ...suite.actors, ...test.actors };
   const checked = new Set<string>();
 
-  /**
-   * Looks up a test actor by name. Errors in the actor's definition are reported once, at the place where the test first uses the actor.
-   */
+  /** Looks up a test actor by name. Errors in its definition are reported once, where the test first uses the actor. */
   function actorAt(path: YamlFieldPath, actor: string): Actor {
     if (!checked.has(actor)) for (const message of actorFaults(actor, declared)) report(path, message);
     checked.add(actor);
@@ -97,8 +81,7 @@ export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lin
   }
 
   function resolveStart(start: NonNullable<typeof lock.start>): Start {
-    // If the test inherits the lock's starting state from the suite, report errors in that state at the test itself, which has no
-    // `lock.start` field to point at.
+    // If the starting state is inherited from the suite, its errors are reported at the test, which has no `lock.start` field.
     const path = test.lock?.start === undefined ? [] : ['lock', 'start', 'holder'];
     const bystander = actorOf('bystander', { pod: null }, namespace, leaseDuration);
     return {

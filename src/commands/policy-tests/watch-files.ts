@@ -10,9 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
  */
 const settleMs = 100;
 
-/**
- * Watches files and folders until its signal aborts. Changes that happen while the caller is busy are remembered, so that none is missed.
- */
+/** Watches files and folders until its signal aborts. Changes while the caller is busy are remembered, so none is missed. */
 export class FileWatch {
   readonly #signal: AbortSignal;
   readonly #followed = new Set<string>();
@@ -30,9 +28,7 @@ export class FileWatch {
     void this.#follow(folder, true);
   }
 
-  /**
-   * Watches files through their parent folders. If a file's folder does not exist yet, the nearest existing ancestor is watched instead.
-   */
+  /** Watches files through their folders. If a file's folder does not exist yet, its nearest existing ancestor is watched. */
   followFiles(files: readonly string[]): void {
     for (const file of files) {
       let folder = dirname(file);
@@ -41,10 +37,7 @@ export class FileWatch {
     }
   }
 
-  /**
-   * Waits until a watched file has changed since the last call, and the changes have paused briefly. Resolves to false if the watch was
-   * aborted.
-   */
+  /** Waits for a change of a watched file since the last call, and then for a quiet period. Resolves to false after an abort. */
   async changed(): Promise<boolean> {
     while (!this.#signal.aborted && this.#changes === this.#seen) {
       await new Promise<void>((resolve) => {
@@ -53,7 +46,7 @@ export class FileWatch {
     }
     while (!this.#signal.aborted && this.#changes !== this.#seen) {
       this.#seen = this.#changes;
-      // Ignore the rejection of the sleep: it rejects only when the signal aborts, and the loop condition checks for that.
+      // The sleep rejects only when the signal aborts, which the loop condition handles.
       await sleep(settleMs, undefined, { signal: this.#signal }).catch(() => undefined);
     }
     return !this.#signal.aborted;
@@ -67,8 +60,7 @@ export class FileWatch {
       const events = watch(folder, { recursive, signal: this.#signal })[Symbol.asyncIterator]();
       while ((await events.next()).done !== true) this.#touch();
     } catch {
-      // The watch of a folder fails if the folder is deleted. Report that as a change, and forget the folder, so that it can be watched
-      // again if it comes back.
+      // The watch fails if its folder is deleted. That is a change too, and the folder can be watched again if it comes back.
       this.#followed.delete(folder);
       this.#touch();
     }

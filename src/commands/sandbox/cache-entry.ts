@@ -19,27 +19,19 @@ export interface BinaryCacheEntry {
   readonly name: string;
   /** The names of the files that the cache entry's folder must contain to be complete. */
   readonly files: readonly string[];
-  /**
-   * Downloads or builds the cache entry's files into an empty folder. Resolves to a word for their origin, such as `download`, which is
-   * saved in the entry's manifest.
-   */
+  /** Downloads or builds the entry's files into an empty folder. Resolves to their origin for the manifest, such as `download`. */
   readonly make: (folder: string) => Promise<string>;
 }
 
 const manifestName = 'manifest.json';
 
-/**
- * The folder in which lockwarden caches binaries, by default `~/.cache/lockwarden`. The folder is outside the checkout, so that a fresh
- * clone need not build anything.
- */
+/** The folder in which binaries are cached. It is outside the checkout, so that a fresh clone need not build anything. */
 export function cacheFolder(env: NodeJS.ProcessEnv): string {
   const configured = [env['LOCKWARDEN_CACHE'], env['XDG_CACHE_HOME']].find(Boolean);
   return resolve(configured ?? join(homedir(), '.cache'), 'lockwarden');
 }
 
-/**
- * Returns the path of the log file for a build or installation that fills the binary cache, after deleting the log of the previous attempt.
- */
+/** Returns the path of the log file for a build or installation, after deleting the log of the previous attempt. */
 export async function resetBuildLogFile(env: NodeJS.ProcessEnv, name: string): Promise<string> {
   const folder = join(cacheFolder(env), 'logs');
   await fs.mkdir(folder, { recursive: true });
@@ -76,7 +68,7 @@ export async function findCompleteCacheEntry(
   return (await isIntact(folder, entry)) ? folder : null;
 }
 
-/** Returns the SHA-256 or SHA-512 digest of a file, in hexadecimal. */
+/** Returns the digest of a file in hexadecimal. */
 export async function fileDigest(path: string, algorithm: 'sha256' | 'sha512'): Promise<string> {
   const hash = createHash(algorithm);
   await pipeline(createReadStream(path), hash);
@@ -120,7 +112,7 @@ async function isIntact(folder: string, { files }: Pick<BinaryCacheEntry, 'files
     }
     return true;
   } catch {
-    // The cache entry counts as incomplete if one of its files or its manifest is missing, unreadable or half written.
+    // One of the cache entry's files, or its manifest, is missing, unreadable or half written.
     return false;
   }
 }

@@ -33,10 +33,7 @@ interface Owner {
  * miss several times on a machine that swaps.
  */
 const staleMs = 60_000;
-/**
- * LIMIT: a process that waits for the lock file checks it this often. The interval is short compared with a build, and long compared with
- * reading the file.
- */
+/** LIMIT: a waiting process checks the lock file this often, which is short compared with a build and long compared with a read. */
 const pollMs = 500;
 
 const ownText = `${process.pid} ${hostname()} ${randomUUID()}\n`;
@@ -112,7 +109,7 @@ async function breakLock(path: string, owner: Owner): Promise<void> {
   await rm(aside, { force: true });
 }
 
-/** Awaits a file operation, and resolves to null if the operation fails with the system error `code`, such as `ENOENT`. */
+/** Awaits a file operation, and resolves to null if it fails with the system error `code`, such as `ENOENT`. */
 function nullOn<T>(code: string, operation: Promise<T>): Promise<T | null> {
   return operation.catch((error: unknown) => {
     if (systemErrorCodeOf(error) === code) return null;

@@ -5,9 +5,9 @@ import { Subprocess } from './subprocess.ts';
 
 /** The etcd or kube-apiserver process of the embedded control plane, which can be stopped and started again. */
 export interface ControlPlaneComponent extends Pick<Subprocess, 'kill' | 'pause' | 'resume'> {
-  /** Starts the etcd or kube-apiserver process, and resolves once it is ready. Does nothing if the process is already running. */
+  /** Starts the process, and resolves once it is ready. Does nothing if it is already running. */
   start(): Promise<void>;
-  /** Stops the etcd or kube-apiserver process with SIGTERM, and kills it if it has not exited after five seconds. */
+  /** Stops the process with SIGTERM, and kills it if it has not exited after `stopTimeoutMs`. */
   stop(): Promise<void>;
 }
 
@@ -17,23 +17,17 @@ export interface ControlPlaneComponentOptions {
   readonly args: readonly string[];
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
-  /** The readiness check of the etcd or kube-apiserver process. A rejected promise counts as not ready. */
+  /** The readiness check of the process. A rejected promise counts as not ready. */
   readonly isReady: () => Promise<boolean>;
 }
 
-/**
- * LIMIT: etcd and kube-apiserver each get this long to become ready. They need up to 10 s on two idle cores, and several times that on a
- * machine that is busy compiling.
- */
+/** LIMIT: etcd and kube-apiserver are each ready within 10 s on two idle cores. A busy machine takes several times that. */
 const readyTimeoutMs = 90_000;
-/**
- * LIMIT: etcd or kube-apiserver is killed if it has not exited this long after SIGTERM. kube-apiserver drains connections for some seconds,
- * and a throwaway control plane is not worth a longer wait.
- */
+/** LIMIT: kube-apiserver drains connections for some seconds after SIGTERM. A throwaway control plane is worth no longer wait. */
 const stopTimeoutMs = 5_000;
 const pollMs = 50;
 
-/** Returns a handle that starts and stops an etcd or kube-apiserver process. The process is not started yet. */
+/** Returns a handle for an etcd or kube-apiserver process, which is not started yet. */
 export function createControlPlaneComponent({
   name,
   command,

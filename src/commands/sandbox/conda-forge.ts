@@ -24,7 +24,7 @@ export interface CondaInstallRequest {
 /** The conda clients to look for, in order of preference: the fastest first. */
 const clients = ['micromamba', 'mamba', 'conda'];
 
-/** Returns the name of the first conda client (micromamba, mamba or conda) that is in `PATH` and runs; null if there is none. */
+/** The name of the first conda client that is in `PATH` and runs; null if there is none. */
 export async function findConda(options: Options): Promise<string | null> {
   for (const client of clients) {
     const result = await runCommand(client, ['--version'], options).catch(() => null);
@@ -42,8 +42,7 @@ export async function installFromConda(
   const scratch = join(folder, 'conda');
   const prefix = join(scratch, 'environment');
   const flags = ['--yes', '--quiet', '--no-deps', '--override-channels', '--channel', 'conda-forge'];
-  // Give conda a temporary package cache, because the packages contain many unneeded programs that would otherwise stay in the user's
-  // cache.
+  // Give conda a temporary package cache, or the packages' many unneeded programs would stay in the user's cache.
   const settings = { CONDA_PKGS_DIRS: join(scratch, 'packages'), CONDA_REGISTER_ENVS: 'false' };
   try {
     const args = ['create', ...flags, '--prefix', prefix, ...packages];
@@ -58,10 +57,7 @@ export async function installFromConda(
   }
 }
 
-/**
- * Picks the line of a failed conda client's output that explains the failure: the first line that mentions an error. The last lines are
- * only general advice.
- */
+/** The cause of a conda client's failure: the first output line that mentions an error. The last lines are general advice. */
 function causeIn(lines: readonly string[]): string {
   return (lines.find((line) => /error/i.test(line)) ?? lines.at(-1) ?? '').trim();
 }

@@ -28,7 +28,7 @@ export interface ControlPlaneBinaries {
 }
 
 interface Options extends BuildOptions, Pick<DownloadOptions, 'source'> {
-  /** If true, the binaries are never taken from conda-forge, which has an older Kubernetes, even if they must then be built from source. */
+  /** Never use conda-forge, which has an older Kubernetes, even if the binaries must then be built from source. */
   readonly needsNewest?: boolean;
 }
 
@@ -95,10 +95,7 @@ async function fromCache(root: string, options: Options): Promise<ControlPlaneBi
   });
 }
 
-/**
- * The names of the cache folders for kube-apiserver and etcd. The older binaries from conda-forge get a separate folder, so that they are
- * never mistaken for the newest version.
- */
+/** The cache entries for the binaries. The older ones from conda-forge have their own, so they never pass for the newest. */
 function entries(): Record<'newest' | 'conda', Omit<BinaryCacheEntry, 'make'>> {
   const entry = (versions: string) => ({
     name: `control-plane-${versions}-${process.platform}-${process.arch}`,
@@ -119,10 +116,7 @@ async function findCached(root: string, { needsNewest = false }: Options): Promi
   );
 }
 
-/**
- * Puts kube-apiserver and etcd into the cache from the quickest source that works: the envtest release, conda-forge, or a Go build. Returns
- * their folder.
- */
+/** Puts kube-apiserver and etcd into the cache from the quickest source that works, and returns their folder. */
 async function fill(root: string, options: Options): Promise<string> {
   const { newest, conda } = entries();
   const from = (entry: Omit<BinaryCacheEntry, 'make'>, make: BinaryCacheEntry['make']): Promise<string> =>
@@ -166,7 +160,7 @@ function withCauses(error: unknown): string {
 }
 
 async function download(root: string, folder: string, options: Options): Promise<string> {
-  // LIMIT: the envtest download requires half a GiB of free disk space: an archive of 50 MiB and its three binaries of 240 MiB, rounded up.
+  // LIMIT: the envtest download needs disk space for an archive of 50 MiB and its three binaries of 240 MiB, rounded up.
   await requireFreeDiskSpace([{ folder: root, bytes: gibibyte / 2 }]);
   const line = `downloading kube-apiserver and etcd (envtest ${pins.envtestVersion})`;
   await runShowingElapsedTime(line, options, () => downloadEnvtest(folder, options));
@@ -176,8 +170,7 @@ async function download(root: string, folder: string, options: Options): Promise
 
 async function install(condaProgram: string, folder: string, options: Options): Promise<string> {
   const { kubernetes, etcd } = pins.condaPackageVersions;
-  // LIMIT: the conda installation requires one GiB of free disk space: archives of 90 MiB, 290 MiB when they are unpacked, a copy of that,
-  // and the channel's index, rounded up.
+  // LIMIT: conda needs disk space for archives of 90 MiB, 290 MiB unpacked, a copy of that, and the channel's index, rounded up.
   await requireFreeDiskSpace([{ folder, bytes: gibibyte }]);
   const line = `installing kube-apiserver ${kubernetes} and etcd ${etcd} from conda-forge with ${condaProgram}`;
   const packages = [`kubernetes-server==${kubernetes}`, `etcd==${etcd}`];
@@ -211,10 +204,7 @@ async function build(root: string, folder: string, given: Options): Promise<stri
   return 'build';
 }
 
-/**
- * Returns the paths of kube-apiserver and etcd in `folder`, after running both with `--version`. Throws if either does not print its
- * version.
- */
+/** Returns the paths of kube-apiserver and etcd in `folder`. Throws unless both run and print their versions. */
 async function workingBinaries(folder: string, options: Options): Promise<ControlPlaneBinaries> {
   const version = await versionOf(folder, 'kube-apiserver', options);
   await versionOf(folder, 'etcd', options);

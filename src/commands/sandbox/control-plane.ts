@@ -20,14 +20,14 @@ import { apiserverFlags, etcdFlags, lockAuditPolicy } from './server-flags.ts';
 
 export interface StartControlPlaneOptions {
   readonly binaries: ControlPlaneBinaries;
-  /** Whether kube-apiserver writes an audit log of writes to Leases, ConfigMaps and Endpoints, with their requests and responses. */
+  /** Whether kube-apiserver keeps an audit log of writes to Leases, ConfigMaps and Endpoints, with requests and responses. */
   readonly audit?: boolean;
   /**
    * Environment variables for etcd, which reads each `ETCD_*` variable as a flag. Unlike an unknown flag, a variable that the etcd version
    * does not know only causes a warning.
    */
   readonly etcdEnv?: Readonly<Record<string, string>>;
-  /** Additional flags for kube-apiserver, which override the default flags of the embedded control plane. */
+  /** Additional flags for kube-apiserver, which override the defaults. */
   readonly apiserverFlags?: readonly string[];
 }
 
@@ -40,9 +40,9 @@ export interface ControlPlane {
   readonly authority: string;
   /** Version of kube-apiserver, such as `1.36.3`. */
   readonly version: string;
-  /** The path of kube-apiserver's audit log, which has one JSON event per line; null if no audit log was requested. */
+  /** The path of kube-apiserver's audit log, which has one JSON event per line; null if none was requested. */
   readonly auditLog: string | null;
-  /** The flags with which kube-apiserver was started. A test can append overrides to them to start a second API server on the same etcd. */
+  /** The flags of kube-apiserver. A test can append overrides to them to start a second API server on the same etcd. */
   readonly apiserverFlags: readonly string[];
   readonly apiserver: ControlPlaneComponent;
   readonly etcd: ControlPlaneComponent;
@@ -55,10 +55,7 @@ export interface ControlPlane {
  * binds it. That race is rare, so three failures in a row have another cause.
  */
 const attempts = 3;
-/**
- * LIMIT: a readiness request to etcd or kube-apiserver is abandoned and repeated after this time. A response over loopback takes
- * milliseconds.
- */
+/** LIMIT: a response over loopback takes milliseconds, so a readiness request that hangs for this long is repeated. */
 const probeTimeoutMs = 2_000;
 
 /**
@@ -135,7 +132,7 @@ async function configure(
     args,
     cwd: folder,
     env: process.env,
-    // Also wait for the namespace `default`: the API server creates it only after `/readyz` succeeds, and rejects writes to it until then.
+    // Also wait for the namespace `default`, which the API server creates only after `/readyz` succeeds.
     isReady: async () =>
       (await answersOk(`${server}/readyz`, credentials)) &&
       answersOk(`${server}${objectPath({ ...namespaces, name: 'default' })}`, credentials),
@@ -147,7 +144,7 @@ async function configure(
 function answersOk(url: string, { authority, admin }: Credentials): Promise<boolean> {
   const tls = { ca: authority, cert: admin.certificate, key: admin.key };
   return new Promise((resolve) => {
-    // `agent: false` gives each readiness request its own connection, so that no connection pool needs closing afterwards.
+    // `agent: false` gives each request its own connection, so that no connection pool needs closing afterwards.
     get(url, { ...tls, agent: false, signal: AbortSignal.timeout(probeTimeoutMs) })
       .on('response', (response) => resolve(response.resume().statusCode === 200))
       .on('error', () => resolve(false));

@@ -25,23 +25,17 @@ export interface CertificateAndKeyPem {
   readonly key: string;
 }
 
-/** The CA certificate of the embedded control plane, and the administrator's client certificate and key, all as PEM text. */
+/** The CA certificate of the embedded control plane, and the administrator's certificate and key, all as PEM text. */
 export interface Credentials {
   readonly authority: string;
   readonly admin: CertificateAndKeyPem;
 }
 
 const dayMs = 86_400_000;
-/**
- * LIMIT: the certificates and tokens of the embedded control plane are valid for 30 days, and are never renewed. No demo or test runs that
- * long.
- */
+/** LIMIT: the embedded control plane's certificates and tokens are never renewed. No demo or test runs for this long. */
 export const credentialValiditySeconds = 30 * 86_400;
 
-/**
- * Generates the CA, certificates and keys for a new embedded control plane. Writes the files that etcd and kube-apiserver need to `folder`,
- * readable only by the current user.
- */
+/** Generates the keys and certificates, and writes those for etcd and kube-apiserver to `folder`, for this user only. */
 export async function createCredentials(folder: string): Promise<Credentials> {
   const nowMs = systemClock().wallMs();
   // LIMIT: the certificates are backdated by a day, so that they stay valid if this machine's clock is set back.
@@ -55,8 +49,7 @@ export async function createCredentials(folder: string): Promise<Credentials> {
       { type: 'dns', value: 'localhost' },
     ]),
   ]);
-  // SOURCE: Kubernetes takes a client certificate's organization (O) as its group, and RBAC binds the group system:masters to
-  // cluster-admin.
+  // SOURCE: a client certificate's organization (O) is its group, and RBAC binds the group system:masters to cluster-admin.
   const admin = await issue(authority, 'O=system:masters, CN=sandbox-admin', [
     new x509.ExtendedKeyUsageExtension([clientAuth]),
   ]);

@@ -21,7 +21,7 @@ import { runCommand, type CommandOptions } from './run-command.ts';
 const officialSource = {
   indexUrl: 'https://raw.githubusercontent.com/kubernetes-sigs/controller-tools/HEAD/envtest-releases.yaml',
   archiveFolderUrl: `https://github.com/kubernetes-sigs/controller-tools/releases/download/envtest-v${envtestVersion}`,
-  /** LIMIT: a download is abandoned if no response headers arrive within this time, which suggests that a firewall drops the connection. */
+  /** LIMIT: a download without response headers after this time is abandoned, because a firewall has probably dropped it. */
   connectTimeoutMs: 5_000,
   /** LIMIT: a download is abandoned if no data arrives for this long, because such a stalled transfer will not recover. */
   stallTimeoutMs: 15_000,
@@ -34,10 +34,7 @@ export interface DownloadOptions extends Pick<CommandOptions, 'env' | 'signal'> 
 /** Maps Node's names of CPU architectures to Go's names, where the two differ. */
 const goArch: Readonly<Record<string, string>> = { x64: 'amd64', ppc64: 'ppc64le' };
 
-/**
- * Downloads the envtest archive for this machine's OS and architecture, verifies its published SHA-512 digest, and unpacks the binaries
- * into `folder`.
- */
+/** Downloads the envtest archive for this machine, verifies its published digest, and unpacks the binaries into `folder`. */
 export async function downloadEnvtest(folder: string, options: DownloadOptions): Promise<void> {
   const { indexUrl, archiveFolderUrl } = options.source ?? officialSource;
   const archive = `envtest-v${envtestVersion}-${process.platform}-${goArch[process.arch] ?? process.arch}.tar.gz`;

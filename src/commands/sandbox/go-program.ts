@@ -1,4 +1,4 @@
-/** Builds Go programs, such as kube-apiserver and etcd, from modules whose go.mod and go.sum are committed in this repository. */
+/** Builds Go programs, such as kube-apiserver and etcd, from modules whose go.mod and go.sum are in this repository. */
 import { createHash } from 'node:crypto';
 import { readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { runShowingElapsedTime, type ProgressOptions } from '../../text/print/pr
 import { runCommand, type CommandResult } from './run-command.ts';
 
 export interface GoProgram {
-  /** The file name of the Go program's binary, which is also used to name its build log and its cache folders. */
+  /** The file name of the Go program's binary, which also names its build log and its cache folders. */
   readonly name: string;
   /** The folder that contains the program's go.mod. */
   readonly moduleDir: string;
@@ -19,17 +19,14 @@ export interface GoProgram {
 }
 
 export interface BuildOptions extends ProgressOptions {
-  /** The environment variables for the Go build, which provide `PATH`, the location of lockwarden's cache, and Go's own settings. */
+  /** The environment of the Go build, which provides `PATH`, the location of lockwarden's cache, and Go's own settings. */
   readonly env?: NodeJS.ProcessEnv;
   readonly signal?: AbortSignal;
   /** Advice for the user, appended to the error message if Go is missing or the build fails. */
   readonly advice?: string;
 }
 
-/**
- * LIMIT: the cache key of a Go program has this many hexadecimal digits of the digest of its sources. 64 bits are enough to tell the
- * versions of one program apart.
- */
+/** LIMIT: a Go program's cache key has 64 bits of the digest of its sources, which is enough to tell its versions apart. */
 const keyDigits = 16;
 
 /** Environment variables for `go` that turn off cross-compilation, workspaces and cgo, whatever the user has set. */

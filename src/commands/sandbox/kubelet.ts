@@ -1,7 +1,4 @@
-/**
- * A minimal kubelet that only serves a pod's log, so that `kubectl logs` and `lockwarden review --cluster` work on the embedded control
- * plane.
- */
+/** A minimal kubelet that serves only a pod's log, for `kubectl logs` and `lockwarden review --cluster` in the demo. */
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -28,10 +25,7 @@ export interface PodLogFile {
 /** LIMIT: for `kubectl logs --follow`, the log file is polled for new lines this often. Users do not notice the delay. */
 const followEveryMs = 200;
 
-/**
- * Starts a fake kubelet that serves the log of a single pod over HTTPS. Clients need a certificate signed by the control plane's CA, whose
- * files are in `folder`.
- */
+/** Starts a fake kubelet that serves the log of one pod. Clients need a certificate of the control plane's CA in `folder`. */
 export async function startLogServingKubelet(
   folder: string,
   podLog: () => PodLogFile,
@@ -45,7 +39,7 @@ export async function startLogServingKubelet(
     else if (query.get('previous') === 'true') response.writeHead(400).end('the container has not restarted');
     else {
       response.flushHeaders();
-      // Ignore errors while streaming the log: the stream fails when the client disconnects, and then there is nobody to report to.
+      // Streaming the log fails when the client disconnects, and then there is nobody to report the error to.
       pipeline(
         streamPodLog(podLog(), query, () => response.destroyed),
         response,

@@ -11,9 +11,9 @@ export function killProcessOnExit(pid: number): () => void {
   return runAfterExit('kill -KILL "$1"', String(pid));
 }
 
-/** Makes sure that `folder` is deleted when the current process exits, even after SIGKILL. Returns a function that cancels the deletion. */
+/** Has `folder` deleted when the current process exits, even after SIGKILL. Returns a function that cancels the deletion. */
 export function removeFolderOnExit(folder: string): () => void {
-  // Delete the folder a second time after one second, because child processes that are still exiting may write more files into it.
+  // Delete the folder again after a second, because child processes that are still exiting may write more files into it.
   return runAfterExit('rm -rf "$1"; sleep 1; rm -rf "$1"', folder);
 }
 
@@ -22,7 +22,7 @@ function runAfterExit(script: string, argument: string): () => void {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
-  // Ignore errors of the helper shell. If it cannot start, only the cleanup after an exit is lost, which is no reason to fail.
+  // If the helper shell cannot start, only the cleanup after an exit is lost, which is no reason to fail.
   shell.on('error', () => undefined);
   shell.stdin.on('error', () => undefined);
   shell.unref();

@@ -10,15 +10,13 @@ export const kubernetesVersion = '1.36.3';
 /** Version of etcd that is built from Go modules. */
 export const etcdVersion = '3.6.16';
 
-/**
- * The version of the official envtest release to download: the newest release for the same Kubernetes minor version as `kubernetesVersion`.
- */
+/** The official envtest release to download: the newest one for the minor version of `kubernetesVersion`. */
 export const envtestVersion = '1.36.2';
 
 /** Versions of conda-forge's packages `kubernetes-server` and `etcd`, which lag behind the releases. */
 export const condaPackageVersions = { kubernetes: '1.34.3', etcd: '3.4.16' } as const;
 
-/** The oldest Go version that can build kube-apiserver and etcd, taken from the `go` line in the go.mod of k8s.io/kubernetes. */
+/** The oldest Go that can build kube-apiserver and etcd: the `go` line in the go.mod of k8s.io/kubernetes. */
 export const minimumGoVersion = { major: 1, minor: 26 } as const;
 
 /**

@@ -3,10 +3,7 @@ import { once } from 'node:events';
 import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
 
-/**
- * The result of a child process that has exited. `exitCode` is null if a signal killed the process. `lastLines` are the last lines of its
- * stdout and stderr combined.
- */
+/** The result of a child process. `exitCode` is null if a signal killed it. `lastLines` combines stdout and stderr. */
 export interface CommandResult {
   readonly exitCode: number | null;
   readonly stdout: string;
@@ -21,22 +18,17 @@ export interface CommandOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/**
- * LIMIT: a command's result keeps this many of the last output lines, enough to show a compiler error. The full output is in the log file.
- */
+/** LIMIT: a command's result keeps this many of the last output lines, enough for a compiler error. The log file has all. */
 const keptLines = 20;
 
-/**
- * Runs a command, and waits until it exits. A non-zero exit code is a normal result: the promise rejects only if the command cannot be
- * started (`ENOENT`) or `signal` aborts.
- */
+/** Runs a command until it exits, with any exit code. Rejects only if it cannot be started (`ENOENT`) or `signal` aborts. */
 export async function runCommand(
   command: string,
   args: readonly string[],
   { env, cwd, logFile, signal }: CommandOptions,
 ): Promise<CommandResult> {
   const log = logFile === undefined ? null : createWriteStream(logFile, { flags: 'a', mode: 0o600 });
-  // Ignore errors in writing the log file. If their cause, such as a full disk, also affects the command, the command reports it.
+  // Ignore errors of the log file. If their cause, such as a full disk, also affects the command, the command reports it.
   log?.on('error', () => undefined);
   const child = spawn(command, args, { env, cwd, signal, stdio: ['ignore', 'pipe', 'pipe'] });
   let stdout = '';

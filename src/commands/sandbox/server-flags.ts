@@ -1,7 +1,4 @@
-/**
- * The command-line flags of the embedded etcd and kube-apiserver. In each function, `folder` is the folder with the control plane's
- * certificates and keys.
- */
+/** The flags of the embedded etcd and kube-apiserver. `folder` holds the control plane's certificates and keys. */
 import { resourcesByGroup } from '../../core/kind-names.ts';
 import { lockKinds } from '../../core/lock.ts';
 import { loopback } from './free-port.ts';
@@ -23,23 +20,19 @@ export function etcdFlags(folder: string, clientUrl: string, peerUrl: string): s
     `--initial-advertise-peer-urls=${peerUrl}`,
     `--initial-cluster=sandbox=${peerUrl}`,
     ...tls.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]),
-    // Turn off etcd's fsync, which costs milliseconds per write on a laptop. The data of a throwaway control plane need not survive a
-    // machine crash.
+    // The data of a throwaway control plane need not survive a machine crash, and fsync costs milliseconds per write on a laptop.
     '--unsafe-no-fsync=true',
     '--log-level=warn',
   ];
 }
 
-/**
- * The flags for a kube-apiserver with RBAC, client certificates and bound ServiceAccount tokens, which runs without a controller manager.
- */
+/** The flags for a kube-apiserver with RBAC, client certificates and bound ServiceAccount tokens, but no controller manager. */
 export function apiserverFlags(folder: string, url: string, etcdUrl: string): string[] {
   return [
     `--bind-address=${loopback}`,
     `--advertise-address=${loopback}`,
     `--secure-port=${new URL(url).port}`,
-    // Do not maintain the Endpoints of the Service `kubernetes`: Endpoints may not hold a loopback address, and nothing in the embedded
-    // control plane uses that Service.
+    // Endpoints may not hold a loopback address, and nothing in the embedded control plane uses the Service `kubernetes`.
     '--endpoint-reconciler-type=none',
     '--service-cluster-ip-range=10.0.0.0/24',
     `--tls-cert-file=${folder}/server.crt`,
@@ -57,8 +50,7 @@ export function apiserverFlags(folder: string, url: string, etcdUrl: string): st
     `--api-audiences=${url}`,
     `--service-account-signing-key-file=${folder}/service-account.key`,
     `--service-account-key-file=${folder}/service-account.pub`,
-    // Disable the ServiceAccount admission plugin. Without a controller manager, no namespace gets its ServiceAccount `default`, so the
-    // plugin would reject every Pod.
+    // Without a controller manager, no namespace gets its ServiceAccount `default`, so this plugin would reject every Pod.
     '--disable-admission-plugins=ServiceAccount',
     '--enable-admission-plugins=ValidatingAdmissionWebhook',
   ];

@@ -3,10 +3,10 @@ import type { Readable } from 'node:stream';
 
 import { killProcessOnExit } from './parent-watch.ts';
 
-/** LIMIT: only this much of a child process's latest output is kept, enough to show the error that ended the process and what led to it. */
+/** LIMIT: this much of a child process's latest output is kept, enough for the error that ended it and what led to that. */
 const keptOutput = { characters: 16_384, lines: 15 };
 
-/** A long-running child process, which the constructor starts. The child is killed when the parent process exits, even after a crash. */
+/** A long-running child process. The constructor starts it, and it is killed when this process exits, even after a crash. */
 export class Subprocess {
   protected readonly child: ChildProcessByStdio<null, Readable, Readable>;
   readonly #exit = Promise.withResolvers<number | null>();
@@ -14,8 +14,7 @@ export class Subprocess {
   #output = '';
 
   constructor(command: string, args: readonly string[], options: Pick<SpawnOptions, 'cwd' | 'env'> = {}) {
-    // Start the child in its own process group, so that it does not get the terminal's Ctrl-C and the caller controls the order of the
-    // shutdown.
+    // In its own process group, the child does not get the terminal's Ctrl-C, so the caller controls the order of the shutdown.
     const child = spawn(command, args, { ...options, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
     this.child = child;
     child.stdout.setEncoding('utf8').on('data', (text: string) => this.#record(text));
@@ -60,7 +59,7 @@ export class Subprocess {
     await this.untilEnd();
   }
 
-  /** Freezes the child process with SIGSTOP, to simulate a long garbage collection: its connections stay open, but it does not answer. */
+  /** Freezes the child process to simulate a long garbage collection: its connections stay open, but it does not answer. */
   pause(): void {
     this.child.kill('SIGSTOP');
   }

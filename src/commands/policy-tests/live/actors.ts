@@ -19,17 +19,14 @@ import type { Actor, UserOrServiceAccount, Test } from '../test-case.ts';
 import { CreatedObjectTracker } from './created.ts';
 import type { TestClusterConnection } from './session.ts';
 
-/** LIMIT: the ServiceAccount tokens that a test requests are valid for this long, which is longer than any test runs. */
+/** LIMIT: the ServiceAccount tokens that a test requests are valid for longer than any test runs. */
 const tokenSeconds = 3_600;
 const verbs = ['get', 'update', 'patch', 'delete'];
 
 export class LiveActors {
   readonly #session: TestClusterConnection;
   readonly #created: CreatedObjectTracker;
-  /**
-   * One API client for each user or ServiceAccount token in the test, keyed by the JSON of that identity. Several actors of a test may
-   * share a client.
-   */
+  /** The API clients, keyed by the JSON of their user or ServiceAccount, which several actors of a test may share. */
   readonly #clients = new Map<string, KubeClient>();
 
   constructor(session: TestClusterConnection) {
@@ -78,10 +75,7 @@ export class LiveActors {
     return client;
   }
 
-  /**
-   * Deletes the ServiceAccounts, pods and RBAC objects that were created for the test. Returns the API paths of the objects that could not
-   * be deleted.
-   */
+  /** Deletes the ServiceAccounts, pods and RBAC objects of the test. Returns the API paths that could not be deleted. */
   remove(): Promise<readonly string[]> {
     for (const client of this.#clients.values()) client.close();
     return this.#created.removeAll();
@@ -102,7 +96,6 @@ export class LiveActors {
   }
 }
 
-/** The distinct users and ServiceAccounts that write to the lock in a policy test. */
 export function usersAndAccountsOfTest({ start, steps }: Test): readonly UserOrServiceAccount[] {
   const all = [start, ...steps].flatMap((each) => each?.actor.as ?? []);
   return [...new Map(all.map((as) => [JSON.stringify(as), as])).values()];

@@ -8,14 +8,11 @@ import type { ExecutedTestSteps } from '../play.ts';
 /** The state of the lockwarden installation in the cluster on which policy tests run, at one moment. */
 export interface InstallationUnderTest {
   readonly namespace: string;
-  /**
-   * Why lockwarden is not checking writes in this cluster, and how to fix that, as a phrase for an error message. Null if no such problem
-   * is known.
-   */
+  /** Why lockwarden checks no writes in this cluster and how to fix that, as a phrase for an error. Null if no cause is known. */
   readonly obstacle: string | null;
   /** Whether lockwarden may still be starting up, in which case it may begin to check writes within seconds. */
   readonly isStarting: boolean;
-  /** Whether the cluster's default enforcement is Audit or Warn, so that lockwarden reports thefts but does not reject them. */
+  /** Whether the cluster's default enforcement is Audit or Warn, so that thefts are reported but not rejected. */
   readonly isAuditOnly: boolean;
 }
 

@@ -27,12 +27,9 @@ const mergePatchType = 'application/merge-patch+json';
 
 export class LiveCluster implements TestCluster {
   readonly seesAudit = false;
-  /**
-   * The longest delay in this test from the scheduled time of a write to its response. A long delay means that the API server may have
-   * processed the write later than the test intended.
-   */
+  /** The longest delay from a write's scheduled time to its response. The API server processed the write somewhere in between. */
   delayMs = 0;
-  /** Whether a lock with the test lock's name turned out to exist without the test having created it, so that it may be in real use. */
+  /** Whether the test's lock turned out to exist without the test having created it, so that it may be in real use. */
   isForeign = false;
   readonly #lock: LockRef;
   readonly #session: TestClusterConnection;
@@ -40,10 +37,7 @@ export class LiveCluster implements TestCluster {
   readonly #container: string;
   readonly #place: ObjectApiLocation<LockObject>;
   #dueMs = Infinity;
-  /**
-   * The test actor that last became the lock's holder, and the record that it wrote. Null before any actor holds the lock, and after the
-   * holder itself has released it.
-   */
+  /** The actor that last took the lock, and the record that it wrote. Null if none has, or if that actor has released it. */
   #holder: { readonly actor: Actor; readonly record: ClientElectionRecord } | null = null;
 
   /** @param container the name of the pod's container that is reported as terminated when a test step simulates a crash */
@@ -88,10 +82,7 @@ export class LiveCluster implements TestCluster {
     return answer;
   }
 
-  /**
-   * Simulates the crash of a test actor. Test pods never run, so this method writes the terminated container status that a kubelet would
-   * report.
-   */
+  /** Simulates an actor's crash. Test pods never run, so this writes the container status that a kubelet would report. */
   async crash({ as }: Actor): Promise<void> {
     if (as.kind === 'user' || as.pod === null) return;
     const { admin, signal } = this.#session;
@@ -152,10 +143,7 @@ export class LiveCluster implements TestCluster {
     if (isObject(object)) await this.#send(actor, { method: 'PUT', body: releasedLock(kind, object, nowMs) });
   }
 
-  /**
-   * Sends a write to the lock with an actor's identity, and tracks the resulting holder. Aborting the test run does not cancel the write,
-   * because the cleanup must know its result.
-   */
+  /** Writes the lock as `actor`, and tracks its holder. An abort does not cancel the write: the cleanup needs its result. */
   async #send(actor: Actor, request: SimulatedLockRequest): Promise<Reply> {
     const reply = await send(this.#actors.clientOf(actor), {
       ...request,
@@ -180,7 +168,7 @@ export class LiveCluster implements TestCluster {
 /** The API server's response to a test's write, with the response body if the write succeeded. */
 type Reply = WriteResponse & { readonly body?: unknown };
 
-/** Sends an API request, and returns an HTTP error status as a normal result. The promise rejects only if no response arrives. */
+/** Sends an API request, and returns an HTTP error status as a result. The promise rejects only if no response arrives. */
 async function send(client: KubeClient, request: KubeRequest): Promise<Reply> {
   try {
     return await client.request(request);

@@ -12,7 +12,6 @@ import { resolveEffectivePolicy } from '../../../policy/resolve.ts';
 import { namespaceNameLabel, type Labels } from '../../../policy/selector.ts';
 
 export interface TestLocksAndClusterState {
-  /** The locks that the suite's tests write to. */
   readonly locks: readonly LockRef[];
   /** The names of the namespaces that exist in the cluster before the test suite starts. */
   readonly existing: readonly string[];
@@ -24,10 +23,7 @@ export interface TestLocksAndClusterState {
 type Match = NonNullable<ClusterLockPolicySpec['match']>;
 type Narrowing = (policy: Policy, surroundings: TestLocksAndClusterState) => Match;
 
-/**
- * Narrows the `match` of a suite's policies to the tests' locks, as far as possible. The result may still cover real locks, which the
- * caller must check.
- */
+/** Narrows a suite's policies to the tests' locks. They may still cover real locks, which the caller must check. */
 export function narrowPoliciesToTestLocks(
   policies: readonly Policy[],
   surroundings: TestLocksAndClusterState,
@@ -67,7 +63,6 @@ function covers(policy: Policy, lock: LockRef, { labelsOf }: TestLocksAndCluster
   return resolveEffectivePolicy(request)?.policies.length === 1;
 }
 
-/** The names of the cluster's existing namespaces that a policy's `match` selects. */
 export function namespacesMatchedByPolicy(
   { scope }: Policy,
   { existing, labelsOf }: TestLocksAndClusterState,
@@ -130,10 +125,7 @@ function withoutOtherNamespaces(policy: Policy, surroundings: TestLocksAndCluste
   return { excludeNamespaces: [...new Set([...(policy.spec.match?.excludeNamespaces ?? []), ...patterns])] };
 }
 
-/**
- * The shortest prefix pattern, such as `ku*`, that matches the namespace `name` and none of the namespaces in `spared`. The exact name if
- * there is no such prefix.
- */
+/** The shortest prefix pattern, such as `ku*`, that matches `name` and none of `spared`; `name` itself if there is none. */
 function widestPattern(name: string, spared: readonly string[]): string {
   for (let length = 1; length <= name.length; length += 1) {
     const prefix = name.slice(0, length);
@@ -147,6 +139,6 @@ function toTestedNames(policy: Policy, surroundings: TestLocksAndClusterState): 
   const names = surroundings.locks
     .filter((lock) => covers(policy, lock, surroundings))
     .map(({ name }) => name);
-  // A policy that covers none of the tests' locks gets a placeholder lock name, because the schema forbids an empty `match.names`.
+  // A policy that covers no tested lock gets a placeholder lock name, because the schema forbids an empty `match.names`.
   return { names: names.length === 0 ? ['locktest-none'] : [...new Set(names)] };
 }

@@ -10,25 +10,19 @@ export class CreatedObjectTracker {
     this.#admin = admin;
   }
 
-  /**
-   * Registers the API paths of objects to delete at cleanup. The objects need not ever exist, but their names must be unique to this test
-   * run.
-   */
+  /** Registers API paths to delete at cleanup. The objects need not ever exist, but their names must be unique to this run. */
   track(...paths: readonly string[]): void {
     this.#paths.push(...paths);
   }
 
-  /**
-   * Removes an object's API path from the cleanup list, so that the object is not deleted. If the path was registered twice, only the last
-   * registration is removed.
-   */
+  /** Takes back the last registration of an API path, so that the cleanup does not delete the object. */
   untrack(path: string): void {
     this.#paths.splice(this.#paths.lastIndexOf(path), 1);
   }
 
-  /** Creates an object, and registers it for deletion at cleanup. If the API server rejects the creation, the object is not registered. */
+  /** Creates an object and registers it for deletion at cleanup, unless the API server rejects the creation. */
   async create<T>(path: string, send: () => Promise<T>): Promise<T> {
-    // Register the object for cleanup before sending the request, because the object may be created even if the response is lost.
+    // Register the object before sending the request, because it may be created even if the response is lost.
     this.#paths.push(path);
     try {
       return await send();
@@ -38,7 +32,7 @@ export class CreatedObjectTracker {
     }
   }
 
-  /** Creates an object and registers it for cleanup, unless the object exists already. Returns whether the object was created. */
+  /** Creates an object and registers it for cleanup, unless it exists already. Returns whether it was created. */
   async createIfAbsent(path: string, send: () => Promise<unknown>): Promise<boolean> {
     try {
       await this.create(path, send);
@@ -49,7 +43,7 @@ export class CreatedObjectTracker {
     }
   }
 
-  /** Deletes all objects that were registered for cleanup, the newest first. Returns the API paths of those that could not be deleted. */
+  /** Deletes all registered objects, the newest first. Returns the API paths of those that could not be deleted. */
   async removeAll(): Promise<readonly string[]> {
     const body = { apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 0 };
     const leftovers: string[] = [];

@@ -18,10 +18,7 @@ import { testSetupError, type TestClusterConnection } from './session.ts';
 
 /** The annotation on namespaces that policy tests create, by which a later test run recognises them. */
 const ownAnnotation = 'lockwarden.dev/test';
-/**
- * LIMIT: a test run waits at most this long for a terminating namespace to disappear. The namespace controller takes some seconds for each
- * namespace, and the previous run may have left dozens.
- */
+/** LIMIT: the namespace controller takes some seconds to remove a namespace, and the previous test run may have left dozens. */
 const terminationMs = 120_000;
 /**
  * LIMIT: if a deleted namespace still has no status conditions after this time, the cluster is assumed to have no namespace controller.
@@ -102,7 +99,7 @@ export class TestNamespaces {
     return [...kept, ...(await this.#created.removeAll())];
   }
 
-  /** Creates a namespace unless it exists. If it is terminating, waits until it is gone, creates it again, and resolves to true. */
+  /** Creates a namespace unless it exists. If it is terminating, waits until it is gone, recreates it, and resolves to true. */
   async #createIfAbsent(name: string, labels: Labels): Promise<boolean> {
     const place = { ...namespaces, name };
     const object = await this.#session.get(place);

@@ -29,10 +29,7 @@ export interface ObjectsNeededBySuite {
   readonly locks: readonly LockRef[];
 }
 
-/**
- * LIMIT: the error about real locks that a suite's policies would affect lists at most this many locks, because the test report cuts
- * messages at about a thousand characters.
- */
+/** LIMIT: an error lists at most this many real locks, because the test report cuts messages at about a thousand characters. */
 const namedMax = 10;
 
 /**
@@ -53,7 +50,7 @@ export async function planPoliciesToCreate(
   if (needs.policies.length === 0) return [];
 
   const all = await session.list(namespaces);
-  // Treat a terminating namespace that the suite needs as absent: the suite will wait until it is gone, and create it again.
+  // A terminating namespace that the suite needs counts as absent: the suite will wait until it is gone, and recreate it.
   const staying = all.filter(({ name, object }) => !used.has(name) || !isTerminating(object));
   const labels = new Map(staying.map(({ name, object }) => [name, labelsOf(object)]));
   const existing = [...labels.keys()];
@@ -79,7 +76,6 @@ export async function planPoliciesToCreate(
   return policies;
 }
 
-/** The names of the policies in the cluster that cover a lock and do not belong to the test suite. */
 export async function nonSuitePoliciesCoveringLock(
   lock: LockRef,
   needs: ObjectsNeededBySuite,
@@ -93,7 +89,6 @@ export async function nonSuitePoliciesCoveringLock(
     .filter((name) => !own.includes(name));
 }
 
-/** Lists all ClusterLockPolicies, and the LockPolicies in the namespaces `names`. */
 async function installedPolicies(
   session: TestClusterConnection,
   names: readonly string[],

@@ -8,14 +8,11 @@ import type { TestResult } from '../result.ts';
 export type TestAttempt = Pick<TestResult, 'test' | 'scale'>;
 
 export interface LiveTestResult extends TestResult {
-  /** The longest delay in the test from the scheduled time of a write to its response. A long delay shows that the cluster was slow. */
+  /** The longest delay from a write's scheduled time to its response. A long delay shows that the cluster was slow. */
   readonly delayMs: number;
 }
 
-/**
- * LIMIT: a test that fails while the API server responds slowly is run at most this many times in total. A brief slowdown of the cluster
- * does not last for three runs.
- */
+/** LIMIT: a test that fails on a slow cluster runs at most this often in total. A brief slowdown does not last that long. */
 const runsMax = 3;
 const slowdown = 1.5;
 

@@ -42,10 +42,7 @@ interface Job extends TestAttempt {
  * API servers load the resulting webhook configuration within about another second.
  */
 const settleMs = 3_000;
-/**
- * LIMIT: tests start only this long after their locks were marked as under test, by labels on lockwarden's namespace. Replicas see the
- * labels within milliseconds, or within a second on a busy cluster.
- */
+/** LIMIT: replicas see the labels that mark locks as under test within milliseconds, or within a second on a busy cluster. */
 const markSettleMs = 1_000;
 
 export class LiveSuiteRunner {
@@ -56,7 +53,7 @@ export class LiveSuiteRunner {
   readonly #readInstallation: () => Promise<InstallationUnderTest>;
   readonly #runId = randomBytes(3).toString('hex');
   readonly #namespaces: TestNamespaces;
-  /** The API paths of the test objects that the cleanup could not delete, to report to the user. */
+  /** Descriptions of the test objects that the cleanup did not delete, to report to the user. */
   readonly #leftovers: string[] = [];
   #policiesChangedMs = -Infinity;
   #jobs = 0;
@@ -95,7 +92,7 @@ export class LiveSuiteRunner {
     }
   }
 
-  /** Runs one test suite, with retries. A setup error or API error fails all tests of this suite, but does not stop later suites. */
+  /** Runs one test suite, with retries. A setup error or API error fails all its tests, but does not stop later suites. */
   async #runSuite(suite: Suite, scale: number): Promise<readonly TestResult[]> {
     const { signal } = this.#session;
     this.#output.progress(`lockwarden: playing ${suite.name}`);
@@ -223,7 +220,7 @@ export class LiveSuiteRunner {
     showProgress();
     const timer = setInterval(showProgress, intervalMs);
     const runs = queues.map(runQueue);
-    // If one test throws, wait for the other tests before rethrowing, so that they finish their cleanup before the next suite starts.
+    // If one test throws, let the other tests finish their cleanup before the next suite starts.
     await Promise.allSettled(runs);
     clearInterval(timer);
     await Promise.all(runs);
@@ -271,13 +268,11 @@ export class LiveSuiteRunner {
       }
     }
     const result = testResultOf({ ...played, test, scale, tookMs: clock.monotonicMs() - startedMs }, suite);
-    // A test whose lock is not covered by the expected policies fails on a fast cluster too. Report no delay for it, so that it is not
-    // retried.
+    // A test whose lock lacks the expected policies fails at any speed. Report no delay for it, so that it is not retried.
     return { ...result, delayMs: policyCoverageError(test, suite) === null ? cluster.delayMs : 0 };
   }
 }
 
-/** The namespaces that a test uses: that of its lock, and those of the ServiceAccounts that write to the lock. */
 function namespacesOf({ moved }: Job): readonly string[] {
   const accounts = usersAndAccountsOfTest(moved).filter((as) => as.kind === 'account');
   return [moved.lock, ...accounts].map(({ namespace }) => namespace);

@@ -24,10 +24,10 @@ const sampleIntervalMs = 130;
 
 export class TestClusterConnection {
   readonly config: KubeConfig;
-  /** An API client with the credentials of the user who runs the tests. The caller must close the client. */
+  /** An API client with the credentials of the user who runs the tests. The caller must close it. */
   readonly admin: KubeClient;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** The signal that aborts the test run. The objects that the tests have created are still deleted after an abort. */
+  /** Aborts the test run. The objects that the tests have created are still deleted. */
   readonly signal: AbortSignal;
   /** The uids of the locks that the tests have created, to tell them from locks in real use. */
   readonly ownLocks = new Set<string>();
@@ -64,7 +64,7 @@ export class TestClusterConnection {
     if (ms > 0) await sleep(ms, undefined, { signal: this.signal });
   }
 
-  /** Reads an object from the API server; null if the object does not exist. */
+  /** Resolves to null if the object does not exist. */
   get<T>(place: ObjectApiLocation<T>, signal = this.signal): Promise<T | null> {
     return get(this.admin, place, { signal });
   }
@@ -81,10 +81,7 @@ export class TestClusterConnection {
     return objects;
   }
 
-  /**
-   * Lists the locks in a namespace that the tests did not create, and that may therefore be in real use. Also works after the test run was
-   * aborted.
-   */
+  /** Lists the locks in a namespace that the tests did not create, and that may be in real use. Also works after an abort. */
   async otherLocksIn(namespace: string): Promise<readonly LockRef[]> {
     const { signal } = new AbortController();
     const lists = lockKinds.map(async (kind) => {
@@ -97,7 +94,7 @@ export class TestClusterConnection {
   }
 }
 
-/** Creates the error to throw when the cluster's state keeps policy tests from running. */
+/** The error for a cluster whose state keeps policy tests from running. */
 export function testSetupError(message: string): LockwardenError {
   return new LockwardenError('ScenarioFailed', message);
 }

@@ -9,10 +9,7 @@ import type { SuitePolicy } from '../suite.ts';
 import type { CreatedObjectTracker } from './created.ts';
 import { testSetupError, type TestClusterConnection } from './session.ts';
 
-/**
- * LIMIT: a test suite waits at most this long for a policy's Ready condition. A policy takes effect within two seconds, and its status is
- * written a little later.
- */
+/** LIMIT: the longest wait for a policy's Ready condition. A policy takes effect within two seconds, and its status follows. */
 const readyMs = 20_000;
 
 type Wanted = Pick<SuitePolicy, 'ref' | 'spec'>;
@@ -47,7 +44,7 @@ export async function requireSamePolicySpec(
   );
 }
 
-/** Waits until a policy's Ready condition is True for its current generation. Throws if lockwarden reports that the policy is not ready. */
+/** Waits until a policy's Ready condition is True for its current generation. Throws if lockwarden reports it as not ready. */
 export async function waitUntilPolicyReady(
   ref: PolicyRef,
   { admin, signal }: TestClusterConnection,

@@ -36,7 +36,7 @@ interface Environment {
   readonly onEvent: (type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject) => void;
 }
 
-/** The metadata fields that only the API server sets. Values that a client sends for them are not stored. */
+/** The metadata fields that only the API server sets. A client's values for them are not stored. */
 const serverFields = [
   'uid',
   'creationTimestamp',
@@ -81,10 +81,7 @@ export class ApiServerModel {
     }
   }
 
-  /**
-   * Builds the object that a write would store: the decoded request body, with the server-set metadata and updated `managedFields`. Null
-   * for a deletion.
-   */
+  /** Builds the object that a write would store: the decoded body, with server-set metadata. Null for a deletion. */
   #prepare(
     request: SimulatedLockRequest,
     old: JsonObject | null,
@@ -104,7 +101,7 @@ export class ApiServerModel {
     );
     const writer = { manager: fieldManager, apiVersion: apiVersionOf(kind), nowMs };
     const stamps = managedFieldsAfterWrite(old, object, writer);
-    // If field tracking is turned off for the object, omit `managedFields` instead of storing an empty list, as the API server does.
+    // Like the API server, omit `managedFields` if field tracking is turned off, instead of storing an empty list.
     const stamped = withMetadata(object, { managedFields: stamps.length === 0 ? undefined : stamps });
     // A write that would change only the timestamps in `managedFields` is a no-op, so the stored object stays as it is.
     return old !== null && isDeepStrictEqual(withoutTimes(old), withoutTimes(stamped)) ? old : stamped;
@@ -146,8 +143,7 @@ export class ApiServerModel {
   }
 
   #commit(object: JsonObject | null, old: JsonObject | null): void {
-    // A create fails with AlreadyExists only at this point, because a real API server also calls admission webhooks before it checks
-    // whether the name is taken.
+    // AlreadyExists comes only now, because a real API server also calls webhooks before it checks whether the name is taken.
     if (old === null && this.#stored !== null) throw new ApiRejection(409, `${this.#name} already exists`);
     const next = object ?? this.#existing();
     const isTerminating = readLock(this.#lock.kind, next).terminating;

@@ -8,10 +8,7 @@ import type { Webhook } from '../../../api-server/objects.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import { mapScalars } from './json.ts';
 
-/**
- * LIMIT: the CEL library's size limits are set high enough never to apply. Only lockwarden's own expressions are evaluated here, and the
- * API server limits expressions by cost, not by these sizes.
- */
+/** LIMIT: these size limits should never apply. Only lockwarden's own expressions run here, and API servers limit by cost. */
 const limits = { maxAstNodes: 100_000, maxDepth: 1_000, maxListElements: 1_000, maxCallArguments: 32 };
 
 interface Optional {

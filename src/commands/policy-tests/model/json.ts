@@ -16,7 +16,7 @@ export function filterFields(
   return Object.fromEntries(Object.entries(object).filter(([key, value]) => keeps(key, value)));
 }
 
-/** Returns a copy of a Kubernetes object with the given `metadata` fields set. A value of `undefined` removes the field. */
+/** Returns a copy of an object with the given `metadata` fields set. A value of `undefined` removes the field. */
 export function withMetadata(object: JsonObject, changes: JsonObject): JsonObject {
   const metadata = { ...objectAt(object, 'metadata'), ...changes };
   return { ...object, metadata: filterFields(metadata, (_, value) => value !== undefined) };

@@ -17,7 +17,7 @@ interface Writer {
   readonly nowMs: number;
 }
 
-/** The character that joins the keys of a field path into one string. No key of a stored object contains this character. */
+/** Joins the keys of a field path into one string. No key of a stored object contains this character. */
 const separator = '\0';
 
 interface ManagedFieldsEntry {
@@ -25,18 +25,15 @@ interface ManagedFieldsEntry {
   readonly operation: string;
   readonly apiVersion: string;
   readonly subresource: string;
-  /** The time of the managedFields entry's last change, in whole seconds; empty if the entry has no time. */
+  /** The time of the entry's last change, in whole seconds; empty if it has none. */
   readonly time: string;
   readonly fields: readonly string[];
 }
 
-/** LIMIT: the API server keeps at most this many Update entries in `managedFields`, and merges the oldest entries beyond that. */
+/** LIMIT: the API server keeps at most this many Update entries in `managedFields`, and merges the oldest beyond that. */
 const updateManagersMax = 10;
 
-/**
- * Matches the field paths that no field manager ever owns. `spec` is among them, because a Lease always has a `spec`, so only the fields
- * inside it are owned.
- */
+/** Matches the field paths that no field manager owns. A Lease always has a `spec`, so only the fields inside it are owned. */
 const unowned = new RegExp(
   `^(apiVersion|kind|spec|metadata|metadata${separator}(name|namespace|creationTimestamp|selfLink|uid|clusterName|generation|resourceVersion))$`,
 );
@@ -104,8 +101,7 @@ function valuesByPath(object: JsonObject, prefix = '', values = new Map<string, 
 function capped(entries: readonly ManagedFieldsEntry[]): readonly ManagedFieldsEntry[] {
   const updaters = entries.filter(({ operation }) => operation !== 'Apply').sort(inStoredOrder);
   const surplus = updaters.length - updateManagersMax;
-  // The oldest managedFields entries are merged into one entry, which itself counts towards the limit. So one entry more than the surplus
-  // must be merged.
+  // The merged managedFields entry itself counts towards the limit, so one entry more than the surplus must be merged.
   const merged = updaters.slice(0, surplus + 1);
   const newest = merged.at(-1);
   if (surplus <= 0 || newest === undefined) return entries;
@@ -167,10 +163,7 @@ function inStoredOrder(a: ManagedFieldsEntry, b: ManagedFieldsEntry): number {
   return key(a) < key(b) ? -1 : 1;
 }
 
-/**
- * Converts a `fieldsV1` tree such as `{"f:spec":{"f:renewTime":{}}}` to field paths. The prefix `f:` is dropped; the keys of list items
- * stay unchanged.
- */
+/** Converts a `fieldsV1` tree such as `{"f:spec":{"f:renewTime":{}}}` to field paths. Keys of list items stay unchanged. */
 function pathsIn(fields: unknown, path: readonly string[]): readonly string[] {
   if (!isObject(fields)) return [];
   return Object.entries(fields).flatMap(([key, inner]) => {

@@ -69,8 +69,7 @@ function typedMetadata(metadata: unknown): JsonObject {
     if (values.some((value) => value !== null && typeof value !== 'string'))
       throw new ApiRejection(400, `metadata.${field}: every value must be a string`);
   }
-  // Drop empty metadata fields, except `managedFields`: an empty list turns field tracking off, whereas an absent list keeps the stored
-  // one.
+  // Keep an empty `managedFields`: an empty list turns field tracking off, whereas an absent list keeps the stored one.
   return filterFields(metadata, (key, value) => key === 'managedFields' || !isEmpty(value));
 }
 
@@ -83,10 +82,7 @@ function typedSpec(spec: unknown): JsonObject {
   throw new ApiRejection(status, `spec.${issue?.path.join('.') ?? ''}: ${issue?.message ?? ''}`);
 }
 
-/**
- * Converts a Lease's MicroTime to UTC. Go's zero time becomes null, which the API server stores explicitly until the next write drops the
- * field.
- */
+/** Converts a MicroTime to UTC. Go's zero time becomes null, which the API server stores until the next write drops it. */
 function inUtc(given: string): string | null {
   if (given.startsWith('0001-01-01T00:00:00')) return null;
   if (given.endsWith('Z')) return given;

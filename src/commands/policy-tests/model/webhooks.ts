@@ -8,7 +8,7 @@ import { selectorMatches, type Labels } from '../../../policy/selector.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import { jsonToCelVariables, meetsMatchConditions } from './expressions.ts';
 
-/** The webhooks that lockwarden would register for the policies in `store`, if it ran in the namespace `ownNamespace`. */
+/** The webhooks that lockwarden would register for the policies in `store`, if it ran in `ownNamespace`. */
 export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): readonly Webhook[] {
   return desiredConfiguration({
     address: { kind: 'service', namespace: ownNamespace, name: 'lockwarden', port: 443, path: '/validate' },
@@ -23,10 +23,7 @@ export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): r
   }).webhooks;
 }
 
-/**
- * The `request` of an AdmissionReview in an offline test. Only the fields that webhook rules match on are typed; CEL match conditions read
- * the other fields.
- */
+/** The `request` of an AdmissionReview in an offline test. Only CEL match conditions read the fields that are not typed. */
 export type SimulatedAdmissionRequest = JsonObject & {
   readonly operation: string;
   readonly resource: JsonObject & { readonly group: string; readonly resource: string };

@@ -30,15 +30,9 @@ import type { Suite } from '../suite.ts';
 import type { Actor, UserOrServiceAccount } from '../test-case.ts';
 import { podStatusAfterCrash, earlyReleaseAfterCrash, type ScheduledEarlyRelease } from './early-release.ts';
 
-/**
- * The clock phase, request latencies and number of replicas for one offline run of a test. A sound test has the same result in every
- * variation.
- */
+/** The timing and number of replicas for one offline run of a test. A sound test has the same result in every variation. */
 export interface TimingVariation {
-  /**
-   * How many milliseconds after a whole second the simulated test starts. The offset matters because managedFields timestamps are rounded
-   * down to seconds.
-   */
+  /** How long after a whole second the test starts. This matters because managedFields timestamps are rounded down to seconds. */
   readonly phaseMs: number;
   /** The simulated latencies of the test's successive requests. After the last value, the list starts again. */
   readonly delaysMs: readonly number[];
@@ -54,12 +48,9 @@ interface Replica {
   readonly review: ReturnType<typeof createAdmissionRequestHandler>;
 }
 
-/**
- * LIMIT: the virtual clock starts at this arbitrary whole second, which is fixed so that the times in messages and objects are
- * reproducible.
- */
+/** LIMIT: the virtual clock starts at an arbitrary whole second, fixed so that times in messages are reproducible. */
 const epochMs = Date.parse('2026-01-01T00:00:00Z');
-/** LIMIT: simulated replicas are told the API server's time at this interval, which is how often a real replica asks for it. */
+/** LIMIT: simulated replicas are told the API server's time as often as a real replica asks for it. */
 const sampleIntervalMs = 10_000;
 const releaser = { username: 'system:serviceaccount:lockwarden-system:lockwarden', groups: [], extra: {} };
 
@@ -74,15 +65,9 @@ export class OfflineCluster implements TestCluster {
   #nowMs: number;
   #nextSampleMs: number;
   #requests = 0;
-  /**
-   * Whether the simulated watch last showed the object as a lock. If so, replicas also get the event in which the object stops being a
-   * lock.
-   */
+  /** Whether the watch last showed the object as a lock, so that replicas also get the event in which it stops being one. */
   #isWatched = false;
-  /**
-   * The write with which lockwarden will release the lock of a crashed leader before its lease expires; null if no such release is
-   * scheduled.
-   */
+  /** lockwarden's scheduled early release of a crashed leader's lock; null if there is none. */
   #release: ScheduledEarlyRelease | null = null;
   /** The simulated status of each pod that crashed while it held the lock, by pod uid. */
   readonly #crashed = new Map<string, PodProcessStatus>();
@@ -121,8 +106,7 @@ export class OfflineCluster implements TestCluster {
       const { atMs, patch } = this.#release;
       this.#release = null;
       this.#advanceTo(atMs);
-      // lockwarden's release of the crashed leader's lock is conditional on the resourceVersion, so it fails with a conflict if the lock
-      // was written since the crash.
+      // The early release is conditional on the resourceVersion, so it fails if the lock was written since the crash.
       const caller = { userInfo: releaser, fieldManager: 'lockwarden' };
       await this.#apiServer.handle({ method: 'PATCH', body: patch }, caller);
     }
@@ -180,10 +164,7 @@ export class OfflineCluster implements TestCluster {
     return { status: 403, message: rejection };
   }
 
-  /**
-   * Advances the virtual clock to `ms`, and gives the replicas the periodic readings of the API server's time that they would have taken
-   * meanwhile.
-   */
+  /** Advances the virtual clock, and gives the replicas the readings of it that they would have taken meanwhile. */
   #advanceTo(ms: number): void {
     this.#nowMs = ms;
     for (; this.#nextSampleMs <= ms; this.#nextSampleMs += sampleIntervalMs) {
@@ -233,7 +214,6 @@ export class OfflineCluster implements TestCluster {
     return responses;
   }
 
-  /** Delivers a watch event of the lock to all simulated replicas, without delay. */
   #watch(type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject): void {
     const { kind } = this.#lock;
     const isLock = mayBeLock(kind, object);

@@ -1,7 +1,4 @@
-/**
- * Computes, for offline policy tests, when lockwarden would release the lock of a crashed leader before its lease expires, and with which
- * patch. These functions do no I/O.
- */
+/** Computes, for offline policy tests, when and with which patch lockwarden would release a crashed leader's lock early. */
 import type { PodRef } from '../../../core/facts.ts';
 import type { LockKind, LockState } from '../../../core/lock.ts';
 import {
@@ -21,20 +18,14 @@ export interface ScheduledEarlyRelease {
   readonly patch: JsonObject;
 }
 
-/**
- * The circumstances of a simulated crash of the lock's holder: its pod, the policy for dead holders, its past renewals, and the time of the
- * crash.
- */
+/** A simulated crash of the process that holds the lock. */
 interface Crash {
   readonly kind: LockKind;
   readonly pod: PodRef;
   readonly deadHolder: DeadHolderSettings;
   /** The timing of the holder's renewals before the crash, by the API server's clock. */
   readonly rhythm: RecentRenewalIntervals;
-  /**
-   * `nowMs` is the time of the crash by the API server's clock. `clockMs` is how far the clock of the holder's node is ahead of the API
-   * server's.
-   */
+  /** The time of the crash by the API server's clock, and how far the clock of the holder's node is ahead of that. */
   readonly nowMs: number;
   readonly clockMs: number;
 }

@@ -10,7 +10,7 @@ import type { Suite } from '../suite.ts';
 import type { Test } from '../test-case.ts';
 import { OfflineCluster, type TimingVariation } from './cluster.ts';
 
-/** LIMIT: offline tests simulate request latencies up to this value, which is the latency on a busy cluster, including retries. */
+/** LIMIT: offline tests simulate request latencies up to that of a busy cluster, including retries. */
 const latencyMs = 250;
 /**
  * LIMIT: a test may run faster than real time only if it still passes when requests are delayed by this much. A real cluster with longer
@@ -30,7 +30,7 @@ const punctual: TimingVariation = { phaseMs: 500, delaysMs: [0] };
 const oddDelayed: TimingVariation = { phaseMs: 990, delaysMs: [0, latencyMs] };
 const evenDelayed: TimingVariation = { phaseMs: 990, delaysMs: [latencyMs, 0] };
 
-/** The steps of a sped-up test do not fall on whole seconds, so such a test is simulated with more start offsets and latency patterns. */
+/** The steps of a sped-up test do not fall on whole seconds, so it is simulated with more start offsets and latencies. */
 const scaledPhasesMs = [0, 200, 400, 600, 800, 990];
 const scaledDelaysMs = [
   [toleratedRequestDelayMs, 0],

@@ -1,6 +1,4 @@
-/**
- * Formats the results of policy tests as JSON, for other programs. Times are in milliseconds, and line numbers refer to the suite's file.
- */
+/** Formats the results of policy tests as JSON. Times are in milliseconds, and line numbers refer to the suite's file. */
 import { apiVersion } from '../../../policy/api.ts';
 import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
 import { describeVerdict } from '../outcome.ts';

@@ -35,7 +35,7 @@ function* suiteLines(suite: SuiteResult): Generator<string> {
 }
 
 function* failureOf({ why, cause, steps, test }: TestResult, file: string): Generator<string> {
-  // If no step of the test ran, omit the cluster-side cause of the failure, because `why` repeats the same text below.
+  // If no step of the test ran, omit the `cause` of the failure, because `why` has the same text.
   if (cause !== undefined && steps.length > 0) yield cause;
   const step = steps.find(({ passed }) => !passed);
   if (step !== undefined) {

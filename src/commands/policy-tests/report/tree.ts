@@ -6,7 +6,7 @@ import type { StepResult } from '../play.ts';
 import { countPassedAndFailedTests, type SuiteResult, type TestResult } from '../result.ts';
 
 const indent = ' '.repeat(11);
-/** LIMIT: texts in the test report are cut at this length, which leaves lockwarden's messages whole: they have at most 1,024 characters. */
+/** LIMIT: the test report cuts texts at this length, which leaves lockwarden's messages of at most 1,024 characters whole. */
 const textMax = 1_100;
 
 export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, paint: TextStyler): string {
@@ -17,7 +17,7 @@ export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, pai
       ? paint('green', `${passed} passed`)
       : `${paint('red', `${failed} failed`)}, ${passed} passed`;
   const took = tookMs < 1_000 ? `${Math.round(tookMs)} ms` : `${(tookMs / 1_000).toFixed(1)} s`;
-  // The report states the overall result in both its first and its last line, because a long report scrolls the first line off the screen.
+  // The last line of the report repeats the overall result, because a long report scrolls the first line off the screen.
   const tests = suites.flatMap((suite) => suite.tests);
   const causes = [...new Set(tests.flatMap(({ cause }) => cause ?? []))].map((cause) =>
     withoutCiCommands(`The cluster decided the result: ${printable(cause, textMax)}.`),

@@ -17,7 +17,7 @@ import type { CandidateOutputEvent } from './elector.ts';
 
 type Report = (event: CandidateOutputEvent['event'], details?: Partial<CandidateOutputEvent>) => void;
 
-/** LIMIT: the demo's leader increments a counter in a ConfigMap at this interval, which looks busy and is cheap for a small machine. */
+/** LIMIT: the demo's leader increments its counter this often, which looks busy and is cheap for a small machine. */
 const numberPeriodMs = 250;
 
 const text = { type: 'string', default: '' } as const;
@@ -33,9 +33,7 @@ const flags = {
   'release-on-cancel': text,
 };
 
-/**
- * Runs one election candidate of the demo. Resolves to the process's exit code: 0 after SIGTERM, and 1 if the candidate has lost the lock.
- */
+/** Runs one candidate of the demo. Resolves to the exit code: 0 after SIGTERM, and 1 if the candidate has lost the lock. */
 export async function runCandidate(args: readonly string[]): Promise<number> {
   const { values } = parseArgs({ args, options: flags });
   const { namespace, name, identity } = values;
@@ -76,7 +74,7 @@ interface Work {
 
 /**
  * The work of the demo's leader: increments a counter in a ConfigMap until leadership ends. The code is careless on purpose, so that the
- * fence has a write to reject. It never checks that it still leads, and like many controllers it writes once more after it is told to stop.
+ * fence has a write to reject. It never calls `term.guard()`, and like many controllers it writes once more after it is told to stop.
  */
 async function handOutNumbers({ client, numbers, identity, signal, report }: Work): Promise<void> {
   let last: number | undefined;

@@ -24,10 +24,9 @@ export const namespace = 'demo';
 export const lockName = 'orders';
 /** The name of the pod and ServiceAccount of the demo's rogue client, which tries to steal the lock. */
 export const rogueClientName = 'rogue';
-/** The name of the ConfigMap in which the demo's leader increments a counter. */
 export const leaderCounterConfigMapName = 'numbers';
 
-/** LIMIT: the demo waits at most this long for a new policy to take effect. That takes a second or two, or longer on a busy machine. */
+/** LIMIT: the demo's longest wait for a new policy to take effect. That takes a second or two, or longer on a busy machine. */
 const policyTimeoutMs = 30_000;
 
 /**
@@ -60,10 +59,7 @@ export async function createDemoObjects(admin: KubeClient): Promise<void> {
   for (const object of fencePolicyAndBindings(fence)) await createObjectFromManifest(admin, object);
 }
 
-/**
- * Creates a Kubernetes object of any kind. The resource name is guessed as the lower-case plural of the kind, which is correct for all
- * kinds in the demo.
- */
+/** Creates an object of any kind. Its resource name is guessed from the kind, which works for all kinds in the demo. */
 export async function createObjectFromManifest(
   admin: KubeClient,
   object: KubeObject & JsonObject,
@@ -133,7 +129,7 @@ export function reportPodEnded(admin: KubeClient, pod: string): Promise<void> {
   return reportStatus(admin, pod, candidatePlace, 'Failed', { terminated });
 }
 
-/** Writes the status of a demo pod, as a kubelet would. The embedded control plane runs no containers, so nothing else sets the status. */
+/** Writes the status of a demo pod, because the embedded control plane has no kubelet that would. */
 async function reportStatus(
   admin: KubeClient,
   pod: string,

@@ -10,10 +10,7 @@ import {
 } from '../../../reports/records/logger.ts';
 import { writeRejectedLogMessage } from '../../../reports/records/record.ts';
 
-/**
- * The logger of the demo's lockwarden replica. Writes every log line to `file` as JSON, and also prints each warning and error to the
- * terminal as one sentence.
- */
+/** The logger of the demo's replica. Writes JSON lines to `file`, and prints each warning and error as one sentence. */
 export class DemoLog {
   readonly file: string;
   readonly log = Object.fromEntries(
@@ -32,10 +29,7 @@ export class DemoLog {
     this.#print = print;
   }
 
-  /**
-   * Starts printing the log lines about rejected writes to the terminal. They are hidden at first, because the scripted part of the demo
-   * quotes the rejections itself.
-   */
+  /** Starts printing the log lines about rejected writes. They are hidden at first, because the demo's script quotes them. */
   showRejections(): void {
     this.#showsRejections = true;
   }

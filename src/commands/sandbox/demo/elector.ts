@@ -13,9 +13,8 @@ export interface CandidateOutputEvent {
   readonly number?: number;
 }
 
-/** The options for starting a candidate process. Durations are in milliseconds, but a Lease stores its duration in whole seconds. */
+/** The options of a candidate process. Durations are in milliseconds, but a Lease stores whole seconds. */
 export interface CandidateProcessOptions {
-  /** The path of the candidate's executable. */
   readonly binary: string;
   /** Arguments for the candidate's executable that come before the election flags, such as a script and a subcommand. */
   readonly command?: readonly string[];
@@ -39,10 +38,7 @@ export interface CandidateProcessOptions {
   readonly numbers?: string;
 }
 
-/**
- * LIMIT: a wait for an event in a candidate's output fails after this time, which is several times the longest lease duration in the demo
- * and the tests.
- */
+/** LIMIT: the wait for a candidate's event is several times the longest lease duration in the demo and the tests. */
 const eventTimeoutMs = 30_000;
 
 /**
@@ -61,10 +57,7 @@ export class CandidateProcess extends Subprocess {
     this.#lines.on('line', (line) => this.events.push(JSON.parse(line) as CandidateOutputEvent));
   }
 
-  /**
-   * Resolves to the candidate's first event, past or future, that has this `kind` and satisfies `matches`. Rejects after 30 s, or if the
-   * candidate process exits.
-   */
+  /** Resolves to the candidate's first matching event, past or future. Rejects after a timeout, or if the process exits. */
   until(
     kind: CandidateOutputEvent['event'],
     matches: (event: CandidateOutputEvent) => boolean = () => true,
@@ -90,15 +83,12 @@ export class CandidateProcess extends Subprocess {
     });
   }
 
-  /** Resolves once the candidate process reports that it has seen the identity `leader` become the leader. */
+  /** Resolves once the candidate reports that `leader` has become the leader. */
   untilFollowing(leader: string): Promise<CandidateOutputEvent> {
     return this.until('new-leader', (event) => event.leader === leader);
   }
 
-  /**
-   * Waits until a fence rejects one of the candidate's writes, and resolves to the API server's error message. The candidate's first
-   * `skipped` events are ignored.
-   */
+  /** Resolves to the API server's error once a fence rejects a write of the candidate. Ignores the first `skipped` events. */
   async untilRejected(skipped = 0): Promise<string> {
     const isRejection = (event: CandidateOutputEvent): boolean =>
       event.error?.includes('NotTheHolder') === true && this.events.indexOf(event) >= skipped;

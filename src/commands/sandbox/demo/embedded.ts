@@ -38,10 +38,7 @@ export interface DemoOptions {
 }
 
 const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
-/**
- * LIMIT: the demo checks this often for candidate processes to restart. Users do not notice the delay, even where it also delays the
- * shutdown.
- */
+/** LIMIT: the demo looks for candidates to restart this often. Users do not notice the pause, even if it delays the shutdown. */
 const restartPauseMs = 500;
 
 /**
@@ -79,15 +76,12 @@ async function ensureBinaries({ progress, signal }: DemoOptions): Promise<Contro
   return binaries;
 }
 
-/**
- * The command line that starts another lockwarden process: Node and the script, or only the executable if lockwarden is packaged as a
- * single executable.
- */
+/** The command line that starts another lockwarden process. A single executable has its script built in. */
 export function lockwardenCommandLine(): readonly [string, ...string[]] {
   return isSea() ? [process.execPath] : [process.execPath, packageFilePath('bin/lockwarden.js')];
 }
 
-/** The command line that starts a candidate process of the demo: lockwarden itself with the subcommand `demo-candidate` (see main.ts). */
+/** The command line that runs lockwarden itself as a candidate of the demo (see main.ts). */
 function candidateProgram(): Pick<CandidateProcessOptions, 'binary' | 'command'> {
   const [binary, ...script] = lockwardenCommandLine();
   return { binary, command: [...script, 'demo-candidate'] };
@@ -167,8 +161,7 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
       await scenario.run(leader, electors);
       demoLog.showRejections();
       const restarts = [(until: AbortSignal) => restartLosers(electors, candidates, admin, until)];
-      // The task that restarts candidates gets its own AbortController, because aborting the demo's controller `stopping` this early would
-      // count as a failure of the demo.
+      // The restarts get their own AbortController, because aborting `stopping` this early would count as a failure of the demo.
       const restarting = new AbortController();
       const ended = AbortSignal.any([signal, restarting.signal]);
       await beside(restarts, restarting, () => options.afterwards(plane.kubeconfig, demoLog.file, ended));

@@ -15,10 +15,7 @@ const manifests = [
 /** The name of lockwarden's Deployment, which is also the name of its container and its ServiceAccount. */
 export const lockwardenDeploymentName = 'lockwarden';
 
-/**
- * Creates the objects of lockwarden's install manifests, and grants lockwarden the permission to release the locks of dead leaders in the
- * demo's namespace.
- */
+/** Creates the objects of the install manifests, and lets lockwarden release dead leaders' locks in the demo's namespace. */
 export async function installLockwarden(admin: KubeClient): Promise<void> {
   const texts = await Promise.all(
     manifests.map((file) => readFile(packageFilePath(`manifests/${file}`), 'utf8')),
@@ -34,10 +31,7 @@ export async function installLockwarden(admin: KubeClient): Promise<void> {
   });
 }
 
-/**
- * Adds the annotation `last-applied-configuration` to an object, so that a user's later `kubectl apply` of the manifests does not warn that
- * the annotation is missing.
- */
+/** Adds `last-applied-configuration` to an object, so that a user's later `kubectl apply` does not warn that it is missing. */
 function asApplied(object: KubeObject): KubeObject {
   const annotations = {
     ...object.metadata?.annotations,

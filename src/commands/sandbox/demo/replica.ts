@@ -37,7 +37,7 @@ interface ReplicaOptions {
 
 const nodeName = 'sandbox';
 const ownDeployment = { ...deployments, namespace, name: lockwardenDeploymentName };
-/** LIMIT: the demo polls lockwarden's Deployment and pod this often, to stop or start the replica. Users do not notice the delay. */
+/** LIMIT: the demo polls lockwarden's Deployment and pod this often. Users do not notice the delay. */
 const pollMs = 500;
 
 /**
@@ -89,7 +89,7 @@ async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<
   await remove(admin, place, { body: { gracePeriodSeconds: 0 } }).catch(nullOnErrorKind('not-found'));
 }
 
-/** Reads an object from the API server; null if the object does not exist or is being deleted. */
+/** Reads an object; null if it does not exist or is being deleted. */
 async function find<T extends KubeObject>(admin: KubeClient, place: ObjectApiLocation<T>): Promise<T | null> {
   const found = await get(admin, place);
   return found?.metadata?.deletionTimestamp == null ? found : null;
@@ -106,8 +106,7 @@ function configOf({ name }: TokenBoundPod, kubeconfig: string): ServeConfig {
     bindAddress: loopback,
     webhookUrl: `https://${loopback}`,
     inspectRenewals: false,
-    // The demo's replica shuts down quickly. A longer grace period only helps API servers move to another replica, and the demo has just
-    // one.
+    // A longer grace period only helps API servers move to another replica, and the demo has just one.
     shutdownGracePeriod: '200ms',
     logLevel: 'info',
   });
@@ -126,10 +125,7 @@ async function createNode(admin: KubeClient, port: number): Promise<void> {
   });
 }
 
-/**
- * Creates a Pod object for the demo's replica from the template of lockwarden's Deployment. Null if the Deployment is missing, or its
- * namespace is being deleted.
- */
+/** Creates the replica's Pod from lockwarden's Deployment. Null if that is missing, or its namespace is being deleted. */
 async function createPod(admin: KubeClient, name: string): Promise<TokenBoundPod | null> {
   const deployment = await find(admin, ownDeployment);
   if (deployment === null) return null;

@@ -31,20 +31,11 @@ type Lease = Readonly<Record<'holder' | 'acquireTime' | 'renewTime', string>>;
  * client-go's defaults are 15, 10 and 2 s.
  */
 export const demoElectionDurations = { leaseDurationMs: 6_000, renewDeadlineMs: 4_000, retryPeriodMs: 1_000 };
-/**
- * LIMIT: the earliest time after the last renewal at which the demo accepts an ordinary takeover. By default, lockwarden allows a takeover
- * up to one second before the lease expires.
- */
+/** LIMIT: the demo accepts an ordinary takeover up to one second before the lease expires, as lockwarden does by default. */
 const earliestTakeoverMs = demoElectionDurations.leaseDurationMs - 1_000;
-/**
- * LIMIT: the demo fails if an expected renewal does not happen within this time. Even a takeover and the first renewal after it need little
- * more than one lease duration.
- */
+/** LIMIT: the demo's longest wait for a renewal. Even a takeover and the renewal after it need little more than one lease. */
 const renewalTimeoutMs = 5 * demoElectionDurations.leaseDurationMs;
-/**
- * LIMIT: the demo fails if lockwarden does not protect the lock within this time after its installation. That takes seconds, or longer on a
- * busy machine.
- */
+/** LIMIT: the demo's longest wait for lockwarden to protect the lock. That takes seconds, or longer on a busy machine. */
 const guardedTimeoutMs = 60_000;
 
 const place = { ...leases, namespace, name: lockName };
@@ -64,10 +55,7 @@ export class Scenario {
     this.#options = options;
   }
 
-  /**
-   * Waits until the demo's candidates have elected their first leader, which happens before lockwarden is installed. Resolves to the
-   * leader's process.
-   */
+  /** Waits for the demo's first election, which happens before lockwarden is installed. Resolves to the leader's process. */
   async elect(candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
     const leader = candidateHolding(await this.#nextRenewal('a candidate is elected and renews'), candidates);
     for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
@@ -170,8 +158,7 @@ export class Scenario {
 
   async #freeze(leader: CandidateProcess): Promise<void> {
     const { identity } = leader;
-    // Let the leader renew twice more before freezing it. lockwarden can recognise a renewal as late only after it has learned the leader's
-    // renewal interval.
+    // Let the leader renew twice more first: lockwarden recognises a late renewal only once it knows the renewal interval.
     await this.#stillLeads(leader, 'a second time');
     await this.#stillLeads(leader, 'a third time');
     leader.pause();
@@ -210,10 +197,7 @@ export class Scenario {
     });
   }
 
-  /**
-   * Polls the demo's Lease until a holder that satisfies `isExpected` renews it, and resolves to the renewed Lease. Renewals from before
-   * the call do not count.
-   */
+  /** Resolves to the demo's Lease once a holder that satisfies `isExpected` has renewed it after this call. */
   #nextRenewal(what: string, isExpected: (holder: string) => boolean = () => true): Promise<Lease> {
     const { admin, signal } = this.#options;
     let previous: Lease | null = null;
@@ -251,7 +235,7 @@ function creation(holder: string, nowMs: number): Write {
   return (client) => create(client, { ...leases, namespace }, { metadata: { name: lockName }, spec });
 }
 
-/** Builds a patch request that overwrites the Lease's holder without a resourceVersion precondition, as a buggy client would. */
+/** A patch that overwrites the Lease's holder without a resourceVersion precondition, as a buggy client would. */
 function theft(holder: string, nowMs: number): Write {
   return (client) => patch(client, place, { spec: acquiredBy(holder, nowMs) });
 }
@@ -266,10 +250,7 @@ function candidateHolding({ holder }: Lease, candidates: readonly CandidateProce
   return found;
 }
 
-/**
- * Sends `write`, and returns lockwarden's rejection message. Fails the demo unless lockwarden rejects the write with the reason code
- * `reason`.
- */
+/** Sends `write`, and returns lockwarden's rejection message. Fails the demo unless the write is rejected for `reason`. */
 async function requireRejection(reason: ViolationReason, client: KubeClient, write: Write): Promise<string> {
   try {
     await write(client);
