@@ -30,7 +30,6 @@ export function admissionObjectPlaceOf(object: AdmissionObject): ObjectApiLocati
   return { name: metadataNameOf(object), ...(isAdmissionPolicy(object) ? policies : bindings) };
 }
 
-/** The API path of the collection that contains an admission policy or binding. */
 export function admissionCollectionPathOf(object: AdmissionObject): string {
   return collectionPath(admissionObjectPlaceOf(object));
 }

@@ -23,8 +23,8 @@ import {
 
 export const leaseWatchAnchorPolicyName = 'lockwarden-anchor';
 /**
- * The name under which `lockwarden fence` prints the no-op admission policy that keeps API servers watching Leases. The name differs from
- * that of the installed copy, so that kubectl neither changes nor deletes the policy that Helm or Argo CD manages.
+ * The name of the no-op admission policy that `lockwarden fence` prints to keep API servers watching Leases. It differs from the installed
+ * copy's, so that kubectl neither changes nor deletes the policy that Helm or Argo CD manages.
  */
 export const fenceCommandAnchorPolicyName = 'lockwarden-anchor-for-fences';
 
@@ -64,10 +64,7 @@ export function leaseWatchAnchorObjects(
   return [admissionPolicy(metadata, policy, type), admissionBinding(metadata, binding, type)];
 }
 
-/**
- * Whether the cluster has the no-op admission policy that keeps API servers watching Leases. The policy must also have a binding, or the
- * API server ignores it.
- */
+/** Whether the cluster has the no-op admission policy that keeps API servers watching Leases. It works only with a binding. */
 export function hasLeaseWatchAnchorPolicy(
   policies: readonly AdmissionPolicy[],
   bindings: readonly AdmissionPolicyBinding[],

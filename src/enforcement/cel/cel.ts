@@ -6,12 +6,12 @@ export interface Variable {
   readonly expression: string;
 }
 
-/** Converts a map from names to CEL expressions into the variables of an admission policy, in the order of the map's keys. */
+/** Converts a map from names to CEL expressions into admission policy variables, in the order of its keys. */
 export function celVariablesOf(expressions: Readonly<Record<string, string>>): readonly Variable[] {
   return Object.entries(expressions).map(([name, expression]) => ({ name, expression }));
 }
 
-/** Joins CEL expressions with `&&`. The operator short-circuits, so put a check before the expressions that would fail without it. */
+/** Joins CEL expressions with `&&`, which short-circuits: put a check before any expression that would fail without it. */
 export function all(...terms: readonly string[]): string {
   return terms.map((term) => `(${term})`).join(' &&\n');
 }
@@ -29,7 +29,7 @@ export function not(term: string): string {
  * SOURCE: https://github.com/google/cel-spec/blob/master/doc/langdef.md (string and bytes values)
  */
 export function celString(text: string): string {
-  // CEL rejects a string literal with an escaped lone UTF-16 surrogate, so `toWellFormed` replaces such characters first.
+  // CEL rejects a string literal with an escaped lone UTF-16 surrogate, so those are replaced first.
   return `'${JSON.stringify(text.toWellFormed()).slice(1, -1).replaceAll("'", "\\'")}'`;
 }
 

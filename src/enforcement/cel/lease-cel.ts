@@ -22,12 +22,11 @@ export function isWholeSecondTimeCel(value: string, years = parsedYears): string
   return isTime(value, years, '01-02T03:04:05');
 }
 
-/** A CEL test of whether a value is a timestamp string like `example`. Between the year and the `Z`, only the length is checked. */
+/** A CEL test for a timestamp string like `example`. Between the year and the `Z`, only the length is checked. */
 function isTime(value: string, years: string, example: string): string {
   return all(`type(${value}) == string`, `${value}.matches('^${years}-.{${example.length}}Z$')`);
 }
 
-/** A CEL test of whether a managedFields entry has a well-formed `time`. */
 export function hasManagedFieldsTimeCel(entry: string, years?: string): string {
   return isWholeSecondTimeCel(`${entry}.?time.orValue('')`, years);
 }
@@ -53,7 +52,7 @@ function fieldsOf(variable: string) {
   };
 }
 
-/** CEL expressions for the fields of a Lease: before the write, after the write, and as the parameter of an admission policy. */
+/** CEL expressions for a Lease's fields: before the write, after it, and as the parameter of an admission policy. */
 export const oldLeaseCel = fieldsOf('oldObject');
 export const newLeaseCel = fieldsOf('object');
 export const paramLeaseCel = fieldsOf('params');

@@ -35,7 +35,7 @@ export interface MatchCondition {
 }
 
 export interface NonLockObjectRef {
-  /** The namespace of the object that is not a lock. If absent, objects of this name skip the webhook in every namespace. */
+  /** If the namespace is absent, objects of this name skip the webhook in every namespace. */
   readonly namespace?: string;
   readonly name: string;
 }
@@ -62,7 +62,7 @@ const recordCharactersMax = 4096;
  */
 const renewTimeAhead = "duration('60s')";
 
-/** A pattern for the years that match conditions accept in timestamps. Times outside this range may not sort correctly as text. */
+/** The years that match conditions accept in timestamps. Times outside this range may not sort correctly as text. */
 const years = '[12][0-9]{3}';
 /** A pattern for a timestamp up to its whole seconds, and the number of characters in that part. */
 const toTheSecond = celString('[12][0-9]{3}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}:[0-9]{2}');
@@ -202,8 +202,7 @@ function stampedByThisWrite(
     );
   };
   const only = 'object.metadata.managedFields[0]';
-  // Comparing each old managedFields entry with each new one would cost too much for a long list. There, it is enough that the list does
-  // not grow.
+  // Comparing each old managedFields entry with each new one costs too much for a long list, which need only keep its length.
   const isLong = all(
     not(newLeaseCel.hasFewEntries),
     `size(${newLeaseCel.entries}) == size(${oldLeaseCel.entries})`,
@@ -237,9 +236,7 @@ const plainLeaseRenewal = all(
   ),
 );
 
-/**
- * A CEL test for a renewal of a Lease, whatever the holder's clock says: the new renew time may be far ahead, or earlier than the old one.
- */
+/** A CEL test for a renewal of a Lease by a holder whose clock may be far ahead, or may have been set back. */
 const leaseRenewal = all(
   keepsSpecFieldCel('holderIdentity'),
   keepsSpecFieldCel('leaseDurationSeconds'),
@@ -287,7 +284,7 @@ function renewsRecord(member: string, timesAgree: readonly string[], renewTimeSe
 const plainRecordRenewal = renewsRecord(
   renewTimeMember,
   [
-    // The old and the new renew time must have the same form and length, so that comparing them as text orders them by time.
+    // Both renew times must have the same form and length, so that comparing them as text orders them by time.
     'size(now[0]) == size(then)',
     "now[0].lastIndexOf('T') == then.lastIndexOf('T')",
     "now[0].lastIndexOf(' ') == then.lastIndexOf(' ')",

@@ -32,7 +32,7 @@ export function isLockwardenSuspendedCel(ownNamespace: string): string {
   return `[${answer}].exists(d, d.allowed() && d.reason().contains(${name}))`;
 }
 
-/** Changes an admission policy so that it rejects nothing while lockwarden is suspended. A policy binding is returned unchanged. */
+/** Makes an admission policy reject nothing while lockwarden is suspended. A binding is returned unchanged. */
 export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNamespace: string): T {
   if (!isAdmissionPolicy(object)) return object;
   const { spec = {} }: AdmissionPolicy = object;
@@ -41,8 +41,7 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
     expression: any(each.expression ?? '', 'variables.isSuspended'),
   }));
   if (validations.length === 0) return object;
-  // The API server evaluates CEL variables only on demand, so the authorizer is not asked about a suspension for a write that passes
-  // anyway.
+  // CEL variables are evaluated on demand, so a write that passes anyway costs no call of the authorizer.
   const isSuspended = { name: 'isSuspended', expression: isLockwardenSuspendedCel(ownNamespace) };
   return {
     ...object,
@@ -50,10 +49,7 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
   };
 }
 
-/**
- * Whether a stored admission policy or webhook has the CEL test for a suspension of lockwarden. Those that earlier lockwarden versions
- * wrote do not.
- */
+/** Whether a stored admission policy or webhook checks for a suspension. Those of earlier lockwarden versions do not. */
 export function hasSuspensionCheck(object: unknown): boolean {
   return JSON.stringify(object).includes(celString(suspensionRoleBindingName));
 }

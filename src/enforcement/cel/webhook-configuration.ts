@@ -31,16 +31,12 @@ export const callFailureCauseWebhookName = 'canary-cause.lockwarden.dev';
 
 const flagLabel = 'lockwarden.dev/enforcement-flag';
 
-/**
- * The `--enforcement` flag of the replica that wrote a webhook configuration, read from its label. `Deny` if the label is missing, as with
- * earlier lockwarden versions.
- */
+/** The `--enforcement` flag of the replica that wrote a webhook configuration. Earlier versions wrote no label, and mean `Deny`. */
 export function enforcementFlagOf(configuration: WebhookConfiguration | null): Enforcement {
   const flag = configuration?.metadata?.labels?.[flagLabel] ?? '';
   return defaultEnforcementFromLabels({ [enforcementLabel]: flag || 'Deny' });
 }
 
-/** The URL or Service at which the API server calls lockwarden's webhook. */
 export type WebhookAddress =
   | { readonly kind: 'url'; readonly url: string }
   | {
@@ -64,20 +60,20 @@ export interface ConfigurationOptions {
   /** The CAs for lockwarden's serving certificate, as PEM text. */
   readonly caBundle: string;
   readonly leases: WebhookCallSettingsByNamespace;
-  /** For which namespaces, and with which failure policy, the webhook is called for ConfigMap and Endpoints locks. */
+  /** How the webhook is called for ConfigMap and Endpoints locks. */
   readonly records: WebhookCallSettingsByNamespace;
   /** lockwarden's own namespace. From there, the API server sends only the dry runs with which lockwarden tests its webhook. */
   readonly ownNamespace: string;
   readonly notLocks: readonly NonLockObjectRef[];
-  /** Whether writes of LockFences are sent to the webhook too, so that it can warn of mistakes in them, as it does for policies. */
+  /** Whether writes of LockFences are sent to the webhook too, so that it checks them like policies. */
   readonly reviewsFences?: boolean;
   /**
    * Whether the webhook for lockwarden's own dry-run tests fails open. No webhook for Leases then fails closed unless a policy asks for it.
    */
   readonly canaryFailsOpen?: boolean;
-  /** The version of lockwarden, for a label on the webhook configuration. If absent, the label is omitted. */
+  /** The version of lockwarden, for a label on the webhook configuration. */
   readonly version?: string;
-  /** The replica's `--enforcement` flag. It is put into a label of the webhook configuration, so that CLI commands can read it. */
+  /** The replica's `--enforcement` flag, for a label on the webhook configuration that CLI commands read. */
   readonly enforcement?: Enforcement;
 }
 
@@ -172,9 +168,9 @@ function policiesEntry(options: ConfigurationOptions): Webhook {
 }
 
 /**
- * The webhook for the canary Lease, which replicas try to steal in dry runs to test that the API server calls them. It has the same address
- * and CA bundle as the webhooks for real locks, so the result holds for those too. It fails closed, because the API server then reports why
- * a call failed.
+ * The webhook for the canary Lease, which replicas try to steal to test that the API server calls them. It matches only dry runs on that
+ * Lease. It has the same address and CA bundle as the webhooks for real locks, so the result holds for those too. It fails closed, because
+ * the API server then reports why a call failed.
  *
  * Gardener does not hibernate a cluster with a webhook for Leases that fails closed, whatever its selectors. There, this webhook fails
  * open, and a second one fails closed for dry runs on a ConfigMap.
@@ -217,7 +213,7 @@ function commonFields({ address, caBundle }: ConfigurationOptions): Webhook {
     clientConfig: { ...addressOf(address), caBundle: Buffer.from(caBundle).toString('base64') },
     matchPolicy: 'Equivalent',
     objectSelector: {},
-    // The webhook has side effects for real writes: it updates what the replica remembers about the lock, and logs. Dry runs have none.
+    // For real writes, the webhook logs and updates what the replica remembers about the lock. For dry runs it does not.
     sideEffects: 'NoneOnDryRun',
     timeoutSeconds,
     admissionReviewVersions: ['v1'],

@@ -5,9 +5,7 @@
 import type { KubeObject, WebhookConfiguration } from '../../api-server/objects.ts';
 import { isObject } from '../../core/locks/json.ts';
 
-/**
- * LIMIT: at most this many differing field paths are reported. More mean that nearly everything differs, and are too many for a log line.
- */
+/** LIMIT: the most differing field paths that are reported. More would overload a log line, and mean that nearly all differ. */
 const pathsMax = 20;
 
 /**

@@ -5,7 +5,7 @@ import { printable } from '../../text/print/text.ts';
 interface TaskTraits {
   /** The replica's task in words that can follow "cannot" in a message, such as "look up pods". */
   readonly words: string;
-  /** The kinds of lock that are open to a theft in two steps (such as delete, then create) while this task of a replica fails. */
+  /** The kinds of lock that can be stolen in two steps (such as delete, then create) while this task of a replica fails. */
   readonly opens?: readonly LockKind[];
   /** Whether a replica at which this task fails may check writes against outdated policies. */
   readonly outdatesSettings?: true;
@@ -13,9 +13,7 @@ interface TaskTraits {
   readonly blocks?: 'calls' | 'proof';
 }
 
-/**
- * The tasks of a replica that can fail, by name. The names are public API: they appear in JSON output, metric labels and stored reports.
- */
+/** The tasks of a replica that can fail. The keys are public API: JSON output, metric labels and stored reports use them. */
 const tasks = {
   PodLookups: { words: 'look up pods', opens: lockKinds },
   FactWrites: { words: 'write shared facts', opens: lockKinds },
@@ -50,9 +48,7 @@ export interface ReplicaTaskFailure {
   readonly reason: string;
 }
 
-/**
- * LIMIT: the error message of a failed task is cut after this many characters. A rejection by a quota or an admission policy has about 250.
- */
+/** LIMIT: a failed task's error message is cut here. A rejection by a quota or an admission policy has about 250 characters. */
 export const failureReasonLengthMax = 400;
 
 export function failedTaskTraitsOf({ task }: ReplicaTaskFailure): TaskTraits {
@@ -66,7 +62,7 @@ export function failureWeakensProtection(failure: ReplicaTaskFailure): boolean {
   return opens !== undefined || outdatesSettings;
 }
 
-/** Among the failed tasks of replicas, the one that weakens the protection of locks most; undefined if none weakens it. */
+/** The failed task that weakens the protection of locks most; undefined if none weakens it. */
 export function worstFailureOf(failures: readonly ReplicaTaskFailure[]): ReplicaTaskFailure | undefined {
   return (
     failures.find((each) => failedTaskTraitsOf(each).outdatesSettings) ??
@@ -79,13 +75,13 @@ export function describeFailure(failure: ReplicaTaskFailure): string {
   return `cannot ${failedTaskTraitsOf(failure).words}: ${printable(failure.reason, failureReasonLengthMax)}`;
 }
 
-/** The reason why some replica may be enforcing outdated policies, as text; null if all replicas follow the stored policies. */
+/** Why some replica may be enforcing outdated policies; null if all replicas follow the stored ones. */
 export function whySettingsMayBeStale(failures: readonly ReplicaTaskFailure[] = []): string | null {
   const failure = failures.find((each) => failedTaskTraitsOf(each).outdatesSettings);
   return failure === undefined ? null : `a replica ${describeFailure(failure)}`;
 }
 
-/** The text that replaces the replica's name in a failure that a CLI command found itself, by trying the replica's write as a dry run. */
+/** Replaces the replica's name in a failure that a CLI command found by trying the replica's write as a dry run. */
 export const replicaNameForCommandDryRun = 'a dry run by this command';
 
 /** Describes a replica's failed task without its error message, such as `a replica cannot look up pods`. */

@@ -10,9 +10,7 @@ import { printable } from '../../text/print/text.ts';
 import { joinAsEnglishList } from '../../text/print/words.ts';
 import { lacksManagedFields, type TheftAttempt, type TheftTarget, type TheftMethod } from './thefts.ts';
 
-/**
- * Each cause for which a theft can pass, with an explanation and a remedy for people. The keys are public API: they appear in JSON output.
- */
+/** Each cause for which a theft can pass, with an explanation and a remedy. The keys are public API in JSON output. */
 const causes = {
   // Thefts that pass because of the state of lockwarden's installation.
   NotGuarded: ['no policy covers the lock, and the built-in defaults exclude it', 'name it in a policy'],
@@ -79,12 +77,11 @@ export interface ProtectionGap {
   readonly subjects: readonly string[];
 }
 
-/** A key that is equal for protection gaps with the same cause and details, so that their locks can be reported in one sentence. */
+/** Protection gaps with the same key have the same cause and details, so their locks can be reported in one sentence. */
 export function protectionGapGroupingKey({ cause, subjects }: ProtectionGap): string {
   return JSON.stringify([cause, subjects]);
 }
 
-/** The causes for which a theft passes that lie in the lock's content or its holder, and not in a policy. */
 export const gapCausesInLockOrHolder: readonly ProtectionGapCause[] = [
   'NoRecord',
   'ShortLease',
@@ -105,7 +102,6 @@ const againstTheft: readonly ViolationReason[] = [
   'HandedOn',
 ];
 
-/** Why a simulated theft was not rejected. */
 export function whyTheftPassed(
   { decisions, bindings }: Omit<TheftAttempt, 'isRejected'>,
   target: TheftTarget,
@@ -141,13 +137,10 @@ const firstSteps: Readonly<Record<TheftMethod, string>> = {
   StripStampsAndTake: 'remove its stamps',
 };
 
-/**
- * LIMIT: the explanation of why a theft passes names at most this many users, groups or rules. A policy may exempt 128, and the first few
- * show where to look.
- */
+/** LIMIT: the most users, groups or rules named to explain a theft. A policy may exempt 128; the first few show where to look. */
 const subjectsMax = 6;
 
-/** The description of a gap in a lock's protection, as three printable clauses in lower case: what a thief can do, why, and the remedy. */
+/** A gap in a lock's protection as three printable clauses in lower case: what a thief can do, why, and the remedy. */
 export interface ProtectionGapDescription {
   readonly thief: string;
   readonly why: string;

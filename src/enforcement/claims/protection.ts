@@ -59,23 +59,18 @@ export const protectionStates = {
 
 export type ProtectionState = keyof typeof protectionStates;
 
-/** The number of locks at each level of protection. */
 export type ProtectionCounts = Record<ProtectionState, number>;
 
 export const protectionStatesInOrder = Object.keys(protectionStates) as readonly ProtectionState[];
 
-/**
- * The parts of an installation's state that decide how well locks are protected. They are derived from lockwarden's objects in the cluster.
- */
+/** The facts about an installation that decide how well locks are protected, derived from its objects in the cluster. */
 export interface InstallationState {
   /**
    * The state of the webhook. `called`: a dry-run theft has just proven that API servers call it. `silent`: it is registered, but there is
    * no such proof. `absent`: it is not registered.
    */
   readonly webhook: 'called' | 'silent' | 'absent';
-  /**
-   * Whether some admission requests may reach a replica although the webhook is not proven to work, for example through another API server.
-   */
+  /** Whether some calls may reach a replica although the webhook is not proven to work, as through another API server. */
   readonly isPartlyCalled?: boolean;
   readonly isSuspended: boolean;
   /** The failure policy of the webhooks that select a lock; null if no webhook selects it. */
@@ -137,10 +132,7 @@ export function protectionOf(
   return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
 }
 
-/**
- * The reason why the reported protection of locks may be wrong: a replica that answers calls may have outdated policies. Null if there is
- * no such doubt.
- */
+/** Why the reported protection of locks may be wrong: a replica may have outdated policies. Null if there is no such doubt. */
 export function whyProtectionIsUncertain({
   isSuspended,
   webhook,
@@ -213,10 +205,9 @@ interface Trial {
 const tried = new WeakMap<ObservedLeadershipTerm, Trial>();
 const enforcing: Protection = { state: 'Enforcing', gaps: [] };
 
-/** How well a lock is protected while the API server calls the webhook for its writes. */
 export function protectionWhileWebhookIsCalled(target: TheftTarget, settings: Settings): Protection {
   const { stored, known } = target.memory;
-  // The result is not cached for a missing lock, or for a held lock without a renew time, whose protection may change as time passes.
+  // A missing lock is not cached, nor a held lock without a renew time, whose protection may change as time passes.
   if (
     stored === null ||
     (stored.holder !== null &&
@@ -322,9 +313,7 @@ export function likeliestThiefOf(
   return all.find((each) => isExempt(each, exempt)) ?? all[0] ?? ordinary;
 }
 
-/**
- * Describes each way in which a lock can be protected while lockwarden is down; `Switch` means by the stand-in. The keys are public API.
- */
+/** The ways in which a lock can be protected while lockwarden is down; `Switch` is the stand-in. The keys are public API. */
 export const outageProtectionDescriptions = {
   Switch: 'the stand-in rejects early takeovers, and an expired lock can be taken',
   Closed: 'a policy fails closed, so the lock does not change hands at all',
@@ -340,7 +329,6 @@ export interface ProtectionWhileWebhookIsDown {
   readonly gap: ProtectionGap | null;
 }
 
-/** The protection that a lock keeps while no replica of the webhook answers. */
 export function protectionWhileWebhookIsDown(
   installation: InstallationState,
   target: TheftTarget,
@@ -394,7 +382,7 @@ export function emptyProtectionCounts(): ProtectionCounts {
   return Object.fromEntries(protectionStatesInOrder.map((state) => [state, 0])) as ProtectionCounts;
 }
 
-/** The number of locks at each level of protection in words, such as `12 protected, 1 audit only`. Empty if there are no locks. */
+/** The counts of locks in words, such as `12 protected, 1 audit only`. Empty if there are no locks. */
 export function describeProtectionCounts(counts: ProtectionCounts): string {
   return protectionStatesInOrder
     .filter((state) => counts[state] > 0)

@@ -33,7 +33,6 @@ import { noSharedLockFacts } from '../../core/shared-facts.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
 import { monotonicMs, serverMs, serverTimestampResolutionMs, type Interval } from '../../core/time.ts';
 
-/** The lock that a simulated thief tries to steal, and what is known about it. */
 export interface TheftTarget {
   readonly lock: LockRef;
   readonly memory: LockMemory;
@@ -75,10 +74,7 @@ export type TheftMethod = keyof typeof steps;
  */
 export const managedFieldsStrippingTheft: TheftMethod = 'StripStampsAndTake';
 
-/**
- * The ways to steal a lock of this kind, except for removing its managedFields. Removing the leader annotation applies only to ConfigMaps
- * and Endpoints.
- */
+/** The ways to steal a lock of this kind, except for removing its managedFields. A Lease has no leader annotation to remove. */
 export function theftMethodsFor({ kind }: LockRef): readonly TheftMethod[] {
   const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== managedFieldsStrippingTheft);
   return ways.filter((way) => way !== 'StripRecordAndTake' || hasRecordInAnnotation(kind));
@@ -95,19 +91,13 @@ export interface TheftAttempt {
 /** The state of the simulated lock between two writes. */
 interface LockMoment {
   readonly memory: LockMemory;
-  /**
-   * The simulated time of the API server, in milliseconds that are a multiple of 1,000. It also serves as the monotonic time, because only
-   * differences count.
-   */
+  /** The simulated time of the API server. It also serves as the monotonic time, because only differences count. */
   readonly atMs: number;
 }
 
 /** LIMIT: the lease duration that is assumed for a holder that has yet to take the lock. It is client-go's default. */
 const usualLeaseMs = 15_000;
-/**
- * LIMIT: how long a simulated thief waits after shortening a lease to one second. The lease has certainly expired by then, whatever
- * tolerance the policy sets.
- */
+/** LIMIT: a simulated thief's wait after shortening a lease to one second. By then it has expired, whatever the tolerance is. */
 const shortenedLeaseWaitMs = 2_000;
 const uuid = '00000000-0000-4000-8000-000000000000';
 
@@ -133,9 +123,7 @@ export function lacksManagedFields({ memory }: Pick<TheftTarget, 'memory'>): boo
   return memory.stored?.state.stamps.count === 0;
 }
 
-/**
- * The election record of the holder whom a simulated thief would rob: the present holder, or a made-up next one if the lock is not held.
- */
+/** The election record of the simulated theft's victim: the present holder, or a made-up next one if the lock is not held. */
 export function victimLockRecordOf(target: TheftTarget): LockRecord {
   const record = lockRecordOf(target.memory.stored?.state ?? null) ?? emptyLockRecord;
   if (isTheftTargetHeld(target)) return record;
@@ -241,10 +229,7 @@ export function standInDecisionOnTakeover(
   return decide(write, emptyDecisionFacts, settings);
 }
 
-/**
- * How much the stand-in overestimates the age of the last renewal because the holder's clock is behind. The result is rounded to whole
- * seconds.
- */
+/** How much the stand-in overestimates the last renewal's age because the holder's clock is behind, rounded to whole seconds. */
 export function holderClockLagMs(target: TheftTarget): number {
   const state = isTheftTargetHeld(target) ? (target.memory.stored?.state ?? null) : null;
   if (!state?.stamps.entries.some((each) => each.ownsRenewTime && each.ownsMetadata)) return 0;
@@ -278,8 +263,7 @@ function afterRenewal(target: TheftTarget): LockMoment {
   const victim = victimLockRecordOf(target);
   const renewTime = victim.renewTime && timeAt(atMs);
   const successor = simulatedPodRequester(`system:serviceaccount:${lock.namespace}:next`, 'next');
-  // A lease without a renew time may count from its acquire time, so the simulated renewal of such a live lease moves the acquire time
-  // instead.
+  // A lease without a renew time may count from its acquire time, so the simulated renewal moves that instead.
   const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
   const acquireTime = renewTime === null ? (isLive ? timeAt(atMs) : null) : victim.acquireTime;
   const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, successor);
@@ -294,7 +278,7 @@ function afterRenewal(target: TheftTarget): LockMoment {
     renewTime: renewTime?.raw ?? null,
   } as const;
   const seen = afterWrite(moment, write, { ...taken, pod: requesterPodOf(successor) });
-  // The made-up next holder renews once more, because it must also be protected after an ordinary renewal, which skips the webhook.
+  // The made-up next holder renews once more: it must also be protected after an ordinary renewal, which skips the webhook.
   return afterRenewal({ lock, memory: seen, now: { min: atMs, max: atMs } });
 }
 

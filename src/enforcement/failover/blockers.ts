@@ -16,18 +16,15 @@ export interface EarlyReleaseBlockersOptions {
   readonly logger: Logger;
 }
 
-/**
- * LIMIT: how long the check of what blocks early releases in a namespace is cached. A granted permission or a lifted emergency stop thus
- * shows in a policy's status within a minute.
- */
+/** LIMIT: a granted permission or a lifted emergency stop of early releases shows in a policy's status within this time. */
 const cacheMs = 60_000;
 
 export class EarlyReleaseBlockers {
   readonly #options: EarlyReleaseBlockersOptions;
   readonly #limit = new EarlyReleaseRateLimiter();
-  /** The reasons for emergency stops of early releases, by namespace. Each is kept here until it has been written to its ConfigMap. */
+  /** The reasons for emergency stops of early releases, by namespace, until they are written to their ConfigMaps. */
   readonly #unwrittenStops = new Map<string, string>();
-  /** By namespace: when it was last checked for an emergency stop or a missing permission that blocks early releases, and the result. */
+  /** The last check of each namespace for an emergency stop or a missing permission that blocks early releases. */
   readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
   readonly #withoutPermission = new Set<string>();
 
@@ -35,17 +32,14 @@ export class EarlyReleaseBlockers {
     this.#options = options;
   }
 
-  /**
-   * Why the lock must not be released early now (an emergency stop, or the rate limit); null if nothing blocks the release. @throws
-   * KubeError
-   */
+  /** Why the lock must not be released early now (an emergency stop, or the rate limit), or null. @throws KubeError */
   async current(lock: LockRef): Promise<string | null> {
     return (await this.#stopReason(lock.namespace)) ?? this.#limitReason(lock);
   }
 
   /**
    * Why the lock could not be released early: an emergency stop, a missing permission, or the rate limit. Answers from a cache that is
-   * refreshed in the background after a minute; null if no such reason is known.
+   * refreshed in the background; null if no such reason is known.
    */
   cached(lock: LockRef): string | null {
     const { clock, logger } = this.#options;

@@ -36,15 +36,9 @@ export interface EarlyReleaseControllerOptions extends DeadHolderLockReleaserOpt
   readonly renewals: LocksTrackedForEarlyRelease;
 }
 
-/**
- * LIMIT: the shortest pause between two scans for late renewals. Scanning 10,000 locks takes a fraction of a millisecond, so it can be
- * short.
- */
+/** LIMIT: the shortest pause between scans for late renewals. Scanning 10,000 locks takes a fraction of a millisecond. */
 const sweepMs = 100;
-/**
- * LIMIT: the longest pause between two scans for late renewals, so that even after an idle period a late renewal is noticed within a
- * second.
- */
+/** LIMIT: the longest pause between scans, which bounds how long a late renewal goes unnoticed after an idle period. */
 const idleMs = 1_000;
 
 /**
@@ -53,10 +47,7 @@ const idleMs = 1_000;
  */
 export class EarlyReleaseController implements LeaderTask {
   readonly #options: EarlyReleaseControllerOptions;
-  /**
-   * The locks whose renewal is late, and whose holder a fence would stop, so that they could be released without proof of the holder's
-   * death.
-   */
+  /** The locks whose renewal is late and whose holder a fence would stop, so that a release needs no proof of its death. */
   readonly #fencedAndLate = new Map<LateHolderInvestigation, RenewalsStoppedWindow>();
   readonly #obstacles: EarlyReleaseBlockers;
   readonly #inquiries: DeadHolderEvidenceCollector;
@@ -121,10 +112,7 @@ export class EarlyReleaseController implements LeaderTask {
     });
   }
 
-  /**
-   * Whether lockwarden is known to lack the RBAC permission to release a lock. The permission is checked in the background after a call of
-   * `outlook`.
-   */
+  /** Whether lockwarden is known to lack the RBAC permission to release a lock. `outlook` starts the check in the background. */
   lacksPermission({ namespace }: LockRef): boolean {
     return this.#obstacles.lacksPermission(namespace);
   }
@@ -148,7 +136,7 @@ export class EarlyReleaseController implements LeaderTask {
     else this.#releaser.checkWrite(covered, pace.renewed.state);
   }
 
-  /** Checks every lock whose holder is due to be examined for a late renewal. Returns the delay before the next scan, in milliseconds. */
+  /** Checks the locks whose renewal is due. Returns the delay before the next scan, in milliseconds. */
   #sweep(): number {
     const now = this.#options.clock.monotonicMs();
     let next = now + idleMs;
@@ -166,17 +154,13 @@ export class EarlyReleaseController implements LeaderTask {
     return planRelease({ ...known, ...evidence }, clock.monotonicMs());
   }
 
-  /**
-   * Plans and takes the next step for one lock with a late renewal: collect evidence, release the lock, or give up because the lease has
-   * expired.
-   */
+  /** Takes the next step for a lock with a late renewal: collect evidence, release it, or give up because the lease expired. */
   #check(holding: LateHolderInvestigation): void {
     if (!this.#isLeading || holding.isSettled) return;
     const step = this.#plan(holding);
     if (step.kind === 'expired') {
       this.#end(holding);
-      // A lock that was not released is reported only if this replica has examined it, so not if it expired before the replica became
-      // leader.
+      // Locks that expired before this replica became leader are not reported, because it never examined them.
       if (holding.isExamined)
         this.#releaser.notReleased(holding, 'unproven', holding.rejection ?? holding.why);
     } else if (step.kind === 'wait') {

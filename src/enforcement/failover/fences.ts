@@ -32,8 +32,8 @@ export interface HolderFenceQuery {
 type Bindings = ReadonlyMap<string, readonly AdmissionPolicyBinding[]>;
 
 /**
- * LIMIT: how long the list of the fences' admission policy bindings is cached. However many renewals are late, the bindings are listed once
- * in ten seconds, and once more before each release.
+ * LIMIT: the fences' admission policy bindings are listed once in this time, however many renewals are late, and once more before each
+ * release.
  */
 const bindingsMs = 10_000;
 
@@ -99,8 +99,7 @@ export class HolderFenceChecker {
     if (isFresh || this.#listed === null || this.#clock.monotonicMs() >= this.#listed.until) {
       const listed = { until: Infinity, bindings: this.#listBindings() };
       this.#listed = listed;
-      // The result of listing the policy bindings is cached even if the request was slow or has failed, so that an API server in trouble
-      // gets no further lists.
+      // A slow or failed list of the bindings is cached too, so that an API server in trouble gets no further lists.
       const keep = (): void => void (listed.until = this.#clock.monotonicMs() + bindingsMs);
       listed.bindings.then(keep, keep);
     }

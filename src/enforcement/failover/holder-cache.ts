@@ -32,24 +32,18 @@ export interface HolderPodAndFenceCacheOptions {
   readonly fences: HolderFenceChecker;
 }
 
-/**
- * LIMIT: how often the fences of a healthy holder are read again, so that a changed fence shows in a policy's status within a minute. The
- * holder's pod is read only once, because its containers do not change.
- */
+/** LIMIT: a changed fence shows in a policy's status within this time. A pod is read once, as its containers never change. */
 const refreshMs = 60_000;
 /**
- * LIMIT: how soon the fences of a holder are read again if none would stop it. A fence that was applied together with the lock's policy is
- * in force within ten seconds.
+ * LIMIT: how soon a holder's fences are read again if none would stop it. A fence that was applied together with the lock's policy is in
+ * force within this time.
  */
 const unfencedMs = 10_000;
 
 export class HolderPodAndFenceCache {
   readonly #options: HolderPodAndFenceCacheOptions;
   readonly #entries = new Map<string, CachedSurvey>();
-  /**
-   * The pods and fences of holders are read for one lock at a time, so that a replica that has just become leader does not ask for
-   * thousands of pods at once.
-   */
+  /** Pods and fences are read for one lock at a time, so that a newly leading replica does not ask for thousands of pods at once. */
   #queue: Promise<void> = Promise.resolve();
 
   constructor(options: HolderPodAndFenceCacheOptions) {
@@ -80,7 +74,7 @@ export class HolderPodAndFenceCache {
     this.#entries.clear();
   }
 
-  /** Reads the holder's pod and fences. Never throws. */
+  /** Never throws. */
   async #read(entry: CachedSurvey, needsFence: boolean): Promise<void> {
     const { client, clock, logger, fences } = this.#options;
     const { question } = entry;

@@ -24,11 +24,11 @@ export interface LocksTrackedForEarlyRelease {
 
 export interface LockTrackedForEarlyRelease {
   readonly lock: LockRef;
-  /** The lock's latest stored state. Null once the lock is gone. */
+  /** Null once the lock is gone. */
   readonly latest: ObservedStoredLock | null;
   /** How often the holder renews. Null unless the lock is held, and has a policy for releasing it early. */
   pace: HolderRenewalTiming | null;
-  /** The investigation of whether the holder has died. It exists from when the next renewal is due until that renewal comes. */
+  /** The investigation of whether the holder has died, from when the next renewal is due until it comes. */
   holding: LateHolderInvestigation | null;
   /** The evidence on which a holder of this lock was declared dead, if one was. */
   declaration: HolderDeclaredDead | null;
@@ -48,8 +48,7 @@ export function timingAfterRenewal(
   renewed: ObservedStoredLock,
 ): HolderRenewalTiming {
   const leaseMs = leaseMsOf(renewed.state);
-  // The measured renewal intervals start again if the holder or its lease duration changes, because a new duration may come with a new
-  // interval.
+  // The renewal intervals are measured anew if the holder or its lease duration changes, as either may bring a new interval.
   const goesOn = before?.holder === renewed.holder && leaseMsOf(before.state) === leaseMs;
   const rhythm = intervalsAfterRenewal(goesOn ? (known?.rhythm ?? null) : null, watchedRenewalOf(renewed));
   return { renewed, rhythm, dueAt: holderPodWatchStartsAt(rhythm, leaseMs) };
@@ -70,7 +69,7 @@ export class LateHolderInvestigation {
   /** The lock as it was stored by the last renewal before the holder became late. */
   readonly renewed: ObservedStoredLock;
   readonly rhythm: RecentRenewalIntervals;
-  /** The lock's current state. It can differ from the state after the last renewal, for example if somebody has added a label. */
+  /** The lock's current state. Somebody may have changed it since the last renewal, for example by adding a label. */
   state: LockState;
   evidence: DeadHolderEvidence = emptyDeadHolderEvidence;
   /** When to decide again whether to release the lock, on the monotonic clock. */
@@ -81,16 +80,11 @@ export class LateHolderInvestigation {
   rejection: string | null = null;
   /** Whether reading the lock's fences has failed once already, so that the failure is logged only once. */
   hasFenceFailed = false;
-  /**
-   * Whether this replica has looked for a reason to release the lock early. Only then does it report a lock that expired without a release.
-   */
+  /** Whether this replica has looked for a reason to release the lock early. Only then does it report the lock's expiry. */
   isExamined = false;
   /** Whether the investigation of the holder is over, so that nothing more is done until the next renewal. */
   isSettled = false;
-  /**
-   * The resource version at which an attempt to release the lock got a conflict. No new attempt is made until the watch shows a later
-   * version.
-   */
+  /** The resource version at which a release of the lock got a conflict. The next attempt waits for a later version. */
   outdated: ResourceVersion | null = null;
   readonly #tasks = new Map<DeadHolderEvidenceKind | 'release', AbortController>();
 
@@ -116,10 +110,7 @@ export class LateHolderInvestigation {
     return this.#tasks.has(task);
   }
 
-  /**
-   * Runs `work`, unless a task of the same kind is already running for this lock. The signal aborts when the investigation of the holder
-   * ends.
-   */
+  /** Runs `work` unless the same task is already running for this lock. The signal aborts when the investigation ends. */
   async run(
     task: DeadHolderEvidenceKind | 'release',
     work: (signal: AbortSignal) => Promise<void>,

@@ -52,9 +52,7 @@ const fenceChecksMax = 8;
 const podWatchStarts: RateLimit = { burst: podWatchesMax / 2, perSecond: 20 };
 /** LIMIT: how long the start of a pod watch waits before it asks the rate limiter again. */
 const turnMs = 250;
-/**
- * LIMIT: the pause before a failed request for evidence about a late holder is repeated. It allows several attempts within a usual lease.
- */
+/** LIMIT: the pause before a failed request about a late holder is repeated. Several attempts fit into a usual lease. */
 const retryMs = 2_000;
 
 export class DeadHolderEvidenceCollector {
@@ -66,10 +64,7 @@ export class DeadHolderEvidenceCollector {
     this.#options = options;
   }
 
-  /**
-   * Starts collecting the wanted kinds of evidence about a late holder, as far as the concurrency limits allow, and stops collecting the
-   * other kinds.
-   */
+  /** Starts collecting the wanted kinds of evidence about a late holder, within the concurrency limits, and stops the others. */
   keep(
     holding: LateHolderInvestigation,
     pod: PodRef | null,
@@ -87,10 +82,7 @@ export class DeadHolderEvidenceCollector {
     }
   }
 
-  /**
-   * Collects one kind of evidence about a late holder: its pod, its fences, or repeated reads of its lock. Reports errors, and never throws
-   * them.
-   */
+  /** Collects one kind of evidence about a late holder. Reports errors, and never throws them. */
   async #run(
     inquiry: DeadHolderEvidenceKind,
     holding: LateHolderInvestigation,
@@ -110,8 +102,7 @@ export class DeadHolderEvidenceCollector {
         holding.hasFenceFailed = true;
         logger.warn({ err: error, lock: describeLock(holding.lock) }, 'fences of a silent holder not known');
       }
-      // Ordinary API errors are not reported here: in an API server outage they would occur for every lock, and other components report the
-      // outage.
+      // Ordinary API errors are not reported: in an outage they occur for every lock, and other components report the outage.
       if (isKubeErrorOfKind(error, 'forbidden') || !(error instanceof KubeError)) onError(holding, error);
     }
     // The task keeps its slot during this pause, which delays a retry. Afterwards it is started again if its evidence is still wanted.
@@ -119,10 +110,7 @@ export class DeadHolderEvidenceCollector {
     this.#running[inquiry] -= 1;
   }
 
-  /**
-   * Watches the holder's pod from the resource version of the last renewal, so that the termination of a pod that has been deleted since is
-   * seen too.
-   */
+  /** Watches the holder's pod from the resource version of the last renewal, so that it also sees the end of a pod deleted since. */
   async #watchPod(holding: LateHolderInvestigation, pod: PodRef, signal: AbortSignal): Promise<void> {
     const { client, clock, sleep, onEvidence } = this.#options;
     const { tenancy } = holding;

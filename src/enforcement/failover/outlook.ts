@@ -18,7 +18,7 @@ export interface FailoverForecastInput {
   /** The pod that lockwarden saw take the lock; null if the holder is no pod, or its pod is not known. */
   readonly pod: PodRef | null;
   readonly deadHolder: DeadHolderSettings;
-  /** Why the lock cannot be released early at present, such as a missing permission. Null if nothing blocks a release. */
+  /** Why the lock cannot be released early at present, such as a missing permission; null if nothing blocks it. */
   readonly obstacle: string | null;
   /** The kind of a ConfigMap or Endpoints lock of the same name that the Lease's holder holds too, if one is known. */
   readonly olderKind?: LockKind | null;
@@ -28,7 +28,6 @@ export interface FailoverForecastInput {
   readonly fencing?: FenceCheckResult | null;
 }
 
-/** What lockwarden would do with a lock if its holder died now: the `action`, and a clause that says `why`. */
 export interface FailoverForecast {
   readonly action: DeadHolderSettings['action'];
   readonly why: string;
@@ -40,7 +39,7 @@ export interface FailoverForecast {
  */
 const clockOffMs = 5_000;
 
-/** Predicts whether a lock would be released early if its holder died now. Null if nobody holds it. */
+/** Null if nobody holds the lock. */
 export function forecastFailoverIfHolderDies(held: FailoverForecastInput): FailoverForecast | null {
   const { kind, state, deadHolder, obstacle, olderKind = null, fencing = null } = held;
   const { action, container } = deadHolder;
@@ -69,13 +68,9 @@ export function forecastFailoverIfHolderDies(held: FailoverForecastInput): Failo
   return { action, why: `after two missed renewals if a fence rejects its late writes, ${otherwise}` };
 }
 
-/** What must terminate before a lock is released early: the holder's `container`, or its whole `pod`. */
 export type TerminationNeededForRelease = 'container' | 'pod';
 
-/**
- * Whether the holder's container or its whole pod must terminate before this lock is released early. Null if the holder's clock is so wrong
- * that its death may be impossible to prove.
- */
+/** What must terminate before this lock is released early. Null if the holder's wrong clock may prevent a proof of its death. */
 export function terminationNeededForRelease(
   pod: PodProcessStatus,
   state: LockState,
@@ -107,7 +102,6 @@ const consequences: Readonly<Record<DeadHolderSettings['action'], string>> = {
   ReleaseSilent: 'the lock is released',
 };
 
-/** Says in one sentence what would happen to a lock if its holder died now. */
 export function describeFailoverForecast({ action, why }: FailoverForecast): string {
   return `If its holder died now, ${consequences[action]}: ${why}.`;
 }

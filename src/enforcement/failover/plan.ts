@@ -21,12 +21,12 @@ import {
 /** Whether a fence would reject the writes of the holder's pod after it has lost the lock; if not, why. */
 export type FenceCheckResult = { readonly rejects: true } | { readonly rejects: false; readonly why: string };
 
-/** The evidence that has been collected about a holder whose renewal is late. A field is null until that evidence arrives. */
+/** The evidence about a holder whose renewal is late. A field is null until that evidence arrives. */
 export interface DeadHolderEvidence {
   readonly report: PodProcessStatus | null;
   readonly fencing: FenceCheckResult | null;
   readonly reads: ConsecutiveReadsWithoutRenewal | null;
-  /** Whether the renewals of several other fenced locks stopped at the same time, which suggests an outage and not a dead holder. */
+  /** Whether several other fenced locks stopped being renewed at the same time, which suggests an outage, not a dead holder. */
   readonly isInCrowd: boolean;
 }
 
@@ -90,15 +90,12 @@ export interface RenewalsStoppedWindow {
   readonly lateAt: number;
 }
 
-/** Whether one event may have stopped the renewals of two locks: neither had been late for long when the other was last renewed. */
+/** Whether one event may have stopped two locks' renewals: neither had been late for long when the other was last renewed. */
 export function stoppedRenewingTogether(a: RenewalsStoppedWindow, b: RenewalsStoppedWindow): boolean {
   return Math.max(a.renewedAt, b.renewedAt) <= Math.min(a.lateAt, b.lateAt) + crowdSlackMs;
 }
 
-/**
- * Decides whether to release a late holder's lock at `now` (monotonic clock), to wait for evidence, or to give up because the lease has
- * expired.
- */
+/** Decides whether to release a late holder's lock at `now` (monotonic clock), to wait for evidence, or to give up. */
 export function planRelease(situation: EarlyReleasePlanInput, now: number): NextEarlyReleaseStep {
   const { deadHolder, pod, rhythm, leaseMs } = situation;
   const endsAt = rhythm.last.shownAt + leaseMs;
@@ -163,8 +160,7 @@ function bySilence(
   if (isInCrowd) return wait(Infinity, [], 'several locks fell silent together');
   if (fencing === null) return wait(Infinity, ['fence'], 'its fences are not known');
   if (!fencing.rejects) return wait(Infinity, [], fencing.why);
-  // The repeated reads of the lock must prove one whole renewal period without a renewal. So they start two periods before the earliest
-  // possible release.
+  // The reads must prove one whole renewal period without a renewal. To leave a margin, they start two periods before the earliest release.
   const readFrom = silentAt - 2 * periodMs;
   if (now < readFrom) return wait(readFrom);
   if (provenTimeWithoutRenewalMs(reads, now) < periodMs)

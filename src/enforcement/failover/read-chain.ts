@@ -8,7 +8,7 @@
 
 /** An unbroken series of reads of a lock that showed no renewal. Times are on the monotonic clock. */
 export interface ConsecutiveReadsWithoutRenewal {
-  /** When the first in this series of reads of the lock was answered. */
+  /** When the first read of the series was answered. */
   readonly from: number;
   /**
    * When the watch showed a write to another Lease after the first read, which proves that etcd accepts writes. The time without a renewal

@@ -4,14 +4,10 @@
  */
 import type { MonotonicMs } from '../../core/time.ts';
 
-/**
- * LIMIT: a lock is released early at most three times in ten minutes. Three crashes can be chance; more suggest a fault that will also hit
- * the next leader.
- */
+/** LIMIT: three crashes of a lock's holders in ten minutes can be chance. More suggest a fault that will also hit the next one. */
 const releasesMax = 3;
 const windowMs = 600_000;
 
-/** Remembers when each lock was released early in the last ten minutes, and allows at most three such releases. */
 export class EarlyReleaseRateLimiter {
   readonly #releasedAt = new Map<string, readonly MonotonicMs[]>();
 

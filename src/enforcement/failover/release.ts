@@ -7,10 +7,7 @@ import { patch } from '../../api-server/requests.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { formatMicroTime } from '../../core/locks/recorded-time.ts';
 
-/**
- * Releases a Lease, unless it has changed since the resource version `version`. @throws KubeError; of the kind `conflict` if the Lease has
- * changed
- */
+/** Releases a Lease. @throws KubeError, of the kind `conflict` if the Lease has changed since `version` */
 export async function releaseLease(
   client: KubeClient,
   lock: LockRef,
@@ -19,7 +16,7 @@ export async function releaseLease(
 ): Promise<void> {
   await patch(client, lockApiLocation(lock), releasePatch(version, atMs), {
     query: { fieldManager: 'lockwarden' },
-    // The release is not retried after a 429: the holder's renewals may be throttled too, so the release must be decided anew.
+    // The release is not retried after a 429: the holder's renewals may be throttled too, so it must be decided anew.
     isRepeated: false,
   });
 }

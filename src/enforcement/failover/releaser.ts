@@ -43,13 +43,10 @@ interface Parts {
   readonly plan: (holding: LateHolderInvestigation) => NextEarlyReleaseStep;
 }
 
-/** LIMIT: a release that fails with a transient error is tried about this often within one lease, and at most once a second. */
+/** LIMIT: a release that fails with a transient error is tried at most this often in one lease, and at most once a second. */
 const attemptsMax = 15;
 const retryMs = 1_000;
-/**
- * LIMIT: the logged reason why a lock was not released is cut to this length. A tenant's own webhook or admission policy may reject a
- * release with a message of any length.
- */
+/** LIMIT: a tenant's own webhook or admission policy may reject a release with a message of any length, so the log cuts it. */
 const whyLengthMax = 1_024;
 
 export class DeadHolderLockReleaser {
@@ -83,8 +80,7 @@ export class DeadHolderLockReleaser {
         count('conflict');
       } else if (isTransientError(error)) {
         holding.why = error.message;
-        // The reads that showed no renewal are discarded as evidence, because the holder's renewals may have failed with the same transient
-        // error as this release.
+        // The reads that showed no renewal are discarded, because the holder's renewals may have hit the same transient error.
         holding.evidence = { ...holding.evidence, reads: null };
         await sleep(Math.max(retryMs, holding.leaseMs / attemptsMax, error.retryAfterMs), signal);
       } else if (!signal.aborted) this.notReleased(holding, 'prevented', messageOf(error));
@@ -190,7 +186,7 @@ export class DeadHolderLockReleaser {
     };
   }
 
-  /** Stops early releases of locks in the lock's namespace if a holder that was declared dead has written the lock again. */
+  /** Stops early releases in the lock's namespace if a holder that was declared dead has written the lock again. */
   checkWrite(covered: LockTrackedForEarlyRelease, state: LockState): void {
     const { holderPodOf, count, logger } = this.#options;
     const { lock, declaration } = covered;

@@ -65,7 +65,7 @@ export function watchedRenewalOf({ state, since }: ObservedStoredLock): WatchedR
   };
 }
 
-/** Adds a renewal to a holder's measured renewal intervals. `before` is null for a new holder. */
+/** `before` is null for a new holder. */
 export function intervalsAfterRenewal(
   before: RecentRenewalIntervals | null,
   last: WatchedRenewal,
@@ -89,16 +89,13 @@ function gapBetween(first: WatchedRenewal, second: WatchedRenewal): number | nul
   return isConfirmed ? writtenMs : stampedMs + serverTimestampResolutionMs;
 }
 
-/** The longest of the last three intervals between renewals. Null if the holder has renewed only right after acquiring the lock. */
+/** The longest of the last three renewal intervals. Null if the holder has renewed only right after acquiring the lock. */
 function recentMs({ gapsMs }: RecentRenewalIntervals): number | null {
   const longestMs = Math.max(0, ...gapsMs.slice(-3));
   return longestMs > atOnceMs ? longestMs : null;
 }
 
-/**
- * Whether the holder renews so rarely that its pod is watched all the time. Until an interval is measured, it is estimated from the lease
- * duration.
- */
+/** Whether the holder renews so rarely that its pod is always watched. Until it has renewed, its lease duration decides. */
 export function renewsRarely(rhythm: RecentRenewalIntervals, leaseMs: number): boolean {
   return expectedGapMs(rhythm, leaseMs) > rareMs;
 }
@@ -107,10 +104,7 @@ function expectedGapMs(rhythm: RecentRenewalIntervals, leaseMs: number): number 
   return recentMs(rhythm) ?? leaseMs / renewalsInLease;
 }
 
-/**
- * When to start watching the holder's pod if no further renewal comes, on the monotonic clock. An estimate is enough, because watching too
- * early does no harm.
- */
+/** When to start watching the holder's pod, on the monotonic clock. An estimate is enough, as watching early does no harm. */
 export function holderPodWatchStartsAt(rhythm: RecentRenewalIntervals, leaseMs: number): number {
   const { shownAt } = rhythm.last;
   return renewsRarely(rhythm, leaseMs) ? shownAt : shownAt + overdueMs(expectedGapMs(rhythm, leaseMs));
@@ -120,7 +114,7 @@ function overdueMs(gapMs: number): number {
   return gapMs * lateFactor + lateMarginMs;
 }
 
-/** The times at which a holder's next renewals count as missed, derived from its measured intervals. They are on the monotonic clock. */
+/** The times, on the monotonic clock, at which a holder's next renewals count as missed. */
 export interface MissedRenewalDeadlines {
   /** The longest time between two renewals of a holder that is on time, including a margin. */
   readonly periodMs: number;
@@ -130,13 +124,13 @@ export interface MissedRenewalDeadlines {
   readonly silentAt: number;
 }
 
-/** The times at which the holder's next renewals count as missed. Null until enough of its renewal intervals are measured. */
+/** Null until enough of the holder's renewal intervals are measured. */
 export function missedRenewalDeadlinesOf(
   { last, gapsMs }: RecentRenewalIntervals,
   leaseMs: number,
 ): MissedRenewalDeadlines | null {
   const longestMs = Math.max(0, ...gapsMs);
-  // An interval far shorter than the longest comes from an extra write, such as the renewal right after acquiring the lock, and is ignored.
+  // An interval far shorter than the longest comes from an extra write, such as the renewal right after acquiring the lock.
   const regular = gapsMs.filter((each) => each >= longestMs / 4);
   const spanMs = gapsMs.reduce((sum, each) => sum + each, 0);
   if (regular.length < gapsMin || spanMs < Math.min(spanMinMs, leaseMs / 2)) return null;

@@ -1,7 +1,4 @@
-/**
- * Detects that a holder which lockwarden declared dead writes its lock again. That shows that the evidence for early releases cannot be
- * trusted. Pure.
- */
+/** Detects a write by a holder that was declared dead, which shows that the evidence for early releases is unreliable. Pure. */
 import { uuidsIn } from '../../core/pod-names.ts';
 import {
   proveHolderProcessEnded,

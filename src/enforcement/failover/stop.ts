@@ -9,14 +9,14 @@ import { nullOnErrorKind } from '../../api-server/errors.ts';
 import { create, get } from '../../api-server/requests.ts';
 import { configMaps } from '../../api-server/resources.ts';
 
-/** The name of the ConfigMap that stops early releases of locks in the whole cluster. Only earlier lockwarden versions write it. */
+/** The ConfigMap that stops early releases of locks in the whole cluster. Only earlier lockwarden versions write it. */
 const clusterStopName = 'lockwarden-early-release-stopped';
 
 export function earlyReleaseStopConfigMapName(namespace: string): string {
   return `${clusterStopName}.${namespace}`;
 }
 
-/** Reads from lockwarden's ConfigMaps why early releases of locks are stopped in `namespace`; null if they are not. @throws KubeError */
+/** Why early releases of locks are stopped in `namespace`; null if they are not. @throws KubeError */
 export async function readEarlyReleaseStopReason(
   client: KubeClient,
   ownNamespace: string,

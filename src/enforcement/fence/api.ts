@@ -16,10 +16,7 @@ import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
 
 /** LIMIT: the API server's maximum length for the name of a ServiceAccount or a Lease. */
 const nameMaxLength = 253;
-/**
- * LIMIT: the most items in any list of a LockFence's spec. In a fence with selectors, each item of `writes` needs an admission policy
- * binding of its own.
- */
+/** LIMIT: the most items in a list of a LockFence. With selectors, each item of `writes` needs an admission policy binding. */
 export const fenceSpecListMaxItems = 32;
 
 const name = (description: string): z.ZodString =>
@@ -94,7 +91,6 @@ export const lockFenceResource: CustomResourceEndpoint<FenceStatus> = {
   plural: lockFenceKindDefinition.plural,
 };
 
-/** The columns that `kubectl get lockfences` prints. */
 export const fenceColumns: readonly object[] = [
   printerColumn('Lock', '.spec.lock', 'The Lease.'),
   printerColumn('Enforcement', '.spec.enforcement', 'How late writes are handled. Empty means Deny.'),
@@ -107,7 +103,7 @@ export interface LockFence extends z.infer<typeof spec> {
   readonly namespace: string;
 }
 
-/** The name of the Deployment, StatefulSet or DaemonSet that runs a fence's candidates. It defaults to the name of their ServiceAccount. */
+/** The name of the Deployment, StatefulSet or DaemonSet that runs a fence's candidates. */
 export function fenceWorkloadOf({ candidates }: LockFence): string {
   return candidates.workload ?? candidates.serviceAccount;
 }

@@ -87,8 +87,7 @@ export function renewTimeInRejectionMessage(message: string): string | null {
 export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable[] {
   return celVariablesOf({
     isTimed: all(paramLeaseCel.hasRenewTime, paramLeaseCel.hasDuration),
-    // Each managedFields timestamp of the old and the new object is a lower bound on the time of this write. A deletion adds no timestamp
-    // of its own.
+    // Each managedFields timestamp of the old and new object is a lower bound on the time of this write. A deletion adds none.
     stamps: `${stampsOf(newLeaseCel.entries)} + ${stampsOf(oldLeaseCel.entries)}`,
     hasRunOut: all(
       'variables.isTimed',
@@ -96,7 +95,7 @@ export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable
     ),
     wasSeenToRunOut:
       expiredRenewal === undefined ? 'false' : `${paramLeaseCel.renewTime} == ${celString(expiredRenewal)}`,
-    // A write that changes nothing may pass: it does no harm, and gets no new managedFields timestamp by which to tell the lease's age.
+    // A write that changes nothing does no harm, and gets no new managedFields timestamp by which to tell the lease's age.
     changesNothing: 'object == oldObject',
     mayPass: any(
       not('variables.isTimed'),
@@ -108,10 +107,7 @@ export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable
   });
 }
 
-/**
- * The renew time that a fence's stored admission policy treats as expired, so that it rejects nothing while the lock has that time;
- * undefined if there is none.
- */
+/** The renew time that a fence's stored admission policy treats as expired; undefined if there is none. */
 export function expiredRenewTimeInFencePolicy(policy: AdmissionPolicy): string | undefined {
   const variable = policy.spec?.variables?.find(({ name }) => name === 'wasSeenToRunOut');
   return / == '([-+.:\dTZ]+)'$/.exec(variable?.expression ?? '')?.[1];

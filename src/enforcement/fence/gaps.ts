@@ -36,7 +36,6 @@ export interface FenceProtectionGap {
 
 export interface ClusterStateForFence extends FenceNamespaceLeases {
   readonly served: ServedResources;
-  /** Whether a namespace is known not to exist. */
   readonly lacksNamespace?: ((name: string) => boolean) | undefined;
   /** All fences in the namespace of the fence that is being checked. */
   readonly fences?: readonly LockFence[];
@@ -51,11 +50,11 @@ export interface ClusterStateForFence extends FenceNamespaceLeases {
 export type FenceWithStoredPolicyValues = LockFence & {
   /** The regular expression by which the fence's admission policy recognises the holder identities of the workload's pods. */
   readonly identities?: string | undefined;
-  /** The renew time that the fence's admission policy treats as expired. The fence rejects nothing while the lock has that renew time. */
+  /** The renew time that the fence's admission policy treats as expired. While the lock has it, the fence rejects nothing. */
   readonly expiredRenewal?: string | undefined;
 };
 
-/** Finds all weaknesses of a fence. Those that affect the most writes come first, and mistakes come before the harmless ones. */
+/** Finds all weaknesses of a fence. Those that affect the most writes come first, and mistakes before the others. */
 export function findFenceProtectionGaps(
   fence: FenceWithStoredPolicyValues,
   facts: ClusterStateForFence,
@@ -124,10 +123,9 @@ function otherLockGaps(
   const candidate = new RegExp(workloadHolderIdentityPattern(workload));
   const other = liveLeases.find(({ name, identity }) => {
     const pod = candidate.exec(identity)?.[0].replace(/[^a-z0-9]$/, '');
-    // A Lease whose name contains its holder's pod name only shows that this pod is alive, and is not the lock of an election.
+    // A Lease that is named after its holder's pod only shows that this pod is alive, and is not the lock of an election.
     if (name === fence.lock || pod === undefined || name.includes(pod)) return false;
-    // A second Lease of the workload is no problem if it has its own fence for other resources: the author has then said which lock
-    // protects what.
+    // If the workload's second Lease has its own fence for other resources, the author has said which lock protects what.
     const own = fences.filter(({ lock }) => lock === name);
     return own.length === 0 || own.some((each) => fencesConflictOverSameWrites(fence, each));
   });

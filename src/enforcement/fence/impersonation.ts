@@ -24,15 +24,12 @@ const permissions = [
   { group: 'authentication.k8s.io', resource: 'users', verb: 'impersonate:user-info' },
 ] as const;
 
-/** The impersonation permissions that a RoleBinding can grant: only those for ServiceAccounts, because users belong to no namespace. */
+/** A RoleBinding can grant only the impersonation of ServiceAccounts, because users belong to no namespace. */
 const namespacedPermissions = permissions.filter(({ resource }) => resource === 'serviceaccounts');
 
 type Rule = Partial<Record<'apiGroups' | 'resources' | 'verbs', readonly string[]>>;
 
-/**
- * Whether an RBAC rule allows impersonation. Its `resourceNames` are ignored, because impersonating any one user is enough to get past a
- * fence.
- */
+/** Whether an RBAC rule allows impersonation. `resourceNames` are ignored: one name is enough to get past a fence. */
 export function allowsImpersonation(rule: Rule, scope: 'cluster' | 'namespace'): boolean {
   const has = (values: readonly string[] | undefined, wanted: string): boolean =>
     values?.some((value) => value === wanted || value === '*') === true;
@@ -52,7 +49,6 @@ export function fencedServiceAccountUserOf({ namespace, candidates }: FencedServ
   };
 }
 
-/** The fence's own namespace, and the namespaces that its `writes` list names. */
 export function namespacesOfFence({ namespace, writes }: FencedServiceAccount): readonly string[] {
   return [...new Set([namespace, ...writes.flatMap((entry) => entry.namespaces ?? [])])];
 }
@@ -81,10 +77,7 @@ export async function checkImpersonationPermission(
   return false;
 }
 
-/**
- * LIMIT: how long it is cached whether a fence's ServiceAccount may impersonate. Roles change rarely, and a check usually costs six
- * SubjectAccessReviews or more.
- */
+/** LIMIT: how long an impersonation check is cached. Roles change rarely, and a check usually costs six requests or more. */
 const answersMs = 300_000;
 /**
  * LIMIT: the timeout of a SubjectAccessReview, and the pause after one has failed. An authorizer that hangs thus delays the writing of
@@ -92,18 +85,12 @@ const answersMs = 300_000;
  */
 const [timeoutMs, pauseMs] = [2_000, 60_000];
 
-/**
- * Caches whether the ServiceAccounts of fences may impersonate other users. A failed SubjectAccessReview never keeps a fence from being
- * enforced.
- */
+/** Caches whether the ServiceAccounts of fences may impersonate. A failed check never keeps a fence from being enforced. */
 export class ImpersonationPermissionCache {
   readonly #client: KubeClient;
   readonly #clock: MonotonicClock;
   #answers = new Map<string, boolean>();
-  /**
-   * The impersonation answers of the previous cache period. They are used while SubjectAccessReviews fail briefly, so that a fence's
-   * `Ready` condition does not flap.
-   */
+  /** The answers of the previous cache period. They bridge a brief failure, so that a fence's `Ready` condition does not flap. */
   #earlier = new Map<string, boolean>();
   #expiresAt = -Infinity;
   #pausedUntil = -Infinity;

@@ -13,11 +13,10 @@ export interface InstalledFence extends LockFence {
    * for long workload names.
    */
   readonly identities: string;
-  /** The renew time that the fence's admission policy treats as expired. The fence rejects nothing while the lock has that renew time. */
+  /** The renew time that the fence's admission policy treats as expired. While the lock has it, the fence rejects nothing. */
   readonly expiredRenewal: string | undefined;
 }
 
-/** The label selector for the admission policies and policy bindings of fences. */
 export const fenceObjectsLabelSelector = 'app.kubernetes.io/component=fence';
 
 /**
@@ -31,8 +30,7 @@ export function installedFences(
   const byPolicy = Map.groupBy(bindings, (binding) => binding.spec?.policyName ?? '');
   return policies.flatMap((policy) => {
     const own = byPolicy.get(policy.metadata?.name ?? '') ?? [];
-    // Policy bindings that are left over from an earlier version of the fence may differ in their lock or their enforcement, so each such
-    // group counts as a fence of its own.
+    // Bindings left over from an earlier version of the fence may differ in lock or enforcement, and then count as another fence.
     const versions = Map.groupBy(own, (binding) =>
       JSON.stringify([binding.spec?.paramRef ?? {}, binding.spec?.validationActions ?? []]),
     );
@@ -40,7 +38,7 @@ export function installedFences(
   });
 }
 
-/** Whether the fence is known to reject this pod's writes to all fenced resources, once another pod of the workload holds the lock. */
+/** Whether the fence is known to reject this pod's writes to all its resources once another pod of the workload holds the lock. */
 export function fenceWouldRejectPod(
   fence: InstalledFence,
   pod: { readonly name: string; readonly serviceAccount: string; readonly identity: string },

@@ -24,7 +24,7 @@ export interface FenceLockHolder {
   readonly identity: string;
   /** The ServiceAccount user name of the pod that holds the lock; null if unknown. */
   readonly username: string | null;
-  /** Whether the holder is known to write with credentials that are not bound to its pod. A fence cannot tell such candidates apart. */
+  /** Whether the holder is known to use credentials that are not bound to its pod. A fence cannot tell such candidates apart. */
   readonly lacksPodToken?: boolean;
   /** The holder's last renew time, if its lease has certainly expired. */
   readonly expiredRenewal?: string | undefined;
@@ -41,10 +41,7 @@ export interface LeaseAgeEvidence {
   readonly now: Interval | null;
 }
 
-/**
- * LIMIT: at most this many Leases of a namespace are searched for a second lock that a fence's workload holds. An ordinary namespace has a
- * handful.
- */
+/** LIMIT: the most Leases of a namespace that are searched for a fenced workload's second lock. Most namespaces have a handful. */
 export const leasesComparedPerFenceMax = 500;
 
 /** Returns a list with the Lease's name and holder if it is held and not known to have expired, and an empty list otherwise. */
@@ -89,9 +86,7 @@ export function podServiceAccountInfoOf(pod: Pod | null): PodServiceAccountInfo 
   };
 }
 
-/**
- * Describes the holder of a fence's lock: its identity, its credentials, and whether its lease has expired. Null if nobody holds the lock.
- */
+/** Null if nobody holds the lock. */
 export function fenceLockHolderOf(
   memory: LockMemory,
   account: PodServiceAccountInfo,

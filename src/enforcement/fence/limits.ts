@@ -8,10 +8,7 @@ import { hasNamespaceOrLabelSelectors } from './objects.ts';
 import { describeResource, resourcesProtectedBy } from './resources.ts';
 import type { ServedResources } from './served.ts';
 
-/**
- * LIMIT: the most admission policy bindings for the fences of one namespace. It is enough for two fences with the longest `writes` list
- * that the CRD allows.
- */
+/** LIMIT: the most admission policy bindings for one namespace's fences. It fits two fences with the longest `writes` list. */
 export const policyBindingsPerNamespaceMax = 64;
 /**
  * LIMIT: the most API groups, resources, namespaces and labels that the fences of one namespace may name together, because the API server
@@ -64,10 +61,7 @@ export class FenceQuota {
     this.#served = served;
   }
 
-  /**
-   * Counts the fence against the namespace's quota and returns null. If the fence does not fit, returns a description of the limit that it
-   * would exceed.
-   */
+  /** Counts the fence against its namespace's quota and returns null, or describes the limit that it would exceed. */
   add(fence: LockFence): string | null {
     const names = this.#names + countNamesInFenceSpec(fence);
     if (names > fenceSpecNamesPerNamespaceMax) return tooManyFenceSpecNamesMessage;
@@ -98,8 +92,7 @@ function reachOf(entries: readonly FencedResourceRule[], own: string, served: Se
       .filter((group) => !served.has(group))
       .flatMap((apiGroup) => resources.map((name) => ({ apiGroup, name, isNamespaced: true })));
     for (const { apiGroup, name, isNamespaced } of [...resourcesProtectedBy(entry, served), ...unknown]) {
-      // A namespace selector does not restrict cluster-scoped resources, except for Namespace objects themselves, so those count as covered
-      // everywhere.
+      // A cluster-scoped resource other than Namespaces counts as covered everywhere, because no namespace selector restricts it.
       const covered = isNamespaced || (apiGroup === '' && name === 'namespaces') ? others : new Set(['']);
       if (covered.size > 0) reach.set(describeResource(apiGroup, name), covered);
     }

@@ -1,6 +1,4 @@
-/**
- * Lints the fences in manifest files: finds mistakes in each, and fences that conflict with each other or slow down the same writes. Pure.
- */
+/** Lints the fences in manifest files for mistakes, conflicts with each other, and slowing down the same writes. Pure. */
 import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
 import type { ErrorAtFieldPath } from '../../text/input/yaml.ts';
 import { locateLintRemarksInFile, type LintFinding, type LintRemark } from '../../policy/lint/finding.ts';
@@ -30,8 +28,7 @@ export function lintFences(files: readonly SourceFile[]): {
       const { fence } = parsed;
       const overlapping = [...overlapRemarks(fence, valid)];
       const limit = allowances.get(fence.namespace)?.add(fence) ?? null;
-      // The finding `CostlyFences` (too many fences cover the same resources) and an exceeded quota have the same cause and remedy, so only
-      // one of them is reported.
+      // `CostlyFences` (too many fences on the same resources) and an exceeded quota share cause and remedy, so only one is reported.
       const isSaid = overlapping.some(({ rule }) => rule === 'CostlyFences');
       const limits = limit === null || isSaid ? [] : [limitRemark(fence, limit)];
       faults.push(
@@ -112,8 +109,7 @@ function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator
         'protect each resource by one lock, or do not fence pods that share work under several locks',
     };
 
-  // Overlaps in which either fence has a label selector do not count as costly, because the API server skips such a binding for objects
-  // without those labels.
+  // An overlap with a label selector is not costly, because the API server skips that binding for objects without the labels.
   const slowing = others.filter((other) =>
     fencesOverlap(fence, other, (a, b) => (a.objects ?? b.objects) === undefined),
   );

@@ -52,8 +52,7 @@ export async function listFences(
       isLimited && position >= policyBindingsPerNamespaceMax ? tooMany : contentOf(watched, isLimited);
     const generation = object.metadata?.generation;
     fences.splice(position, 0, { namespace, name, generation, createdAt, status: object.status, content });
-    // Each fence needs at least one admission policy binding. So a fence that an older one has just pushed past the namespace's quota of
-    // bindings is marked as over the quota.
+    // Each fence needs at least one admission policy binding, so one that an older fence has pushed past the quota cannot get any.
     const displaced = fences[policyBindingsPerNamespaceMax];
     if (isLimited && displaced !== undefined) displaced.content = tooMany;
   };
@@ -61,10 +60,7 @@ export async function listFences(
   return byNamespace;
 }
 
-/**
- * LIMIT: a fence that names more API groups, resources, namespaces and labels than this is not even validated, which would take too long.
- * It is far over the quota anyway.
- */
+/** LIMIT: a fence whose spec has more names than this is far over the quota, and validating it would take too long. */
 const checkedNamesMax = 4 * fenceSpecNamesPerNamespaceMax;
 
 function contentOf(

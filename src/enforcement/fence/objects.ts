@@ -49,7 +49,7 @@ export function isFencePolicy(policy: AdmissionPolicy): boolean {
   return (policy.spec?.matchConditions ?? []).some((each) => each.name === conditionName);
 }
 
-/** Builds the admission policy of a fence and its bindings, the policy first. Equal fences give equal objects. */
+/** The admission policy comes first. Equal fences give equal objects. */
 export function fencePolicyAndBindings(fence: LockFence): readonly AdmissionObject[] {
   return fenceObjectsWithExpiredRenewTime(fence, undefined);
 }
@@ -90,9 +90,7 @@ function policyOf(fence: LockFence, expiredRenewal: string | undefined): Admissi
   });
 }
 
-/**
- * Whether any item of the fence's `writes` list selects namespaces or labels. Each item then needs an admission policy binding of its own.
- */
+/** Whether an item of the fence's `writes` selects namespaces or labels. Each item then needs its own admission policy binding. */
 export function hasNamespaceOrLabelSelectors({ writes }: LockFence): boolean {
   return writes.some(({ namespaces, objects }) => (namespaces ?? objects) !== undefined);
 }
@@ -124,7 +122,7 @@ function ruleOf({ apiGroups = [''], resources }: FencedResourceRule): ResourceRu
   return {
     apiGroups,
     apiVersions: ['*'],
-    // The API server rejects a resource rule in which a wildcard covers another listed name, so a wildcard replaces the whole list.
+    // The API server rejects a resource rule in which a wildcard covers another listed name.
     resources: resources.includes('*')
       ? ['*/*']
       : [...new Set(resources)].flatMap((each) => [each, `${each}/*`]),

@@ -2,10 +2,7 @@
 import { selectorMatches } from '../../policy/selector.ts';
 import { fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
 
-/**
- * Whether two fences cover some of the same resources. Only pairs of items from their `writes` lists for which `counts` returns true are
- * considered.
- */
+/** Whether two fences cover some of the same resources, in a pair of `writes` items for which `counts` returns true. */
 export function fencesOverlap(
   one: LockFence,
   other: LockFence,
@@ -32,7 +29,7 @@ const candidatesOf = (fence: LockFence): string =>
 const selectsAllOf = (wide: FencedResourceRule, narrow: FencedResourceRule): boolean =>
   selectorMatches({ matchLabels: wide.objects }, narrow.objects ?? {});
 
-/** Whether two items of fences' `writes` lists cover some of the same resources in the same namespaces, whatever their label selectors. */
+/** Whether two `writes` items cover some of the same resources in the same namespaces, whatever their label selectors. */
 function overlap(a: FencedResourceRule, b: FencedResourceRule): boolean {
   const intersect = (some?: readonly string[], others?: readonly string[]): boolean =>
     some === undefined || others === undefined || some.some((each) => others.includes(each));

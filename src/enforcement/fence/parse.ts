@@ -27,12 +27,11 @@ export function readFences(
 export function parseFence(value: unknown): ParsedFence {
   const name = textAt(value, 'metadata', 'name');
   const namespace = textAt(value, 'metadata', 'namespace');
-  // Unknown fields are errors, because the API server would silently drop them, and they may have been meant to narrow the fence.
+  // Unknown fields are errors: the API server would silently drop them, and they may have been meant to narrow the fence.
   const faults: ErrorAtFieldPath[] = [...unknownFieldErrors(value, schema)];
   if (textAt(value, 'apiVersion') !== apiVersion)
     faults.push({ path: ['apiVersion'], message: `the version must be \`${apiVersion}\`` });
-  // A fence's name must follow the same rules as a namespace's, because both become part of the names of the generated admission policy and
-  // bindings.
+  // A fence's name is as restricted as a namespace's, because both become part of the names of its admission policy and bindings.
   if (!isValidName(name, 'namespace')) {
     const message = 'the name must be 1 to 63 lower-case letters, digits and `-`';
     faults.push({ path: ['metadata', 'name'], message });

@@ -5,7 +5,7 @@ import {
   randomPodSuffixPattern,
 } from '../../core/pod-names.ts';
 
-/** LIMIT: the longest pod name that a fence recognises. Holder identities are made of host names, which are cut after 63 characters. */
+/** LIMIT: the longest pod name that a fence recognises. Identities are made of host names, which are cut at this length. */
 export const podNameLengthMax = 63;
 
 /**
@@ -60,7 +60,6 @@ export function possibleWorkloadNamesOfPod(pod: string): readonly string[] {
   return prefixes.filter((workload) => new RegExp(workloadPodNamePattern(workload)).test(pod));
 }
 
-/** Makes up the name of another pod of the same workload, by changing the last character. */
 export function madeUpSiblingPodName(pod: string): string {
   return `${pod.slice(0, -1)}${pod.endsWith('2') ? '4' : '2'}`;
 }

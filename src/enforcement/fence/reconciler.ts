@@ -58,24 +58,21 @@ export interface FenceReconcilerOptions {
   readonly nowMs: () => number | null;
   readonly logger: Logger;
   readonly sleep: Sleep;
-  /**
-   * Returns the holder of a fence's lock, and the other unexpired Leases in its namespace, as far as the replica knows them. Default:
-   * nothing is known.
-   */
+  /** The holder of a fence's lock, and the other unexpired Leases in its namespace. Default: nothing is known. */
   readonly leaseFactsOf?: (fence: LockFence, signal: AbortSignal) => Promise<FenceNamespaceLeases>;
-  /** Whether an administrator has exempted a namespace from the quota on the number and size of fences. Default: no namespace is exempt. */
+  /** Whether an administrator has exempted a namespace from the quota on fences. Default: none is exempt. */
   readonly isUnlimited?: (namespace: string) => boolean;
   /** Whether a namespace is known not to exist. Default: every namespace may exist. */
   readonly lacksNamespace?: (name: string) => boolean;
-  /** lockwarden's namespace, and whether an administrator has suspended lockwarden or turned it off. If absent, fences ignore both. */
+  /** lockwarden's namespace, and whether lockwarden is suspended or turned off. If absent, fences ignore both. */
   readonly stops?: { readonly namespace: string; readonly current: () => FencesDisabledReason | null };
   /** Resolves once the replica has listed all locks and namespaces. Fences are not reconciled before then. */
   readonly synced?: Promise<unknown>;
 }
 
 /**
- * LIMIT: how often all fences are reconciled. Within ten seconds, a new fence is in force, and a fence whose lease has expired stops
- * rejecting. Three list requests in that time cost an API server next to nothing.
+ * LIMIT: within this time, a new fence is in force, and a fence whose lease has expired stops rejecting. Three list requests in that time
+ * cost an API server next to nothing.
  */
 const tickMs = 10_000;
 /** The label on the admission policies and bindings that lockwarden has generated from a LockFence, and deletes with it. */
@@ -105,7 +102,6 @@ export class FenceReconciler implements LeaderTask {
   #loop: Loop | null = null;
   /** Whether lockwarden was suspended or turned off when the fences were last reconciled; null if neither. */
   #stop: FencesDisabledReason | null = null;
-  /** How long the last request to list all LockFences took. */
   #lastListMs = 0;
 
   constructor(options: FenceReconcilerOptions) {
@@ -114,8 +110,7 @@ export class FenceReconciler implements LeaderTask {
   }
 
   wake(): void {
-    // The fences are reconciled at once only if lockwarden was suspended, resumed, or turned off or on. The other events that wake the
-    // leader's tasks do not affect fences.
+    // Fences are reconciled at once only if lockwarden was suspended, resumed, or turned off or on. Other events do not affect them.
     if ((this.#options.stops?.current() ?? null) !== this.#stop) this.#loop?.wake();
   }
 
@@ -126,8 +121,7 @@ export class FenceReconciler implements LeaderTask {
       check: () => this.#check(term),
       onError: (error, retryInMs) =>
         logger.warn({ reason: messageOf(error), retryInMs }, 'fences not written'),
-      // A reconciliation lists three kinds in the whole cluster, so after a transient API error it is retried no sooner than at the usual
-      // interval.
+      // A reconciliation lists three kinds in the whole cluster, so an API server in trouble gets no retry sooner than usual.
       retryAfterMs: (error) => (isTransientError(error) ? Math.max(tickMs, error.retryAfterMs) : 0),
       sleep,
     });
@@ -168,7 +162,7 @@ export class FenceReconciler implements LeaderTask {
     const labelSelector = `${keptBy}=lockwarden`;
     const bindings = await list(client, { ...admissionPolicyBindings, labelSelector }, signal);
     const policies = await list(client, { ...admissionPolicies, labelSelector }, signal);
-    // The items of a list response have no `kind`, so it is added here.
+    // The items of a list response have no `kind`.
     const found: readonly AdmissionObject[] = [
       ...bindings.map((each) => ({ ...each, kind: 'ValidatingAdmissionPolicyBinding' })),
       ...policies.map((each) => ({ ...each, kind: 'ValidatingAdmissionPolicy' })),
@@ -226,8 +220,7 @@ export class FenceReconciler implements LeaderTask {
       const facts = { served, fences, lacksNamespace, mayImpersonate, holder: null, ...leases };
       return readyConditionOf({ ...fence, expiredRenewal }, facts, leases?.holder !== null);
     } catch (error) {
-      // If the API server rejects the admission policy of one fence, that fence's status says so, and the other fences are still
-      // reconciled.
+      // One fence whose admission policy the API server rejects must not keep the others from being reconciled.
       if (!isKubeErrorOfKind(error, 'invalid') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
       return notReadyCondition('Refused', error.message);
     }
@@ -264,14 +257,12 @@ export class FenceReconciler implements LeaderTask {
 
   #objectOf(object: AdmissionObject): ObjectReconciler<AdmissionObject> {
     const { client, clock } = this.#options;
-    // A stored object without lockwarden's label is never overwritten: somebody may have applied one of this name since the objects were
-    // listed.
+    // An object without lockwarden's label is never overwritten: somebody may have applied one of this name since the list.
     const drift = (stored: AdmissionObject, desired: AdmissionObject): readonly string[] =>
       isManaged(stored) ? driftedSpecFieldPaths(stored, desired) : [];
     return new ObjectReconciler({ client, clock, place: admissionObjectPlaceOf(object), drift });
   }
 
-  /** Writes the fence's `Ready` condition if it has changed. */
   async #writeStatus(listed: ListedFence, ready: ReadyCondition, term: Term): Promise<void> {
     const { client, nowMs, logger } = this.#options;
     const { namespace, name, status, generation: observedGeneration } = listed;
@@ -292,7 +283,7 @@ export class FenceReconciler implements LeaderTask {
     const conditions = [{ type: 'Ready', ...ready, observedGeneration, lastTransitionTime }];
     term.guard();
     const place = { ...lockFenceResource, namespace, name, subresource: 'status' };
-    // NotFound is ignored: a LockFence that was deleted meanwhile must not keep the other fences from being reconciled.
+    // A LockFence that was deleted meanwhile must not keep the other fences from being reconciled.
     await patch(client, place, { status: { observedGeneration, conditions } }).catch(
       nullOnErrorKind('not-found'),
     );

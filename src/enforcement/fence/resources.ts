@@ -17,7 +17,7 @@ export interface ProtectedResource extends ServedResource {
   readonly apiGroup: string;
 }
 
-/** The resources that one item of a fence's `writes` list covers, as far as the API server is known to serve them. */
+/** The resources that one item of a fence's `writes` covers, among those that the API server is known to serve. */
 export function resourcesProtectedBy(
   { apiGroups = [''], resources }: FencedResourceRule,
   served: ServedResources,

@@ -31,8 +31,7 @@ export async function readServedResources(
   signal?: AbortSignal,
 ): Promise<ServedResources> {
   const groups = new Set(fences.flatMap(({ writes }) => writes.flatMap(({ apiGroups = [''] }) => apiGroups)));
-  // The list of API groups is read first, and only groups in it are asked for their resources, so that made-up group names in a fence cause
-  // no requests.
+  // Only API groups that exist are asked for their resources, so that made-up group names in a fence cause no requests.
   const index = [...groups].some((group) => group !== '')
     ? await getApiGroups(client, { signal }).catch(nullIfFailed)
     : null;
@@ -45,8 +44,7 @@ export async function readServedResources(
     );
     if (!lists.every((list) => Array.isArray(list?.resources))) continue;
     const resources = versions.flatMap((each, position) => resourcesIn(lists[position] ?? {}, each));
-    // Discovery lists a group's preferred version first. The list is reversed, so that this version wins for a resource that several
-    // versions serve.
+    // Discovery lists a group's preferred version first. Reversing lets it win for a resource that several versions serve.
     served.set(group, new Map(resources.toReversed().map((each) => [each.name, each])));
   }
   return served;

@@ -14,7 +14,7 @@ export interface ReadyCondition {
   readonly message: string;
 }
 
-/** The reasons of a LockFence's `Ready` condition that mean that lockwarden has written no admission policy for its current spec. */
+/** The reasons of a LockFence's `Ready` condition that mean that no admission policy was written for its current spec. */
 export const notReadyReasonsWithoutPolicy: readonly string[] = [
   'Invalid',
   'Refused',
@@ -56,7 +56,7 @@ export function readyConditionOf(
   const sentences = gaps.map(describeFenceProtectionGap);
   const [widest] = gaps;
   if (widest?.isFault === true) return notReadyCondition(widest.kind, sentences.join('; '));
-  // A fence whose lock is free still counts as ready, because a fence is often applied before its workload, and scripts wait for `Ready`.
+  // A fence with a free lock counts as ready, because it is often applied before its workload, and scripts wait for `Ready`.
   const idle = isHeld ? [] : [`it rejects nobody until somebody holds lease/${fence.lock}`];
   const isLive = isHeld && widest?.kind !== 'LockRunOut';
   const effect = isLive ? effects[fence.enforcement ?? 'Deny'] : 'the fence is applied';

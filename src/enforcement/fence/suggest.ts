@@ -6,10 +6,9 @@ import { joinAsEnglishList } from '../../text/print/words.ts';
 import { describeResource, canFenceProtectResource } from './resources.ts';
 import { suggestFenceForResources, isBuiltInApiGroup, type FenceProposal } from './suggested-entries.ts';
 
-/** A write to some resource that a candidate of the election made or tried. */
 export interface CandidatePodWrite {
   readonly pod: string;
-  /** The pod's role in the election at the time of the write. A pod that has not yet tried to take the lock is a standby too. */
+  /** The pod's role at the time of the write. A pod that has not yet tried to take the lock is a standby too. */
   readonly role: 'holder' | 'former holder' | 'standby';
   readonly apiGroup: string;
   readonly resource: string;
@@ -18,21 +17,18 @@ export interface CandidatePodWrite {
   readonly outcome: 'stored' | 'conflict' | 'attempt';
 }
 
-/** How the candidates of an election wrote one resource: in which namespaces, and whether a former holder or a standby did so. */
+/** How the candidates of an election wrote one resource: where, and whether a former holder or a standby did so. */
 interface Use {
   readonly name: string;
   readonly apiGroup: string;
   readonly resource: string;
-  /** Where present and former holders wrote the resource: in the lock's namespace, in another one, or at cluster scope. */
+  /** Where present and former holders wrote the resource. */
   readonly places: ReadonlySet<CandidatePodWrite['place']>;
   readonly late: CandidatePodWrite | undefined;
   readonly standby: CandidatePodWrite | undefined;
 }
 
-/**
- * A pattern for the resources in which operators keep the certificates of their webhooks. Standby pods often renew those too, so fencing
- * them is risky.
- */
+/** The resources in which operators keep their webhook certificates. Standbys often renew those too, so fencing them is risky. */
 const certificates =
   /^(secrets$|\w+webhookconfigurations\.admissionregistration\.|customresourcedefinitions\.apiextensions\.|apiservices\.apiregistration\.)/;
 

@@ -16,10 +16,7 @@ export interface ResourceToFence {
   readonly onlyIn?: string;
 }
 
-/**
- * A pattern for the API groups that are built into Kubernetes. Other groups that end in `.k8s.io`, such as that of the Gateway API, come
- * from CRDs.
- */
+/** The API groups built into Kubernetes. Other groups that end in `.k8s.io`, such as the Gateway API's, come from CRDs. */
 const builtIn =
   /^([^.]*|(admissionregistration|apiextensions|apiregistration|authentication|(rbac\.)?authorization|certificates|coordination|discovery|events|\w+\.apiserver|networking|node|resource|scheduling|storage|storagemigration)\.k8s\.io)$/;
 

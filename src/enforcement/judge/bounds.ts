@@ -22,10 +22,7 @@ export const reviewBytesMax = 20 * 1024 * 1024;
  */
 export const admissionReviewJsonValuesMax = 160_000;
 
-/**
- * LIMIT: the JSON values of a request body up to this size are not counted before parsing, because it parses within 20 ms whatever it
- * holds.
- */
+/** LIMIT: a body up to this size parses within 20 ms whatever it holds, so its JSON values are not counted first. */
 export const bytesParsedWithoutValueCountMax = 64 * 1024;
 
 const quote = 0x22;
@@ -75,7 +72,7 @@ function endOfString(json: Buffer, start: number): number {
   return json.length;
 }
 
-/** Whether a backslash escapes the byte at `at` in a JSON string. `start` is an earlier, unescaped position in the same string. */
+/** Whether the byte at `at` in a JSON string is escaped. `start` is an earlier, unescaped position in the same string. */
 function isEscaped(json: Buffer, start: number, at: number): boolean {
   let backslashes = 0;
   while (at - backslashes > start && json[at - backslashes - 1] === backslash) backslashes++;

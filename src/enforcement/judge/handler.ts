@@ -14,13 +14,13 @@ import {
 } from './response.ts';
 import type { AdmissionRequest } from './review.ts';
 
-/** Answers one admission request, synchronously if possible. A call is never cancelled, so slow operations need their own timeouts. */
+/** Answers an admission request, synchronously if possible. It is never cancelled, so slow steps need their own timeouts. */
 export type AdmissionRequestHandler = (
   request: AdmissionRequest,
   bytes?: number,
 ) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
 
-/** Called with each decision on a write, except for the dry runs with which lockwarden tests its own webhook. Must not throw or block. */
+/** Called with each decision, except on the dry runs with which lockwarden tests its webhook. Must not throw or block. */
 export type DecisionListener = (write: LockWrite, decision: Decision, reviewUid: string) => void;
 
 /**

@@ -27,7 +27,7 @@ export function resolvedProcessLookup(state: HolderProcessState): HolderProcessL
 export interface JudgeDependencies {
   readonly memories: Pick<LockMemories, 'factsFor' | 'admitted' | 'attributed'>;
   readonly monotonicNow: () => MonotonicMs;
-  /** The policy settings in force for a lock; null if the lock is excluded. The call is synchronous, because policies are cached. */
+  /** The policy settings in force for a lock; null if the lock is excluded. It is synchronous, because policies are cached. */
   readonly settingsFor: (lock: LockRef) => Settings | null;
   /**
    * lockwarden's own namespace. Dry-run thefts of its test Lease there (the canary) are checked whatever the policies say. If absent, no
@@ -39,7 +39,7 @@ export interface JudgeDependencies {
    * group that may release the locks of others (`forcedReleaseUserGroup`). Default: false.
    */
   readonly isReleaser?: (write: LockWrite) => boolean;
-  /** Looks up whether the holder's process still runs. The implementation must limit the duration and number of lookups. */
+  /** Looks up whether the holder's process still runs. It must limit the duration and number of lookups. */
   readonly processOf: (question: HolderProcessLookup, deadlineMs?: number) => HolderProcessLookupResult;
   /**
    * Reads from the API server what the replicas have published about a lock's holder pods; null if that took too long. If absent, this
@@ -48,7 +48,7 @@ export interface JudgeDependencies {
   readonly publishedFacts?: (lock: LockRef, deadlineMs?: number) => Promise<SharedLockFacts | null>;
   /** Lets admission requests wait for a watch event or for news from other replicas. If absent, no request waits. */
   readonly waits?: LockUpdateWaiter;
-  /** Until when `lockwarden test --cluster` has marked this lock as under test, in Unix milliseconds; null if it is not marked. */
+  /** Until when `lockwarden test --cluster` has marked this lock as under test, in Unix milliseconds; null if it has not. */
   readonly testedUntilMs?: (lock: LockRef) => number | null;
   readonly metrics?: JudgeMetrics;
 }
@@ -113,8 +113,8 @@ export class Judge {
       decision.question.needsConfirmation === true
         ? this.#confirmed(review, soon)
         : soon.then((state) => {
-            // If it was unsure whether the remembered lease of a deleted or released lock (its tombstone) still applies, that lease is read
-            // again, because the watch may have caught up during the pod lookup.
+            // During the pod lookup, the watch may have shown whether the remembered lease of a deleted or released lock (its tombstone)
+            // still applies. So a tombstone that was in doubt is read again.
             const { tombstone } = facts.tombstone?.mayBeOver === true ? memories.factsFor(write, at) : facts;
             return withProcess({ ...facts, tombstone }, state);
           });
@@ -140,8 +140,7 @@ export class Judge {
       process,
       publishedFacts?.(write.lock, waits?.leftMs(review)),
     ]);
-    // The replica's knowledge of the lock is read again, because the watch or another replica may have shown meanwhile that the lock has
-    // passed to another pod.
+    // The watch or another replica may have shown meanwhile that the lock has passed to another pod.
     const facts = memories.factsFor(write, at);
     const uid = facts.bindings.holderPod?.uid;
     const holderProcess = uid === review.facts.bindings.holderPod?.uid ? state : 'unknown';

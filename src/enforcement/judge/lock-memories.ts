@@ -26,10 +26,7 @@ import { PauseDetector } from './pauses.ts';
  * that, the lock that has been unchanged for longest is forgotten, which makes decisions on it less certain, but never wrong.
  */
 const locksMax = 120_000;
-/**
- * LIMIT: the heap that a replica needs for one lock, including its renewal history and what other replicas report about it. Measured with
- * `bench/renewals.ts`.
- */
+/** LIMIT: the heap for one lock, with its renewal history and what other replicas report about it (`bench/renewals.ts`). */
 const lockBytes = 5_120;
 /**
  * LIMIT: the share of the heap that remembered locks may take. The rest is for policies, admission requests and the names of forgotten
@@ -42,24 +39,18 @@ const heapShare = 0.6;
  */
 const unknownLockGraceMs = 60_000;
 
-/**
- * How many locks a replica may remember with a heap of this size. Running out of memory would crash all replicas at once, and again after
- * each restart.
- */
+/** A replica must not run out of memory: that would crash all replicas at once, and again after each restart. */
 export function lockCountThatFitsInHeap(heapBytesMax: number): number {
   return Math.min(locksMax, Math.floor((heapShare * heapBytesMax) / lockBytes));
 }
 
 export interface LockMemoriesOptions {
   readonly locksMax?: number;
-  /**
-   * Whether a lock is the Lease with which a kubelet reports that its node is alive. Those Leases have a separate watch, which may never be
-   * started.
-   */
+  /** Whether a lock is a kubelet's node Lease. Those have a separate watch, which may never be started. */
   readonly isNodeLease?: (lock: LockRef) => boolean;
 }
 
-/** The locks that one watch covers: the Leases with which kubelets report that their nodes are alive, or all other locks of one kind. */
+/** The locks that one watch covers: the kubelets' node Leases, or all other locks of one kind. */
 export type LockWatchGroup = LockKind | 'NodeLease';
 
 export class LockMemories<Notes = unknown> extends LockTable<Notes> {
@@ -78,7 +69,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   readonly #evicted = new Set<string>();
   /** Contains every remembered lock whose object does not exist, so that the periodic cleanup need not visit the other locks. */
   readonly #absent = new Set<LockEntry<Notes>>();
-  /** By lock: the callbacks of the admission requests that are waiting for news about that lock. */
+  /** The callbacks of the admission requests that are waiting for news about a lock, by lock. */
   readonly #followers = new Map<string, Set<() => void>>();
 
   constructor(options: LockMemoriesOptions = {}) {
@@ -94,10 +85,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     this.#onFacts = listener;
   }
 
-  /**
-   * Hands everything that is known about a lock's holder pods and deletion, also from other replicas, to the listener that publishes it to
-   * the other replicas.
-   */
+  /** Passes all that is known about a lock's holder pods and deletion, also from other replicas, to the publishing listener. */
   publishAgain(lock: LockRef): void {
     this.#onFacts(lock, this.memoryOf(lock).known);
   }
@@ -133,10 +121,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     );
   }
 
-  /**
-   * Yields every lock that is known to exist. It iterates over a copy, so a caller may pause between two locks, and a lock that is renewed
-   * meanwhile does not come twice.
-   */
+  /** Every lock that is known to exist. A caller may pause between two locks: one that is renewed meanwhile does not come twice. */
   *locks(): Iterable<LockRef> {
     for (const { lock, memory } of [...this.entries()])
       if ((memory.stored?.state.reading.kind ?? 'none') !== 'none') yield lock;
@@ -148,10 +133,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     return stored?.holder != null && holderPodsOf(stored, known.asserted).length === 0 ? stored : null;
   }
 
-  /**
-   * Records the pod that a search by the holder's identity has found, unless the holder has changed, or the pod that wrote it has become
-   * known meanwhile.
-   */
+  /** Records the pod that a search by the holder's identity has found, unless the holder changed or its pod became known meanwhile. */
   found(lock: LockRef, stored: ObservedStoredLock, pod: PodRef): void {
     if (this.withUnknownAuthor(lock)?.term === stored.term)
       this.#change(lock, { kind: 'found', stored, pod });
@@ -168,7 +150,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     );
   }
 
-  /** Remembers a write that the webhook has allowed, dated to the earliest moment at which its admission request may have arrived. */
+  /** Remembers a write that the webhook has allowed, dated to the earliest moment at which its request may have arrived. */
   admitted(lock: LockRef, effect: WriteEffectOnLockMemory, at: MonotonicMs): void {
     this.#change(lock, { kind: 'admitted', effect, at: this.pauses.earliestArrival(at) });
   }
@@ -178,13 +160,13 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     this.#change(lock, { kind: 'attributed', state, by: attribution, serverNow: this.serverTimeAt(at) });
   }
 
-  /** Handles the deletion of a namespace, so that the leases of its former locks cause no rejection in a new namespace of the same name. */
+  /** Handles a namespace's deletion, so that its former locks cause no rejection in a new namespace of the same name. */
   namespaceDeleted(namespace: string): void {
     const inside = [...this.entries()].filter(({ lock }) => lock.namespace === namespace);
     for (const { lock } of inside) this.#change(lock, { kind: 'namespace deleted' });
   }
 
-  /** Records the state of a lock as the API server has stored it. `live` is true for a watch event, and false for an item of a list. */
+  /** Records a lock's stored state. `live` is true for a watch event, and false for an item of a list. */
   stored(lock: LockRef, state: LockState, at: MonotonicMs, live: boolean): void {
     const source = live ? 'watch' : 'list';
     this.#change(lock, { kind: 'shown', state, source, at, serverNow: this.serverTimeAt(at) });
@@ -256,7 +238,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
       const { lock, memory } = entry;
       if (memory.stored !== null) this.#absent.delete(entry);
       if (memory.stored !== null || !isUnguarded(memory, at, this.serverTimeAt(at))) continue;
-      // The lock is kept while a recently allowed write, such as its creation, may still appear in the watch.
+      // The lock is kept while the watch may still show a recently allowed write, such as its creation.
       if (memory.admitted.some((write) => at - write.at < unknownLockGraceMs)) continue;
       const isSettled = at - (memory.learntAt ?? at) >= unknownLockGraceMs && this.isGone(lock);
       if (memory.learntAt === null || isSettled) this.#drop(entry);

@@ -41,7 +41,6 @@ import {
   type FlattenedLockMemory,
 } from './packed-memory.ts';
 
-/** A lock's stored state, and how long ago the watch showed its last renewal. */
 export interface ObservedLock {
   readonly state: LockState;
   readonly observation: RenewalObservation;
@@ -49,7 +48,7 @@ export interface ObservedLock {
 
 export class LockEntry<Notes = unknown> {
   readonly lock: LockRef;
-  /** Extra data about the lock, for the replica or command that owns this table. No decision on a write depends on it. */
+  /** Extra data about the lock, for the replica or command that owns this table. No decision depends on it. */
   notes: Notes | null = null;
   #kept: LockMemory | FlattenedLockMemory = emptyLockMemory;
 
@@ -75,10 +74,7 @@ export class LockEntry<Notes = unknown> {
     return { before, after };
   }
 
-  /**
-   * A fast path of `apply` for an ordinary renewal. Returns false, and changes nothing, if the fast path cannot handle this write
-   * (`applyRenewalInPlace`).
-   */
+  /** A fast path of `apply` for an ordinary renewal. Returns false, and changes nothing, if it cannot handle this write. */
   renew(state: LockState, since: Interval): boolean {
     return !('stored' in this.#kept) && applyRenewalInPlace(this.#kept, state, since);
   }
@@ -89,9 +85,7 @@ export class LockEntry<Notes = unknown> {
 }
 
 export abstract class LockTable<Notes> {
-  /**
-   * The remembered locks, by kind, namespace and name. The lock that has gone longest without an event comes first, and is evicted first.
-   */
+  /** The remembered locks. The one that has gone longest without an event comes first, and is evicted first. */
   readonly #entries = new Map<string, LockEntry<Notes>>();
   readonly #locksMax: number;
   #clock: ApiServerClockEstimate = unknownApiServerClock;
@@ -105,7 +99,7 @@ export abstract class LockTable<Notes> {
     return this.#entries.size;
   }
 
-  /** Whether the table of locks is full, so that adding another lock would evict the least recently changed one. */
+  /** Whether adding another lock would evict the least recently changed one. */
   get isFull(): boolean {
     return this.#entries.size >= this.#locksMax;
   }
@@ -123,17 +117,14 @@ export abstract class LockTable<Notes> {
     return this.entryOf(lock)?.memory ?? emptyLockMemory;
   }
 
-  /** The stored state of a lock, and how long ago the watch showed its last renewal; null if the lock is not known to exist. */
+  /** A lock's stored state, and how long ago the watch showed its last renewal; null if the lock is not known to exist. */
   shown(lock: LockRef, at: MonotonicMs): ObservedLock | null {
     const { stored } = this.memoryOf(lock);
     if (stored === null) return null;
     return { state: stored.state, observation: renewalObservationOf(stored, at, this.#clock.steppedAt) };
   }
 
-  /**
-   * The pod of a lock's present holder, which was seen to take the lock or was found from the holder's identity. Null if the lock is free
-   * or the pod is unknown.
-   */
+  /** The holder's pod, which was seen to take the lock or was found from its identity. Null if the lock is free or the pod unknown. */
   holderPod(lock: LockRef): PodRef | null {
     const { stored, known } = this.memoryOf(lock);
     return stored === null ? null : holderPodOf(stored, known.asserted);
@@ -166,10 +157,7 @@ export abstract class LockTable<Notes> {
     );
   }
 
-  /**
-   * Sets the range in which the API servers' clocks lie, as offsets from the monotonic clock, while they are known to differ; null if they
-   * agree.
-   */
+  /** Sets the range of the API servers' clocks, as offsets from the monotonic clock; null if the clocks agree. */
   setClockSpread(spread: Interval | null): void {
     this.#clock = { ...this.#clock, spread };
   }
@@ -195,7 +183,7 @@ export abstract class LockTable<Notes> {
     this.#entries.delete(describeLock(lock));
   }
 
-  /** The table entry to evict, which is the least recently changed one; undefined unless the table has too many locks. */
+  /** The least recently changed entry, if the table has too many locks and must evict one. */
   protected surplus(): LockEntry<Notes> | undefined {
     return this.size > this.#locksMax ? this.#entries.values().next().value : undefined;
   }

@@ -46,21 +46,18 @@ interface ViewedLock {
   readonly lock: LockRef;
   readonly state: LockState;
   readonly observation: RenewalObservation | null;
-  /** The lock's effective policy. Null if the lock is excluded. */
+  /** Null if the lock is excluded. */
   readonly effective: EffectivePolicy | null;
 }
 
-/**
- * LIMIT: holder identities and other names are cut to this length for display. Real identities are host names with a suffix, and much
- * shorter.
- */
+/** LIMIT: the longest name that is displayed. Real holder identities are host names with a suffix, and much shorter. */
 const nameMax = 300;
 
 export function printableTruncatedName(name: string): string {
   return printable(name, nameMax);
 }
 
-/** Summarizes a lock for display. `now` gives the earliest and latest possible value of the API server's clock. */
+/** `now` gives the earliest and latest possible value of the API server's clock. */
 export function lockDisplayStateOf(
   { lock, state, observation, effective }: ViewedLock,
   now: Interval | null,
@@ -84,10 +81,7 @@ export function lockDisplayStateOf(
   };
 }
 
-/**
- * Whether a lease has expired, and its age, for display. The policy's tolerance for slightly early takeovers is ignored, because it only
- * decides whether the lock may be taken.
- */
+/** The state and age of a lease, for display. It ignores the policy's tolerance, which only decides whether a takeover passes. */
 export function leaseStateAndAgeOf(expiry: Expiry): Pick<LockDisplayState, 'lease' | 'renewedAgoMs'> {
   if (!isLeaseWithDurationAndTime(expiry)) return { lease: expiry.verdict, renewedAgoMs: null };
   const { ageMs, leaseDurationMs } = expiry;

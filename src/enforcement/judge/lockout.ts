@@ -20,10 +20,7 @@ import { printable } from '../../text/print/text.ts';
  */
 export const lockoutsConfigMapName = 'lockwarden-lockouts';
 
-/**
- * The log messages for a lock that has no leader because lockwarden rejects its candidates: the first while that lasts, and the second when
- * it is over.
- */
+/** The log messages for a lock that has no leader because lockwarden rejects its candidates, and for the end of that state. */
 export const lockoutMessage = 'lock has no leader because of lockwarden';
 export const lockoutEndMessage = 'lockout ended';
 
@@ -32,23 +29,18 @@ export const lockoutEndMessage = 'lockout ended';
  * some only twice a minute, so after a longer pause nobody is waiting.
  */
 export const lockoutReportExpiryMs = 90_000;
-/**
- * LIMIT: lock and user names in a report of rejected candidates are cut to this length, which fits the longest name of a lock with its
- * namespace and kind.
- */
+/** LIMIT: the longest name in a report of rejected candidates. It fits any lock's name with its namespace and kind. */
 const textMax = 330;
 
 export const lockoutSchema = z.object({
   lock: z.string(),
-  /** The user whose attempt to take the lock was rejected last. The next fields describe the same rejection. */
+  /** The user whose attempt to take the lock was rejected last. `reason` and `policy` describe the same rejection. */
   requester: z.string(),
   reason: z.string(),
   policy: z.string(),
   /** When the candidate was last rejected, in Unix milliseconds by the API server's clock. */
   refusedAtMs: z.number(),
-  /**
-   * When a candidate for the leaderless lock was first rejected. Earlier lockwarden versions write neither this key nor the following ones.
-   */
+  /** When a candidate was first rejected. Earlier lockwarden versions write neither this key nor the following ones. */
   sinceMs: z.number().optional(),
   /** Whether releasing the lock would let the rejected candidate take it. */
   isReleasable: z.boolean().optional(),
@@ -61,7 +53,7 @@ export const lockoutSchema = z.object({
 
 export type Lockout = z.infer<typeof lockoutSchema>;
 
-/** A holder's recent activity, from which a replica tells whether the holder is still working while candidates are rejected. */
+/** A holder's recent activity, which shows whether it is still working while candidates are rejected. */
 export interface HolderRenewalHistory {
   readonly renewTimes: RecentRenewTimesByHolder;
   /** For how long candidates have been rejected without any write to the lock being stored. */
@@ -135,8 +127,7 @@ function mayBeLed(
     isLeaseWithDurationAndTime(expiry) ? expiry.holder : lockRecordOf(write.before)?.holder,
   );
   if (gapMs !== null) return silentMs < renewalOverdueAfterMs(gapMs);
-  // If neither the holder nor the candidate writes a lease duration, the lock is a mutex. Its holder never renews, so missing renewals say
-  // nothing.
+  // A lock to which neither holder nor candidate gives a lease duration is a mutex, whose holder never renews.
   if (expiry.verdict === 'untimed' && lockRecordOf(write.after)?.leaseDurationMs == null) return true;
   // The holder of a long lease may renew rarely, but is expected to do so before half of the lease has passed.
   const halfMs = expiry.verdict === 'live' && !isHidden ? expiry.leaseDurationMs / 2 : 0;

@@ -2,8 +2,8 @@
 import type { MonotonicMs } from '../../core/time.ts';
 
 /**
- * LIMIT: three lookups of a holder's pod at once, and then one every three seconds. A client that is rejected now and then always gets a
- * fresh answer, and one that retries in a loop learns of the holder's death at most three seconds late.
+ * LIMIT: the burst and interval of lookups of a holder's pod. A client that is rejected now and then always gets a fresh answer, and one
+ * that retries in a loop learns of the holder's death at most one interval late.
  */
 const burst = 3;
 const intervalMs = 3_000;
@@ -14,10 +14,7 @@ const intervalMs = 3_000;
 const keysMax = 10_000;
 
 export class PodLookupRateLimiter {
-  /**
-   * For each pair of lock and holder pod, the time at which it has its full burst of pod lookups again. The most recently used key comes
-   * last.
-   */
+  /** By lock and holder pod: when it has its full burst of pod lookups again. The most recently used key comes last. */
   readonly #fullAt = new Map<string, number>();
 
   /** Counts one pod lookup against the rate limit of `key`. Returns false if the limit allows none now. */
@@ -33,7 +30,6 @@ export class PodLookupRateLimiter {
     return true;
   }
 
-  /** Resets the rate limit on pod lookups for `key`. */
   refill(key: string): void {
     this.#fullAt.delete(key);
   }

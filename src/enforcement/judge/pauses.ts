@@ -6,15 +6,9 @@ import type { MonotonicMs } from '../../core/time.ts';
 
 /** How often `PauseDetector.runs` must be called, so that a pause of the process is noticed. */
 export const pauseCheckEveryMs = 1_000;
-/**
- * LIMIT: only a pause of the process longer than this counts. The API server waits two seconds for the webhook, so it stores no unchecked
- * write during a shorter pause.
- */
+/** LIMIT: a shorter pause is ignored. The API server waits this long for the webhook before it stores an unchecked write. */
 const pauseMinMs = 2_000;
-/**
- * LIMIT: admission requests that are read within this time after a pause of the process may have arrived during the pause. Reading that
- * backlog takes less than a second.
- */
+/** LIMIT: admission requests read this soon after a pause may have arrived during it. Reading that backlog takes less time. */
 const backlogMs = 1_000;
 
 export class PauseDetector {

@@ -33,16 +33,14 @@ import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { AdmissionRequest } from './review.ts';
 
-/**
- * What a replica knows about the cluster's policies, locks and ServiceAccounts, for warning of mistakes in a policy that is being written.
- */
+/** What a replica knows about the cluster, for warning of mistakes in a policy that is being written. */
 export interface ClusterStateForPolicyWarnings {
   readonly store: PolicyStore;
   readonly ownNamespace: string;
   readonly monotonicMs: () => number;
   /** The locks of a namespace, or of all namespaces for the empty string. */
   readonly locksIn: (namespace: string) => Iterable<LockRef>;
-  /** The holder of a lock; null if the lock is free. */
+  /** Null if the lock is free. */
   readonly holdingOf: (lock: LockRef) => LockRecordWithHolderUser | null;
   /** Whether the ServiceAccount `namespace/name` exists; null: not known. */
   readonly hasAccount: (account: string) => boolean | null;
@@ -56,20 +54,14 @@ const reviewMsMax = 50;
 /** LIMIT: checking the policies that one namespace writes may take a twentieth of the replica's time, with a burst of one second. */
 const restFactor = 20;
 const debtMsMax = 1_000 * restFactor;
-/**
- * LIMIT: the warnings about a policy name at most this many affected locks, ServiceAccounts or other policies. The first few show the
- * mistake.
- */
+/** LIMIT: the most locks, ServiceAccounts or other policies that a policy's warnings name. The first few show the mistake. */
 const locksShownMax = 3;
 
 const unfinished = 'lockwarden had no time to check all of this; its status will say what is wrong';
 
 export class PolicyAdmissionLinter {
   readonly #facts: ClusterStateForPolicyWarnings;
-  /**
-   * For each namespace, the time at which it has its whole time budget for policy checks again. The namespace whose policy was checked
-   * longest ago comes first.
-   */
+  /** By namespace: when it has its whole time budget for policy checks again. The one that was checked longest ago comes first. */
   readonly #paidAt = new Map<string, number>();
 
   constructor(facts: ClusterStateForPolicyWarnings) {
@@ -102,8 +94,7 @@ export class PolicyAdmissionLinter {
         .filter((remark) => hasErrorSeverity(remark) || warnsOfMisleadingValue(remark))
         .map(describeLintRemark),
     ];
-    // The size of an admission response's warnings is limited, so the worst come first: those about holders that could not take their locks
-    // again.
+    // Only so many warnings reach the client, so the worst come first: holders that could not take their locks again.
     const lockOuts: string[] = [];
     const deadline = monotonicMs() + reviewMsMax;
     const isFinished =
@@ -153,10 +144,7 @@ export class PolicyAdmissionLinter {
       yield remarks.map(describeLintRemark);
   }
 
-  /**
-   * For a ClusterLockPolicy that is being written, warns of the first few LockPolicies that it would overrule, or that would discard its
-   * values.
-   */
+  /** Warns of the first few LockPolicies that a ClusterLockPolicy would overrule, or that would discard its values. */
   *#affected(policy: Policy): Generator<readonly string[]> {
     const { store, ownNamespace } = this.#facts;
     if (policy.ref.kind === 'LockPolicy') return;
@@ -205,10 +193,7 @@ function collect(steps: Iterable<readonly string[]>, found: string[], isLate: ()
   return true;
 }
 
-/**
- * The admission warnings about a policy or a fence that is being written. For a valid policy, `inCluster` supplies the warnings that depend
- * on the cluster's state.
- */
+/** The admission warnings about a written policy or fence. For a valid policy, `inCluster` adds those that depend on the cluster. */
 export function warningsForPolicyOrFence(
   { kind, namespace, name, object }: AdmissionRequest,
   inCluster: (policy: Policy) => readonly string[] = () => [],

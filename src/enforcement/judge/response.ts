@@ -32,9 +32,7 @@ export interface WarningsAndAuditAnnotations {
   readonly auditAnnotations?: Readonly<Record<string, string>>;
 }
 
-/**
- * LIMIT: the longest message in an admission response. A rejection's message is repeated in an Event, whose note holds 1,024 characters.
- */
+/** LIMIT: the longest message in an admission response. It must fit into the note of the Event that repeats a rejection. */
 const messageMaxLength = 1024;
 /**
  * LIMIT: the total length of the warnings in one admission response. The API server cuts each warning to 256 characters once those of all
@@ -81,10 +79,7 @@ function review(response: AdmissionReviewResponse['response']): AdmissionReviewR
   return { apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', response };
 }
 
-/**
- * The `reason` of a metav1.Status for each HTTP status code.
- * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/types.go (StatusReason)
- */
+/** SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/types.go (StatusReason) */
 const statusReasons: Readonly<Record<number, string>> = {
   400: 'BadRequest',
   403: 'Forbidden',

@@ -47,7 +47,6 @@ export type ParsedReview =
   | { readonly ok: true; readonly request: AdmissionRequest }
   | { readonly ok: false; readonly uid: string; readonly status: number; readonly message: string };
 
-/** An AdmissionReview as the API server sends it. */
 interface SentReview {
   readonly apiVersion: string;
   readonly kind: string;
@@ -58,7 +57,7 @@ type SentRequest = Omit<AdmissionRequest, 'fieldManager'> & {
   readonly options: { readonly fieldManager: string };
 };
 
-/** Reads an AdmissionReview from a request body (UTF-8 when given as bytes). */
+/** A body that is given as bytes must be UTF-8. */
 export function parseReview(body: string | Buffer): ParsedReview {
   const bytes = typeof body === 'string' ? Buffer.from(body) : body;
   const reject = (status: number, message: string, uid = findRequestUidInRawBody(bytes)): ParsedReview => {
@@ -90,17 +89,13 @@ export function findRequestUidInRawBody(body: Buffer): string {
   return match?.[1] ?? '';
 }
 
-/**
- * Reads the request of an AdmissionReview, taking missing and mistyped fields as empty. The result is valid only if `faultOf` finds no
- * error in it.
- */
+/** Reads an admission request, taking missing and mistyped fields as empty. It is valid only if `faultOf` finds no error. */
 function readRequest(request: Unchecked<SentRequest>): AdmissionRequest {
   const { kind, resource, userInfo, object = null, oldObject = null } = request;
   const uid = asText(request.uid);
   const extra = Object.entries(fieldsOf(userInfo?.extra));
   return {
-    // LIMIT: a request uid over 128 characters counts as missing, because the uid is echoed in the response. The API server sends a UUID of
-    // 36.
+    // LIMIT: a longer uid counts as missing, because it is echoed in the response. The API server sends a UUID of 36 characters.
     uid: uid.length <= 128 ? uid : '',
     kind: { group: asText(kind?.group), version: asText(kind?.version), kind: asText(kind?.kind) },
     resource: {
@@ -115,8 +110,7 @@ function readRequest(request: Unchecked<SentRequest>): AdmissionRequest {
     userInfo: {
       username: asText(userInfo?.username),
       groups: asStringList(userInfo?.groups),
-      // `Object.fromEntries` defines own properties, so a key such as `__proto__` in the user's extra info cannot change the object's
-      // prototype.
+      // `Object.fromEntries` defines own properties, so a key such as `__proto__` cannot change the prototype.
       extra: Object.fromEntries(extra.map(([key, list]) => [key, asStringList(list)])),
     },
     object,

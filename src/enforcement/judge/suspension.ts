@@ -21,14 +21,14 @@ export interface Suspension {
   readonly by: string;
   readonly reason: string;
   readonly since: string;
-  /** When the suspension of lockwarden ends by itself; null if it lasts until somebody runs `lockwarden resume`. */
+  /** When the suspension ends by itself; null if it lasts until somebody runs `lockwarden resume`. */
   readonly until: string | null;
 }
 
 const rbac = 'rbac.authorization.k8s.io';
 const keys = { by: 'lockwarden.dev/by', reason: 'lockwarden.dev/reason', until: 'lockwarden.dev/until' };
 
-/** LIMIT: the user name and the reason of a suspension are each cut to this length, so that both fit into the note of one Event. */
+/** LIMIT: the longest user name and reason of a suspension, so that both fit into the note of one Event. */
 export const suspensionTextLengthMax = 256;
 
 export const suspensionRoleBindingTypeMeta = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
@@ -37,7 +37,7 @@ export function suspensionRoleBindingPlace(namespace: string): ObjectApiLocation
   return { ...roleBindings, namespace, name: suspensionRoleBindingName };
 }
 
-/** The Role whose RoleBinding suspends lockwarden. The manifests install the Role, which has no effect until it is bound. */
+/** The Role whose RoleBinding suspends lockwarden. The manifests install it, and it has no effect until it is bound. */
 export const suspensionRole: Role = {
   metadata: { name: suspensionRoleBindingName },
   rules: [suspensionRbacRule],
@@ -86,7 +86,7 @@ export function describeSuspension({ by, reason, since, until }: Suspension): st
 
 const suspended = new WeakMap<Settings, Settings>();
 
-/** A lock's settings while lockwarden is suspended: every rule only audits, and the log record of a violation mentions the suspension. */
+/** A lock's settings while lockwarden is suspended: every rule only audits, and a violation's log record says why. */
 export function suspendedSettings(settings: Settings): Settings {
   const known = suspended.get(settings);
   if (known !== undefined) return known;

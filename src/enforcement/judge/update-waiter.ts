@@ -45,10 +45,7 @@ export interface PendingAdmissionRequest extends DecisionInputs {
 
 export class LockUpdateWaiter {
   readonly #ports: LockUpdateWaiterDependencies;
-  /**
-   * The total size of the admission requests that are waiting, by namespace. There is no limit for all namespaces together, because one
-   * tenant could use that up.
-   */
+  /** The total size of the waiting admission requests, by namespace. There is no common limit, as one tenant could use it up. */
   readonly #bytes = new Map<string, number>();
 
   constructor(ports: LockUpdateWaiterDependencies) {

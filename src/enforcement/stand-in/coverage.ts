@@ -6,17 +6,14 @@ import type { Policy } from '../../policy/policy.ts';
 import { toStandInSettings, defaultAndPerNameSettings, type LockNamePatternSettings } from './overrides.ts';
 import { mildestSettingsOf, sortedUnion, type StandInNamespaceCoverage } from './scope.ts';
 
-/**
- * Returns the settings that the policies give to a typical lock name that matches a name pattern; undefined if they do not reject an early
- * takeover of such a lock.
- */
+/** The settings that the policies give to a typical lock name of a pattern; undefined if they do not reject an early takeover. */
 export type EnforcedSettingsForNamePattern = (pattern: string) => Settings | undefined;
 
 /** The lock name patterns in the policies of one namespace, sorted by whether the stand-in must protect their locks. */
 export interface LockNamePatternsByCoverage {
   /** The lock name patterns for which the policies reject early takeovers. */
   readonly guarded: readonly string[];
-  /** The settings for each lock name pattern that is protected against early takeovers, and for each intersection of such patterns. */
+  /** The settings for each lock name pattern that is protected against early takeovers, and for their intersections. */
   readonly rejecting: readonly LockNamePatternSettings[];
   /** The lock name patterns for which the stand-in must reject nothing. */
   readonly excluded: readonly string[];
@@ -38,7 +35,7 @@ export function groupLockNamePatternsByCoverage(
     .flatMap(({ spec: { match } }) => [match?.names ?? [], match?.excludeNames ?? []])
     .map((list) => list.filter((pattern) => !matchesEveryName(pattern)));
   const given = new Map(sortedUnion([['*'], ...lists]).map((pattern) => [pattern, settingsFor(pattern)]));
-  // Only intersections of protected lock name patterns are worked out, because the stand-in excludes the other patterns as a whole.
+  // Only intersections of protected patterns matter, because the stand-in excludes the other patterns as a whole.
   const guardedLists = lists.map((list) => list.filter((each) => given.get(each) !== undefined));
   const wide = policies.filter(({ spec }) => spec.match?.names?.some((name) => name.includes('*')) ?? true);
   const limits = { overlaps: Math.min(overlapsMax, mergesMax / wide.length), steps: 200_000 };

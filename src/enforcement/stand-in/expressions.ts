@@ -24,9 +24,7 @@ import {
 import { clockSkewAnnotationKey, clockSkewAnnotationPattern } from './server-report.ts';
 import { enforcesRuleCel, isLockCoveredCel, toleranceMsCel } from './tables.ts';
 
-/**
- * A CEL test of whether the old Lease has all that the stand-in needs to protect it: a holder, a duration, a renew time and managedFields.
- */
+/** A CEL test for an old Lease that the stand-in can protect: it has a holder, a duration, a renew time and managedFields. */
 const isPromise = all(
   oldLeaseCel.isHeld,
   oldLeaseCel.hasDuration,
@@ -38,7 +36,6 @@ const keepsHolder = all(newLeaseCel.isHeld, `${newLeaseCel.holder} == ${oldLease
 
 const isTakeover = all(newLeaseCel.isHeld, `${newLeaseCel.holder} != ${oldLeaseCel.holder}`);
 
-/** A CEL test for a write that keeps the holder, and shortens its lease duration. */
 const isShortening = all(
   keepsHolder,
   newLeaseCel.hasDuration,
@@ -80,10 +77,7 @@ function stampsOf(entries: string, ownsField: FieldOwnershipCelBuilder): string 
   return `${entries}.filter(m, ${all(ownsField('m'), hasManagedFieldsTimeCel('m'))}).map(m, timestamp(m.time))`;
 }
 
-/**
- * LIMIT: the stand-in ignores a timestamp that is further than this in the future. A cluster whose API servers have more clock skew has
- * bigger problems.
- */
+/** LIMIT: the stand-in ignores a timestamp further than this in the future. A cluster with more clock skew has bigger problems. */
 const aheadMax = "duration('10s')";
 /** managedFields timestamps are cut to whole seconds, so a write may have happened up to a second after its timestamp. */
 const stampResolution = "duration('1s')";
@@ -135,9 +129,7 @@ const latestStamp = `${all('size(variables.touchedAt) > 0', setsValue)} ? [varia
  */
 const mayBeRestamped = `${oldLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.renewTime('m'), "'f:metadata' in m.?fieldsV1.orValue({})")})`;
 
-/**
- * The CEL variables for the time of this write and of the last renewal. Each time is a list of one timestamp, or empty if it is unknown.
- */
+/** The CEL variables for the time of this write and of the last renewal. Each is a list of one timestamp, or empty if unknown. */
 const timeVariables = {
   takes: isTakeover,
   shortens: isShortening,
@@ -159,9 +151,7 @@ function notBeforeCreation(stamp: string): string {
   return `${isOlder} ? variables.created[0] : ${stamp}`;
 }
 
-/**
- * A CEL duration for how long the stand-in protects a lease after its renewal: the lease duration, capped at `protectedLeaseDurationMaxMs`.
- */
+/** A CEL duration for how long after its renewal the stand-in protects a lease. */
 const guarded = `duration(string([int(${oldLeaseCel.duration}), ${protectedLeaseDurationMaxMs / 1000}].min()) + 's')`;
 
 /**
@@ -240,10 +230,7 @@ const stripsTiming = all(keepsHolder, not(all(newLeaseCel.hasRenewTime, newLease
  */
 const isByApiServer = "m.?manager.orValue('') in ['ancient-changes', 'before-first-apply']";
 
-/**
- * A CEL list of the managedFields entries that this write added or gave a new time. In an honest write there is at most one, the
- * requester's.
- */
+/** A CEL list of the managedFields entries that this write added or gave a new time. An honest write has only the requester's. */
 const touched = `${newLeaseCel.entries}.filter(m, ${all(
   not(isByApiServer),
   not(`${oldLeaseCel.entries}.exists(o, ${all(isSameFieldManagerCel, 'o.?time == m.?time')})`),

@@ -59,7 +59,7 @@ export function callFailuresCountAsOverAt(calls: WebhookCallFailureSeries | null
   return calls === null ? -Infinity : calls.lastAt + Math.min(waitMaxMs, waitStepMs * (1 + calls.relapses));
 }
 
-/** The time from which a successful test of the webhook may again renew the heartbeat Lease, and so deactivate the stand-in. */
+/** When a successful test of the webhook may again renew the heartbeat Lease, and so deactivate the stand-in. */
 export function heartbeatRenewalsResumeAt(calls: WebhookCallFailureSeries | null): number {
   const isFault =
     calls !== null && calls.count > toleratedCount && calls.lastAt - calls.firstAt > toleratedMs;
@@ -78,11 +78,11 @@ const awakeUntilKey = 'lockwarden.dev/awake-until';
  */
 export function readStandInActiveUntilMs(lease: Lease | null, nowMs: number): number {
   const untilMs = Date.parse(lease?.metadata?.annotations?.[awakeUntilKey] ?? '');
-  // An annotated time that is further ahead than any replica would set it was written before a clock was set back, and is ignored.
+  // A time further ahead than any replica would set it was written before a clock was set back, and is ignored.
   return untilMs <= nowMs + waitMaxMs + 2 * noteAheadMs ? untilMs : 0;
 }
 
-/** Whether replicas have released the heartbeat Lease to keep the stand-in active, because calls of the webhook fail on and off. */
+/** Whether replicas have released the heartbeat Lease to keep the stand-in active, because webhook calls fail on and off. */
 export function hasIntermittentCallFailures(lease: Lease | null, nowMs: number): boolean {
   return (lease?.spec?.holderIdentity ?? '') === '' && readStandInActiveUntilMs(lease, nowMs) > nowMs;
 }

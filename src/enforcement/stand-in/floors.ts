@@ -24,10 +24,7 @@ import {
 
 export const isClusterPolicy = ({ ref }: Policy): boolean => ref.kind === 'ClusterLockPolicy';
 
-/**
- * Whether a policy has a floor that rejects early takeovers. The stand-in can only reject, so floors that merely warn or audit do not
- * concern it.
- */
+/** Whether a policy has a floor that rejects early takeovers. The stand-in can only reject, so milder floors do not concern it. */
 function hasRejectingFloor({ spec: { floor } }: Policy): boolean {
   return floor !== undefined && floorEnforcementForRule(floor, 'PrematureTakeover') === 'Deny';
 }
@@ -122,10 +119,7 @@ function isMilder(a: StandInSettings, b: StandInSettings): boolean {
   return checksLess || a.toleranceMs > b.toleranceMs || exemptsMore('usernames') || exemptsMore('groups');
 }
 
-/**
- * Caches each list of exempt users as a set. A team may exempt thousands, and that list is compared for each lock name pattern in its
- * policies.
- */
+/** Caches each list of exempt users as a set. A team may exempt thousands, which are compared for each lock name pattern. */
 const sets = new WeakMap<readonly string[], ReadonlySet<string>>();
 
 function setOf(list: readonly string[]): ReadonlySet<string> {

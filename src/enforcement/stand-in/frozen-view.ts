@@ -20,9 +20,7 @@ import { paramLeaseCel } from '../cel/lease-cel.ts';
  */
 export type CachedHeartbeatRenewTime = string | null;
 
-/**
- * LIMIT: the most frozen Lease caches that are recorded. Each API server has one cache, and control planes have at most five API servers.
- */
+/** LIMIT: the most frozen Lease caches that are recorded. Each API server has one, and control planes have at most five. */
 export const frozenLeaseViewsMax = 8;
 
 const noteKey = 'lockwarden.dev/frozen-views';

@@ -14,7 +14,7 @@ import { parseTimestampMs, formatMicroTime } from '../../core/locks/recorded-tim
  */
 export interface HeartbeatRenewal {
   readonly by: string;
-  /** The earliest time at which the API server may have made the proven call of the webhook, in Unix milliseconds by its own clock. */
+  /** The earliest time at which the API server may have made the proven webhook call, in Unix milliseconds by its own clock. */
   readonly atMs: number;
 }
 
@@ -25,10 +25,7 @@ export interface HeartbeatRenewal {
 export interface WebhookOutage {
   readonly sinceMs: number;
   readonly untilMs: number;
-  /**
-   * Whether the outage began with a release of the heartbeat Lease, as when the last replica shuts down gracefully, and not with its
-   * expiry.
-   */
+  /** Whether the outage began with a release of the heartbeat Lease, as at the last replica's shutdown, and not with its expiry. */
   readonly wasGraceful: boolean;
 }
 
@@ -107,10 +104,7 @@ export function releasedHeartbeatRecord(stored: LeaseRecord | null, atMs: number
   return { ...record, holder: '', renewTime };
 }
 
-/**
- * The spec for recreating the heartbeat Lease after somebody deleted it: the last known spec, renewed if the webhook has been proven to
- * work since.
- */
+/** The spec for recreating a deleted heartbeat Lease: the last known one, renewed if the webhook was proven to work since. */
 export function recreatedHeartbeatRecord(
   last: LeaseRecord | null,
   proof: HeartbeatRenewal | null,
@@ -120,7 +114,7 @@ export function recreatedHeartbeatRecord(
   return claimed(last, proof);
 }
 
-/** The period before this renewal of the heartbeat Lease in which the stand-in was active; null if there was none or it is unknown. */
+/** The period before this renewal of the heartbeat Lease in which the stand-in was active; null if none is known. */
 export function outageBeforeHeartbeatRenewal(
   stored: LeaseRecord | null,
   { atMs }: HeartbeatRenewal,

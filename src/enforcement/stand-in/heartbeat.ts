@@ -80,10 +80,7 @@ export interface HeartbeatLeaseRenewerOptions {
   readonly logger: Logger;
 }
 
-/**
- * LIMIT: the timeout of each request for the heartbeat Lease. Even if one request hangs, the Lease is renewed well before it expires and
- * activates the stand-in.
- */
+/** LIMIT: the timeout of each request for the heartbeat Lease. Even if one hangs, the Lease is renewed well before it expires. */
 const timeoutMs = 2_000;
 /**
  * LIMIT: the delay before a failed write of the heartbeat Lease is retried. It equals the interval between tests of the webhook, so the
@@ -106,10 +103,7 @@ const startsMs = 20_000;
  */
 const overlapMs = 500;
 
-/**
- * One write of the heartbeat Lease: its new spec, and the report about the API servers for its annotation. If the report is null, the
- * stored one stays.
- */
+/** One write of the heartbeat Lease: its new spec, and the report about the API servers (null keeps the stored report). */
 interface Change {
   readonly record: LeaseRecord;
   readonly report: StoredApiServerHealthReport | null;
@@ -129,19 +123,16 @@ export class HeartbeatLeaseRenewer {
   readonly #observed: SingleObjectWatch<Lease>;
   readonly #loop: Loop;
   #proof: HeartbeatRenewal | null = null;
-  /** The last known spec of the heartbeat Lease. It is kept after a deletion, so that the Lease can be recreated from it. */
+  /** The last known spec of the heartbeat Lease. It is kept after a deletion, so that the Lease can be recreated. */
   #last: LeaseRecord | null = null;
-  /** The last known heartbeat Lease as a whole object, whose annotations hold the replicas' report about the API servers. */
+  /** The last known heartbeat Lease, whose annotations hold the replicas' report about the API servers. */
   #lastObject: Lease | null = null;
   /** The heartbeat Lease as this replica last wrote it. The next write starts from this copy, which saves a read. */
   #written: StoredLease | null = null;
   #surveyed: ApiServerHealthReport | null = null;
   #frozen: readonly CachedHeartbeatRenewTime[] | null = null;
   #failedCalls: WebhookCallFailureSeries | null = null;
-  /**
-   * Failed calls of the webhook are expected after a replica starts, and are ignored until this time, or until the first call is proven to
-   * work.
-   */
+  /** Failed webhook calls are expected after a start, and are ignored until this time or the first successful call. */
   #startsUntil = Infinity;
   /** Whether writes of the heartbeat Lease are failing, and that was already logged. */
   #isFailing = false;
@@ -178,18 +169,13 @@ export class HeartbeatLeaseRenewer {
     return this.#last;
   }
 
-  /**
-   * The report on the API servers' webhook calls and clocks that some replica has put on the heartbeat Lease; null if there is no recent
-   * one.
-   */
+  /** The report on the API servers' webhook calls and clocks on the heartbeat Lease; null if there is no recent one. */
   get report(): StoredApiServerHealthReport | null {
     const { bounds } = this.#options.serverTime;
     return bounds && readApiServerReportAnnotation(this.#lastObject, bounds.min);
   }
 
-  /**
-   * The renew times at which the Lease caches of API servers are frozen, as lockwarden's leader has annotated them on the heartbeat Lease.
-   */
+  /** The renew times at which the Lease caches of API servers are frozen, as annotated on the heartbeat Lease. */
   get frozenViews(): readonly CachedHeartbeatRenewTime[] {
     return frozenLeaseViewsNotedIn(this.#lastObject);
   }
@@ -210,7 +196,7 @@ export class HeartbeatLeaseRenewer {
     this.#loop.start();
   }
 
-  /** Records that a dry-run theft has proven that the API server calls the webhook, and renews the heartbeat Lease if that is due. */
+  /** Records that a dry-run theft has proven that the API server calls the webhook. Renews the heartbeat Lease if due. */
   proven({ serverAt, sentAt }: ProofThatWebhookWasCalled): void {
     const { config, controls, memories } = this.#options;
     this.#startsUntil = -Infinity;
@@ -231,7 +217,7 @@ export class HeartbeatLeaseRenewer {
     this.#loop.wake();
   }
 
-  /** Records that the API server failed to call the webhook for a dry-run test. Tests that overlap in time count as one failure. */
+  /** Records that the API server failed to call the webhook for a dry-run test. Overlapping tests count as one failure. */
   failed(sentAt: MonotonicMs): void {
     const { clock, controls } = this.#options;
     const at = clock.monotonicMs();
@@ -241,10 +227,7 @@ export class HeartbeatLeaseRenewer {
     this.#loop.wake();
   }
 
-  /**
-   * Records what this replica has found out about the API servers' webhook calls and clocks, to be put on the heartbeat Lease; null if it
-   * has no findings.
-   */
+  /** Records this replica's findings on the API servers' webhook calls and clocks, for the heartbeat Lease; null for none. */
   surveyed(report: ApiServerHealthReport | null): void {
     this.#surveyed = report;
     this.#loop.wake();
@@ -263,12 +246,12 @@ export class HeartbeatLeaseRenewer {
     return this.#frozen !== null && !isDeepStrictEqual(this.#frozen, this.frozenViews);
   }
 
-  /** Stops renewing the heartbeat Lease. Unless another replica renews it, the Lease expires and the stand-in becomes active. */
+  /** Stops renewing the heartbeat Lease. Unless another replica renews it, it expires and the stand-in becomes active. */
   async stop(): Promise<void> {
     await Promise.all([this.#loop.stop(), this.#observed.stop()]);
   }
 
-  /** Releases the heartbeat Lease, which tells the stand-in that lockwarden is down, and activates it at once. Never throws. */
+  /** Releases the heartbeat Lease, which activates the stand-in at once. Never throws. */
   async release(signal: AbortSignal): Promise<void> {
     const { serverTime, logger } = this.#options;
     const neverExisted = this.#last === null && this.#observed.known;
@@ -392,8 +375,7 @@ export class HeartbeatLeaseRenewer {
     if (before === null || before.renewTime === '') logger.info({}, 'switch asleep');
     const outage = outageBeforeHeartbeatRenewal(before, proof);
     if (outage === null) return;
-    // An outage after a graceful shutdown is logged as info, because whoever stopped the last replica knows about it. A crash may have gone
-    // unnoticed, so it is a warning.
+    // Whoever stopped the last replica knows about the outage. A crash may have gone unnoticed, so it is a warning.
     const level = outage.wasGraceful ? 'info' : 'warn';
     logger[level](outageLogFields(outage, memories, config.namespace), 'switch stood watch');
   }

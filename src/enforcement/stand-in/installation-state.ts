@@ -50,7 +50,6 @@ export interface InstallationStateInput {
   readonly isSuspended: boolean;
   /** The locks that the installed stand-in covers. Null if the stand-in is off or missing. */
   readonly standIn: StandInScope | null;
-  /** The policy store, which gives the labels of namespaces and the effective policy of a lock. */
   readonly store: Pick<PolicyStore, 'labelsOf' | 'effectiveFor'>;
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: number;
@@ -123,7 +122,7 @@ function isFor(
   );
 }
 
-/** Whether the heartbeat Lease, which replicas renew while the webhook works, is held and recent enough to keep the stand-in inactive. */
+/** Whether the heartbeat Lease is held, and recent enough to keep the stand-in inactive. */
 export function isHeartbeatLive(heartbeat: LeaseRecord | null, nowMs: number): boolean {
   const renewedMs =
     heartbeat === null || heartbeat.holder === '' ? null : parseTimestampMs(heartbeat.renewTime);

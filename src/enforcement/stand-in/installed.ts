@@ -10,7 +10,7 @@ import { parseJson } from '../../core/locks/json.ts';
 import { noOpStandInObjects, standInNames } from './policies.ts';
 import type { StandInNamespaceCoverage, StandInScope, StandInSettings } from './scope.ts';
 
-/** The stand-in's admission policy that rejects thefts, and its binding, in the no-op form that the manifests install. */
+/** The stand-in's admission policy against thefts, and its binding, in the no-op form that the manifests install. */
 export const standInTheftPolicyAndBinding = noOpStandInObjects.filter(
   (object) => object.metadata?.name === standInNames.locks,
 );
@@ -63,7 +63,7 @@ export function installedStandInScope(objects: readonly (AdmissionObject | null)
   };
 }
 
-/** Reads a CEL map literal back from the variables of the stand-in's admission policy. A large map is split over several variables. */
+/** Reads a CEL map literal back from the stand-in's admission policy, where it may be split over several variables. */
 function tableOf<Value>(
   { variables = [] }: AdmissionPolicySpec,
   name: string,

@@ -31,13 +31,13 @@ export function mergeIntoMildestPolicy(policies: readonly Policy[]): readonly Po
     .map((first) => ({ ...first, spec: {}, scope: new PolicyLockMatcher(first.ref, {}), layer }));
 }
 
-/** The mildest value of each field among the policies. The stand-in can only reject or allow, so both `Warn` and `Audit` become `Warn`. */
+/** The mildest value of each field among the policies. The stand-in can only reject, so `Warn` also stands for `Audit`. */
 function mildestLayer(policies: readonly Policy[]): ValuesSetByOnePolicy {
   const valuesOf = <F extends keyof ValuesSetByOnePolicy>(field: F) =>
     policies.map(({ layer }) => layer[field]).filter((value) => value != null);
   const [tolerances, exempt] = [valuesOf('tolerance'), valuesOf('exempt')];
   const layer: ValuesSetByOnePolicy = {
-    // It does not matter which `profile` is taken: any profile in a LockPolicy replaces the rules that ClusterLockPolicies set.
+    // Any `profile` will do, because each one in a LockPolicy replaces the rules that ClusterLockPolicies set.
     profile: valuesOf('profile')[0],
     tolerance: tolerances.length > 0 ? Math.max(...tolerances) : undefined,
     exempt: exempt.length > 0 ? mergeExemptions(exempt) : undefined,

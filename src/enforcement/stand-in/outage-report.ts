@@ -7,7 +7,7 @@ import { serverTimestampResolutionMs } from '../../core/time.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
 import type { WebhookOutage } from './heartbeat-record.ts';
 
-/** LIMIT: the log line about an outage names at most this many locks, to stay readable. Further locks are only counted. */
+/** LIMIT: the log line about an outage names at most this many locks, to stay readable. Further ones are only counted. */
 const namedMax = 20;
 
 /**

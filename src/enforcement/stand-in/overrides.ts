@@ -4,7 +4,6 @@ import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import { patternSpecificity, compilePattern, patternsOverlap } from '../../policy/pattern.ts';
 import { mildestSettingsOf, type LockNameSettingsOverride, type StandInSettings } from './scope.ts';
 
-/** The settings that the policies give to the locks whose names match one pattern. */
 export interface LockNamePatternSettings {
   readonly pattern: string;
   readonly settings: Settings;
@@ -64,7 +63,7 @@ function narrowestFirst(
   });
 }
 
-/** Counts the `*` in a lock name pattern. Of two equally specific patterns, the one with fewer is narrower: `db*` lies within `*db*`. */
+/** Of two equally specific lock name patterns, the one with fewer `*` is narrower: `db*` lies within `*db*`. */
 const starsOf = (pattern: string): number => pattern.split('*').length;
 
 export function toStandInSettings({ toleranceMs, exempt, enforcement }: Settings): StandInSettings {

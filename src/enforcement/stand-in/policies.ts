@@ -1,8 +1,8 @@
 /**
  * Builds the ValidatingAdmissionPolicies of the stand-in, and their bindings. There are always two:
  *
- * - lockwarden-switch rejects certainly early takeovers once the heartbeat Lease, which replicas renew while the webhook works, has
- *   expired.
+ * - lockwarden-switch rejects takeovers and other writes that are certainly too early, while the heartbeat Lease is expired. Replicas renew
+ *   that Lease while the webhook works.
  * - lockwarden-guard lets only lockwarden write the heartbeat Lease. Others may label and annotate it.
  *
  * One admission policy covers all locks, because each matching policy costs a renewal a tenth of a millisecond, mostly for converting both
@@ -49,19 +49,13 @@ import {
 import { scopeLookupCelVariables } from './tables.ts';
 import type { StandInScope } from './scope.ts';
 
-/**
- * The name of the heartbeat Lease. Replicas renew it while the API server calls the webhook, and the stand-in becomes active when it
- * expires.
- */
+/** The Lease that replicas renew while the API server calls the webhook. The stand-in becomes active when it expires. */
 export const heartbeatLeaseName = 'lockwarden-guard';
 
 export interface StandInOptions {
   readonly scope: StandInScope;
   readonly ownNamespace: string;
-  /**
-   * The user name under which lockwarden calls the API server. Only this user may write the heartbeat Lease, which keeps the stand-in
-   * inactive.
-   */
+  /** The user name under which lockwarden calls the API server. Only this user may write the heartbeat Lease. */
   readonly username: string;
   /**
    * The renew times of the heartbeat Lease at which some API server's cache is frozen. The stand-in rejects nothing at an API server that
@@ -82,10 +76,7 @@ export const standInNames = { locks: 'lockwarden-switch', heartbeat: 'lockwarden
  */
 const bindingExclusionsMax = 50;
 
-/**
- * The parts of the stand-in's admission policies and bindings that the manifests leave empty, because they depend on lock policies and on
- * lockwarden's user name.
- */
+/** The parts of the stand-in's objects that the manifests leave empty: they depend on policies and on lockwarden's user name. */
 type Contents = Partial<
   Record<'locks' | 'heartbeat', AdmissionPolicySpec> &
     Record<'locksBinding' | 'heartbeatBinding', AdmissionBindingSpec>
@@ -168,7 +159,7 @@ function objectsWith(contents: Contents): readonly [AdmissionPolicy, ...Admissio
 function inertSpec(resourceRules: readonly ResourceRule[]): AdmissionPolicySpec {
   return {
     matchConstraints: { matchPolicy: 'Equivalent', resourceRules },
-    // A no-op audit annotation, because the API server rejects an admission policy that has neither validations nor audit annotations.
+    // A no-op, because the API server rejects an admission policy with neither validations nor audit annotations.
     auditAnnotations: [{ key: 'nothing', valueExpression: 'null' }],
   };
 }
@@ -194,10 +185,7 @@ function lockPolicy({ scope, ownNamespace, frozenViews = [] }: StandInOptions): 
   };
 }
 
-/**
- * Builds a validation that rejects one way of tampering with a Lease's times or managedFields: the one that the CEL variable `variable`
- * detects.
- */
+/** A validation that rejects the tampering with a Lease's times or managedFields that the CEL variable `variable` detects. */
 function keepsEvidence(
   variable: string,
   clause: SpecClauseId,

@@ -38,12 +38,9 @@ export interface StandInReconcilerOptions {
     readonly generatePolicies: boolean;
   };
   readonly isStandalone: boolean;
-  /**
-   * Whether an administrator has turned lockwarden off. The stand-in is then rewritten to validate nothing, so that it stays off when the
-   * replicas stop.
-   */
+  /** While lockwarden is turned off, the stand-in is made to validate nothing, so that it stays off when the replicas stop. */
   readonly controls: { readonly isTurnedOff: boolean };
-  /** The user name under which lockwarden calls the API server. If it is null, the stand-in's reconciler looks it up and stores it here. */
+  /** The user name under which lockwarden calls the API server. If null, the reconciler looks it up and stores it here. */
   readonly identity: { username: string | null };
   readonly heartbeat?: { readonly frozenViews: readonly CachedHeartbeatRenewTime[] } | null;
   readonly client: KubeClient;
@@ -70,10 +67,7 @@ export class StandInReconciler implements LeaderTask {
     readonly objects: readonly AdmissionObject[];
   } | null = null;
   #loop: Loop | null = null;
-  /**
-   * Resolves when the reconciliation of this replica's latest leadership term has ended. The next term waits for it, so that two never
-   * overlap.
-   */
+  /** Resolves when the reconciliation of the last leadership term has ended. The next term waits, so that two never overlap. */
   #running = Promise.resolve();
   #isEnabled = false;
   /** The last warning that was logged, so that it is not repeated. */
@@ -83,15 +77,9 @@ export class StandInReconciler implements LeaderTask {
   /** Whether the last reconciliation found all of the stand-in's objects in place, with their validations. */
   #standsIn = false;
   #installed: StandInScope | null = null;
-  /**
-   * Whether the stand-in's installed admission policy answers the dry run that asks for the API server's cached copy of the heartbeat
-   * Lease.
-   */
+  /** Whether the installed stand-in answers the dry run that asks for the API server's cached copy of the heartbeat Lease. */
   #answers = false;
-  /**
-   * Whether the stand-in's objects must be read again. It matters only if somebody else manages them, so that this replica cannot rely on
-   * its own writes.
-   */
+  /** Whether the stand-in's objects must be read again. It matters only if somebody else manages them. */
   #mayHaveChanged = true;
 
   constructor(options: StandInReconcilerOptions, store: PolicyStore) {
@@ -111,12 +99,12 @@ export class StandInReconciler implements LeaderTask {
     return config.standIn && !heartbeat?.frozenViews.length ? this.#installed : null;
   }
 
-  /** Whether the installed stand-in can be asked, with a dry run, how fresh each API server's cached copy of the heartbeat Lease is. */
+  /** Whether a dry run can ask the installed stand-in how fresh an API server's cached copy of the heartbeat Lease is. */
   get answersQuestion(): boolean {
     return this.#installed !== null && this.#answers;
   }
 
-  /** Allows the stand-in to be written with its validations. Call this once the webhook is registered and all policies are known. */
+  /** Lets the stand-in be written with its validations. Call it once the webhook is registered and all policies are known. */
   enable(): void {
     this.#isEnabled = true;
     this.wake();
@@ -136,9 +124,9 @@ export class StandInReconciler implements LeaderTask {
    * rewrites the other admission policies to validate nothing. @throws KubeError
    */
   async remove(signal: AbortSignal): Promise<void> {
-    // The cleanup waits for the reconciliation to end, because one of its writes may still be under way, and be stored afterwards.
+    // A write of the reconciliation may still be under way, and would be stored after the cleanup.
     await Promise.race([this.#running, untilAborted(signal)]);
-    // A process that was never allowed to read the stand-in's objects has created none, and has nothing to clean up.
+    // A process that was never allowed to read the stand-in's objects has created none.
     const hasKept = [...this.#kept.values()].some(({ applied }) => applied !== null);
     if (!hasKept) return;
     const conditions = { signal, writeTimeoutMs: () => defaultRequestTimeoutMs, mayCreate: false };
@@ -220,10 +208,7 @@ export class StandInReconciler implements LeaderTask {
     return installedStandInScope(objects);
   }
 
-  /**
-   * Builds the stand-in's admission policies and bindings, and caches them, because reconciliations are far more frequent than changes of
-   * the covered locks.
-   */
+  /** Builds the stand-in's objects, and caches them, because reconciliations are far more frequent than changes of its scope. */
   #objectsFor(scope: StandInScope, username: string): readonly AdmissionObject[] {
     const ownNamespace = this.#options.config.namespace;
     const frozenViews = this.#options.heartbeat?.frozenViews ?? [];
@@ -248,7 +233,6 @@ export class StandInReconciler implements LeaderTask {
   async #keepAll(desired: readonly AdmissionObject[], term: Term): Promise<number> {
     const { isStandalone, logger } = this.#options;
     const inert = objectsValidateNothing(desired);
-    // A missing object of the stand-in is not created if it would validate nothing anyway.
     const conditions = { ...leaderOnlyWriteOptions(term), mayCreate: isStandalone && !inert };
     const written: string[] = [];
     const missing: string[] = [];
@@ -303,7 +287,7 @@ export class StandInReconciler implements LeaderTask {
   #watch(objects: readonly AdmissionObject[]): void {
     if (this.#watches.length > 0) return;
     const { client, logger } = this.#options;
-    // Each of the stand-in's objects has its own watch, because RBAC with `resourceNames` allows a list or watch only for a single name.
+    // Each object has its own watch, because RBAC with `resourceNames` allows a list or watch only for a single name.
     this.#watches = objects.map((object) => {
       const { name, ...collection } = admissionObjectPlaceOf(object);
       const resource = { ...collection, fieldSelector: `metadata.name=${name}` };

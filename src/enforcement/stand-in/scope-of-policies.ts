@@ -23,15 +23,10 @@ import { policyAffectsStandIn, mergeIntoMildestPolicy } from './mildest-policy.t
 import { sortedUnion, type StandInNamespaceCoverage, type StandInScope } from './scope.ts';
 import { fitScopeToObjectSizeLimit } from './tables.ts';
 
-/**
- * The namespaces for which lockwarden has built-in rules, such as kube-system. The stand-in's scope lists them even if the replica has not
- * seen them in the cluster.
- */
+/** The namespaces with built-in rules, such as kube-system. The stand-in lists them even if the replica has not seen them. */
 const builtIn = [...excludedNamespaces, istioPreemptibleLocks.namespace];
 
-/**
- * LIMIT: a placeholder for all namespaces that the replica has not seen yet. It is not a valid namespace name, so it collides with none.
- */
+/** LIMIT: a placeholder for all namespaces that the replica has not seen yet. It is no valid name, so it collides with none. */
 const unseen = '-';
 
 interface KeyedCoverage {
@@ -88,8 +83,7 @@ function keyed(wanted: StandInNamespaceCoverage | null, namespace: string): Keye
  * that are dropped for having too many intersections are a team's, and the same in every replica.
  */
 function relevantOf(policies: readonly Policy[], namespace: string): readonly Policy[] {
-  // In a namespace that is excluded by default, such as kube-system, even a policy without settings matters, because it turns protection
-  // on.
+  // In a namespace that is excluded by default, such as kube-system, even an empty policy turns protection on.
   const matters = (policy: Policy) => policyAffectsStandIn(policy) || isExcludedNamespace(namespace);
   return policies
     .filter((policy) => policy.scope.kinds.includes('Lease') && matters(policy))

@@ -5,9 +5,8 @@ import type { Settings } from '../../core/settings.ts';
 import { unenforcedLockNames, openShiftNamespacePrefix } from '../../policy/built-in.ts';
 import { matchesPattern } from '../../policy/pattern.ts';
 
-/** The settings with which the stand-in checks the writes to a lock. */
 export interface StandInSettings {
-  /** How long before a lease expires the stand-in already allows a takeover, in milliseconds. */
+  /** How long before a lease expires the stand-in already allows a takeover. */
   readonly toleranceMs: number;
   /** The requesters that the stand-in never rejects. */
   readonly exempt: Settings['exempt'];
@@ -19,7 +18,7 @@ export interface StandInSettings {
   readonly stamps: boolean;
 }
 
-/** Stand-in settings that replace the namespace's default ones for the locks whose names match one of the patterns. */
+/** Stand-in settings that replace the namespace's default ones for the locks whose names match a pattern. */
 export interface LockNameSettingsOverride {
   readonly names: readonly string[];
   readonly settings: StandInSettings;
@@ -29,13 +28,11 @@ export interface LockNameSettingsOverride {
 export interface StandInNamespaceCoverage extends StandInSettings {
   /** Patterns of the lock names that the stand-in covers (`*` is any run of characters); null: all. */
   readonly names: readonly string[] | null;
-  /** Patterns of the lock names that the stand-in excludes. */
   readonly excludeNames: readonly string[];
-  /** Settings that replace the namespace's default ones for some lock names. The first override that matches a lock applies. */
+  /** Settings that replace the namespace's default ones for some lock names. The first matching override applies. */
   readonly overrides?: readonly LockNameSettingsOverride[];
 }
 
-/** A group of namespaces in which the stand-in covers the same lock names, with the same settings. */
 export interface NamespacesWithSameCoverage {
   readonly coverage: StandInNamespaceCoverage;
   readonly namespaces: readonly string[];
@@ -56,14 +53,11 @@ export interface StandInScope {
    * which is also the namespace of cluster-wide policies, stands for all unlisted namespaces.
    */
   readonly leftOut: readonly string[];
-  /** The namespace selector of the stand-in's policy binding. It is present only if this scope was read from the installed objects. */
+  /** The namespace selector of the stand-in's policy binding, if this scope was read from the installed objects. */
   readonly selector?: LabelSelector;
 }
 
-/**
- * Caches an index from namespace to stand-in settings for each scope, because thousands of locks are looked up among thousands of
- * namespaces.
- */
+/** Caches each scope's settings by namespace, because thousands of locks are looked up among thousands of namespaces. */
 const cache = new WeakMap<StandInScope, ReadonlyMap<string, StandInNamespaceCoverage | null>>();
 
 /** The stand-in's settings for a lock; null: it does not cover the lock. */

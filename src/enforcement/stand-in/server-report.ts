@@ -23,26 +23,17 @@ export const clockSkewAnnotationPattern = '^[0-9]{1,9}s$';
  * so the keys must keep their names.
  */
 const reportSchema = z.object({
-  /**
-   * `count` is the number of API servers that the replica has reached or found listed. `proven` is how many of them have just called the
-   * webhook.
-   */
+  /** How many API servers the replica has reached or found listed, and how many of them have just called the webhook. */
   count: z.number(),
   proven: z.number(),
-  /** The API servers that do not call the webhook, while another does. `cause` says why the dry-run test of the webhook failed there. */
+  /** The API servers that do not call the webhook, while another does. `cause` says why the dry-run test failed there. */
   uncalled: z.array(z.object({ name: z.string(), cause: z.string() })),
-  /**
-   * Bounds on the largest difference between the API servers' clocks; null unless it exceeds the default tolerance for slightly early
-   * takeovers.
-   */
+  /** Bounds on the largest difference between the API servers' clocks; null unless it exceeds the default tolerance. */
   clockSkewMs: z.object({ min: z.number(), max: z.number() }).nullable(),
   /** Whether the replica's watch of Leases lags behind what is stored, even after it was restarted on a new connection. */
   isViewStale: z.boolean(),
 });
-/**
- * A report about the API servers as it is stored, with the replica that made it and its time. `atMs` is by the clock of the slowest API
- * server.
- */
+/** A stored report about the API servers, with the replica that made it. `atMs` is by the slowest API server's clock. */
 const notedSchema = reportSchema.extend({ by: z.string(), atMs: z.number() });
 
 export type ApiServerHealthReport = z.infer<typeof reportSchema>;
@@ -100,7 +91,7 @@ export function apiServerReportToStore(
   return { report: own, isDue: order !== 0 || own.atMs - stored.atMs >= refreshMs };
 }
 
-/** Of two reports about the API servers, the one that shows the worse problems; `a` if they are equal. */
+/** Returns `a` if the two reports are equally bad. */
 export function worseApiServerReportOf(
   a: ApiServerHealthReport | null,
   b: ApiServerHealthReport | null,
@@ -108,10 +99,7 @@ export function worseApiServerReportOf(
   return a === null || (b !== null && compare(b, a) > 0) ? b : a;
 }
 
-/**
- * Compares two reports about the API servers: positive if `a` shows worse problems. Between two reports without problems, the one that
- * knows more API servers ranks higher.
- */
+/** Positive if `a` shows worse problems than `b`. Between equally good reports, the one with more API servers ranks higher. */
 function compare(a: ApiServerHealthReport, b: ApiServerHealthReport): number {
   const measures: readonly ((report: ApiServerHealthReport) => number)[] = [
     ({ uncalled }) => uncalled.length,

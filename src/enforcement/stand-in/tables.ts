@@ -19,10 +19,7 @@ import {
   type StandInSettings,
 } from './scope.ts';
 
-/**
- * LIMIT: the longest CEL map literal in one variable. Kubernetes allows 100,000 characters per expression, so a larger map is split over
- * several variables.
- */
+/** LIMIT: the longest CEL map in one variable. Kubernetes allows 100,000 characters per expression, so larger maps are split. */
 const expressionMax = 90_000;
 /**
  * LIMIT: the most bytes for all CEL maps in the stand-in's admission policy. etcd allows 1.5 MiB per object, and the remainder is for the
@@ -215,10 +212,7 @@ function patternOf(patterns: readonly string[]): string {
   return escaped.join('|');
 }
 
-/**
- * One entry of the CEL map from each namespace to the number of its group of stand-in settings. -1 marks a namespace that the stand-in does
- * not cover.
- */
+/** One entry of the CEL map from each namespace to the number of its group; -1 if the stand-in does not cover the namespace. */
 function entryOf(namespace: string, number = -1): string {
   return `${celString(namespace)}: ${number}`;
 }
