@@ -17,10 +17,7 @@ type Writes = readonly AdmittedWrite[];
 
 export const noAdmittedWrites: Writes = [];
 
-/**
- * LIMIT: at most this many allowed writes of each kind are remembered per lock. Writes to a lock come one at a time, so eight pending
- * writes already mean a race among eight candidates.
- */
+/** LIMIT: at most this many allowed writes of each kind are kept per lock. Writes come one at a time, so only a race leaves several. */
 const eachSortMax = 8;
 /**
  * LIMIT: an allowed write is forgotten after this time. A watch that is silent for 150 s is replaced by a list, so a write that has not
@@ -52,10 +49,7 @@ export function writesThatMayStillBeStored(admitted: Writes, state: LockState, a
   return open.length === 0 ? noAdmittedWrites : open;
 }
 
-/**
- * The takeovers and renewals that this replica has allowed for the lock's current holder, and that may have been stored between the
- * previous and the current state of the lock.
- */
+/** The takeovers and renewals that this replica allowed for the current holder, and that may have been stored since `previous`. */
 export function admittedTakeoversAndRenewals(
   admitted: Writes,
   previous: ObservedStoredLock | null,
@@ -109,10 +103,7 @@ export function isFreedByForcedRelease(
   return isFreeLockFromAdmittedWrite(releases, previous, state);
 }
 
-/**
- * The renew time, acquire time and transition count of a free lock, joined into a string for comparison. If a holder took and released the
- * lock unnoticed, the string has usually changed.
- */
+/** A free lock's times and transition count as one string. A holder that took and released the lock unnoticed usually changes it. */
 export function timesAndTransitionsKeyOf(state: LockState): string {
   return JSON.stringify([
     holderAndRenewTimeOf(state).renewTime,
@@ -136,10 +127,7 @@ export function whoEndedLease(
   return enders.length === 0 ? null : enders.reduce(leastSuspiciousDeleter);
 }
 
-/**
- * The newest old object among the admission requests of the given deletions and releases. Null if all of them are older than the lock state
- * `shown`.
- */
+/** The newest old object in the admission requests of these deletions and releases. Null if all are older than `shown`. */
 export function newestLockStateBeforeEnding(
   ends: readonly AdmittedLeaseEndingWrite[],
   shown: LockState | null,
@@ -163,10 +151,7 @@ function basisOf(write: AdmittedWrite): WriteTargetVersion {
   return write.kind === 'ended' ? { uid: write.state.uid, replaces: write.state.version } : write;
 }
 
-/**
- * Whether an allowed write can have led from the previous to the current lock state: the write was made for the same object, and replaces a
- * resource version that is at least the previous one and below the current one.
- */
+/** Whether a write can have led from the previous to the current lock state, going by the uid and resource version that it replaces. */
 function fits(
   { uid, replaces }: WriteTargetVersion,
   previous: ObservedStoredLock | null,

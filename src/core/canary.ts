@@ -14,15 +14,9 @@ export const canaryLeaseName = 'lockwarden-canary';
  * answer with a rejection or only with a warning, because API servers count and log every rejection.
  */
 export const canaryTakeoverIdentities = {
-  /**
-   * The webhook rejects a dry-run takeover of the canary Lease under this holder identity. Earlier lockwarden releases know no other
-   * identity.
-   */
+  /** The webhook rejects a dry-run takeover of the canary Lease under this identity. Earlier releases know no other identity. */
   refused: 'lockwarden-canary-rogue',
-  /**
-   * The webhook allows a dry-run takeover of the canary Lease under this holder identity, and answers with a warning that it would have
-   * rejected the takeover.
-   */
+  /** The webhook allows a dry-run takeover of the canary Lease under this identity, but warns that it would have rejected it. */
   routine: 'lockwarden-canary-probe',
   /**
    * A dry-run takeover of the canary Lease under this holder identity also gets only a warning. But the API server skips the webhook for
@@ -31,10 +25,7 @@ export const canaryTakeoverIdentities = {
   unlessSuspended: 'lockwarden-canary-probe-unless-suspended',
 } as const;
 
-/**
- * The holder identity that `lockwarden suspend` and `lockwarden resume` write in their dry runs, and the name of the Lease that they
- * pretend to create.
- */
+/** The holder identity and the Lease name that `lockwarden suspend` and `lockwarden resume` use in their dry runs. */
 export const dryRunHolderIdentity = 'lockwarden-probe';
 
 // The warning by which the webhook proves that it was called for a dry-run takeover of the canary Lease.

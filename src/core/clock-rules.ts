@@ -37,8 +37,7 @@ export const staleRenewTimeRule: Rule = (context) => {
     const detail = `${behind}, its duration only ${formatDurationInSeconds(after.leaseDurationMs)}: ${adviceFor(context)}`;
     return { clause: 'S1', ...stale, detail };
   }
-  // Renew times in leader annotations have whole seconds, so two honest writes can carry the same time. A repeated renew time counts as a
-  // replay only if it is also old.
+  // Leader annotations have whole seconds, so honest writes can repeat a renew time. Only an old time counts as a replay.
   if (behindMs > serverTimestampResolutionMs && facts.storedRenewTimes.includes(renewedAt)) {
     const detail = `${behind}, and repeats one that this identity has stored before: ${adviceFor(context)}`;
     return { clause: 'S2', ...stale, detail };
@@ -46,7 +45,7 @@ export const staleRenewTimeRule: Rule = (context) => {
   return null;
 };
 
-/** Reports a write whose new renew time is more than a minute ahead of or behind the API server's time (W1). */
+/** Reports a write whose new renew time is far ahead of or behind the API server's time (W1). */
 export const clockSkewRule: Rule = (context) => {
   const { before, after, now } = context;
   const renewedAt = after?.renewTime?.at ?? null;
@@ -66,22 +65,15 @@ function offBy(ms: number): string {
   return ms < 3_600_000 ? formatDurationInSeconds(ms) : formatTimeSpan(ms);
 }
 
-/**
- * For how many more milliseconds an expired lock is reserved for candidates with a correct clock. The reservation ends two lease durations
- * after the last renewal.
- */
+/** How much longer an expired lock is reserved for candidates with a correct clock: until two leases after its last renewal. */
 function precedenceMs({ transition, expiry }: RuleContext): number {
-  // If the time of the last renewal is unknown, the lock is not reserved for candidates with a correct clock, because the reservation would
-  // never end.
+  // If the time of the last renewal is unknown, the lock is not reserved for correct clocks, because that would never end.
   if (transition !== 'takeover' || !isLeaseWithDurationAndTime(expiry) || expiry.source === 'recorded')
     return 0;
   return Math.max(0, 2 * expiry.leaseDurationMs - expiry.ageMs.min);
 }
 
-/**
- * A candidate whose clock is behind is rejected only while the lock is reserved for candidates with a correct clock. At other times the
- * candidate gets at most a warning.
- */
+/** A candidate whose clock is behind is rejected only while the lock is reserved for candidates with a correct clock. */
 function atMostOf(context: RuleContext): { readonly atMost?: Enforcement } {
   return precedenceMs(context) > 0 ? {} : { atMost: 'Warn' };
 }

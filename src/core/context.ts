@@ -1,7 +1,4 @@
-/**
- * Builds the input that all admission rules share. It is derived once per write, from the write, the policy settings, and what the replica
- * knows about the lock.
- */
+/** Builds the input that all admission rules share, from a write, the policy settings, and what the replica knows about the lock. */
 import { expiryOf, leaseMayBeLive, serverTimeBoundsOfWrite, type Expiry } from './expiry.ts';
 import type { KnownHolderPods, DecisionFacts } from './facts.ts';
 import { requesterMayBeRealHolder } from './found-pod.ts';
@@ -29,14 +26,11 @@ export interface RuleContext {
   readonly now: Interval | null;
   /** Whether the lease that the lock showed before the write is live or has expired. */
   readonly expiry: Expiry;
-  /** Whether an earlier lease is still live, which the object does not show because the lock was deleted, released or shortened. */
+  /** Whether a lease is still live that the object does not show, because the lock was deleted, released or shortened. */
   readonly predecessor: Expiry;
   /** Whether the requester is the lock's current holder, is another pod, or cannot be identified. */
   readonly relation: RequesterRelationToHolder;
-  /**
-   * Whether the requester is the holder that the lock had before it was deleted, released or shortened, is another pod, or cannot be
-   * identified.
-   */
+  /** Whether the requester held the lock before it was deleted, released or shortened, is another pod, or cannot be identified. */
   readonly predecessorRelation: RequesterRelationToHolder;
 }
 
@@ -68,10 +62,7 @@ export function ruleContextOf(write: LockWrite, facts: DecisionFacts, settings: 
   };
 }
 
-/**
- * Whether rule violations by this write must not be rejected: the requester is exempt, or releases the lock as a member of the group
- * `lockwarden:releasers`.
- */
+/** Whether the write must not be rejected: the requester is exempt, or releases the lock as a member of `lockwarden:releasers`. */
 export function requesterMayBreakRules(context: RuleContext): boolean {
   const { write, transition, settings } = context;
   const releases = transition === 'release' || isReleaseCommand(context);
@@ -81,22 +72,16 @@ export function requesterMayBreakRules(context: RuleContext): boolean {
   );
 }
 
-/**
- * Whether the write presents itself as coming from `lockwarden release`, and leaves the lock without a holder. Any client can pretend that,
- * so the result grants no permission.
- */
+/** Whether the write claims to be from `lockwarden release` and leaves the lock free. Anybody can claim that, so it permits nothing. */
 export function isReleaseCommand({ write, after }: RuleContext): boolean {
   return (write.releaseReason ?? '') !== '' && after?.holder === null;
 }
 
-/**
- * Whether the write takes a deleted or released lock under the identity of its last holder, while that holder's lease may still be live.
- */
+/** Whether the write takes a deleted, released or shortened lock under its last holder's identity, while that lease may be live. */
 export function reusesHolderOfDeletedLock({ predecessor, after }: RuleContext): boolean {
   return leaseMayBeLive(predecessor) && after?.holder === predecessor.holder;
 }
 
-/** Whether the write increases the lock's lease duration. */
 export function lengthensLease({ before, after }: RuleContext): boolean {
   const then = before?.leaseDurationMs ?? null;
   const now = after?.leaseDurationMs ?? null;

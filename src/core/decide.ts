@@ -51,7 +51,6 @@ import { responsiblePolicyFor, type PolicyFloorSettings, type Settings } from '.
 import { isLastWriteARenewal, isRenewTimeSetBack, lockRecordOf } from './stamps.ts';
 import { mayBeSuccessorOfManagingPod, isTakeoverAllowedIfHolderDead } from './succession.ts';
 
-/** Decides whether to allow or reject a write to a lock, and lists the rules that the write violates. */
 export function decide(write: LockWrite, facts: DecisionFacts, settings: Settings): Decision {
   const decision = decideBy(write, facts, settings);
   if (decision.outcome === 'Allow') return decision;
@@ -190,17 +189,14 @@ function effectOf(context: RuleContext): WriteEffectOnLockMemory | null {
   };
 }
 
-/**
- * The note that the replica must keep about a write that deletes, releases or shortens a held lock: the lock's last state, and who ended
- * the lease. Null for other writes.
- */
+/** What the replica must remember about a write that deletes, releases or shortens a held lock. Null for other writes. */
 function endingOf(context: RuleContext): WriteEffectOnLockMemory | null {
   const { write, before, transition, relation } = context;
   const state = write.before;
   if (state === null || before?.holder == null) return null;
   if (transition === 'delete')
     return state.terminating ? null : { kind: 'ended', state, attribution: attributionOf(context) };
-  // An update by the holder of a terminating lock may be removing the last finalizer, so it counts as the holder's own deletion.
+  // The holder of a terminating lock may be removing the last finalizer, so its update counts as its own deletion.
   if (transition === 'unchanged' && state.terminating && relation === 'own')
     return { kind: 'ended', state, attribution: 'holder' };
   if (transition !== 'release' && transition !== 'shorten') return null;
@@ -235,10 +231,7 @@ function carriesOn(holder: string, pod: PodRef, context: RuleContext): boolean {
   return identityMayBeResourceUid(holder, holderPod) && (holderProcess === 'ended' || isOver);
 }
 
-/**
- * Whether an allowed write releases, shortens or deletes the lock of a holder other than the requester, while that holder's process may
- * still run.
- */
+/** Whether an allowed write releases, shortens or deletes the lock of another holder, whose process may still run. */
 export function endsLeaseOfAnotherHolder(
   { before, requester }: LockWrite,
   { transition, effect }: Decision,
@@ -316,10 +309,7 @@ function isSuspected(context: RuleContext): boolean {
   );
 }
 
-/**
- * The pod lookup that the decision needs in order to learn whether the holder's process still runs. Null if the decision does not depend on
- * that.
- */
+/** The lookup of the holder's pod that the decision needs. Null if it does not matter whether the holder's process still runs. */
 function questionOf(context: RuleContext): HolderProcessLookup | null {
   const { facts, write, transition, expiry, relation } = context;
   if (isReleaseCommand(context) && needsHolderProcessLookup(context)) return aboutPredecessor(context);
@@ -374,9 +364,7 @@ export function processLookupForEarlyTakeover(
   return question && { ...question, asksForDeath: true };
 }
 
-/**
- * Builds the request to look up whether the holder's process still runs in the given pod. Null if the lock is free or the pod is unknown.
- */
+/** Null if the lock is free or the holder's pod is unknown. */
 export function holderProcessLookupFor(
   pod: PodRef | null,
   state: LockState | null,
@@ -388,10 +376,7 @@ export function holderProcessLookupFor(
   return mayBeCarriedOn ? { ...question, mayBeCarriedOn } : question;
 }
 
-/**
- * Whether it matters if the requester of a deletion is the holder: either the policy rejects deletions by others, or the deleted lock's
- * lease must stay protected.
- */
+/** Whether it matters who deletes the lock: the policy rejects deletions by others, or the deleted lease must stay protected. */
 function isAttributed({ write, settings }: RuleContext): boolean {
   if (write.before?.terminating === true) return false;
   if (isControlPlaneDeleter(write.requester)) return mayBeGarbageCollector(write.requester) && !write.dryRun;

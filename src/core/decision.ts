@@ -1,4 +1,4 @@
-/** The types of lockwarden's decision on one write to a lock. A decision is pure data, so that it can be logged, replayed and compared. */
+/** The types of the decision on one write to a lock. A decision is pure data, so that it can be logged, replayed and compared. */
 import type { Expiry } from './expiry.ts';
 import type { PodRef, HolderProcessLookup } from './facts.ts';
 import type { LockState } from './lock.ts';
@@ -11,19 +11,13 @@ export type SpecClauseId =
   | 'C3' | 'C4' | 'U3' | 'U6' | 'U7' | 'U8' | 'U11' | 'U12' | 'U13' | 'U14' | 'U15' | 'U16' | 'U17' | 'U18' | 'U19'
   | 'U20' | 'U21' | 'D4' | 'S1' | 'S2' | 'W1' | 'W2' | 'W3' | 'W4' | 'P1' | 'P2' | 'P3' | 'P4' | 'P5'; // prettier-ignore
 
-/**
- * A rule that a write breaks, with the action (`Deny`, `Warn` or `Audit`) that the effective policy sets for that rule. `message` is one
- * human-readable sentence.
- */
+/** A rule that a write breaks, with the action that the effective policy sets for it. `message` is one human-readable sentence. */
 export interface Violation {
   readonly clause: SpecClauseId;
   readonly reason: ViolationReason;
   readonly enforcement: Enforcement;
   readonly message: string;
-  /**
-   * Set if the violation would not reject the write even if a policy set its rule to `Deny`, because the evidence is weak or the requester
-   * is exempt.
-   */
+  /** Set if even `Deny` for this rule would not reject the write, because the evidence is weak or the requester is exempt. */
   readonly isCapped?: true;
 }
 
@@ -39,12 +33,9 @@ export type LeaseEndedBy = 'holder' | 'system' | 'other' | 'unknown';
  */
 export type LeaseEndedByOrSuspected = LeaseEndedBy | 'suspected';
 
-/**
- * The object and resource version that a write is meant to replace. The API server stores the write only if that version is still the
- * current one.
- */
+/** The object and resource version that a write replaces. The API server stores the write only if that version is still current. */
 export interface WriteTargetVersion {
-  /** The uid of the lock object that the write was made for. Empty if the uid is not known. */
+  /** The uid of the lock object. Empty if it is not known. */
   readonly uid: string;
   /** The resource version that the write replaces: `nothing` for a creation, and null if it is not known. */
   readonly replaces: ResourceVersion | 'nothing' | null;
@@ -59,10 +50,7 @@ export type WriteEffectOnLockMemory =
       readonly kind: 'asserted';
       readonly holder: string;
       readonly renewTime: string | null;
-      /**
-       * The pod that took or renewed the lock. Null if the requester's token is bound to no pod, or if the requester renews an identity
-       * that belongs to another pod.
-       */
+      /** The pod that took or renewed the lock. Null if the token is bound to no pod, or if the renewed identity is another pod's. */
       readonly pod: PodRef | null;
       /** Set if the write is a renewal and not a takeover: the lock had the same holder before. */
       readonly renews?: true;
@@ -78,10 +66,7 @@ export type WriteEffectOnLockMemory =
    * protection.
    */
   | (WriteTargetVersion & { readonly kind: 'vacant'; readonly traces: string; readonly frees?: true })
-  /**
-   * The write ends the lease that `state` shows. `isEmptying` is set if the write releases the lock or shortens the lease, and is absent if
-   * the write deletes the object.
-   */
+  /** The write ends the lease that `state` shows: it deletes the lock, or it releases or shortens it (`isEmptying`). */
   | {
       readonly kind: 'ended';
       readonly state: LockState;
@@ -91,23 +76,14 @@ export type WriteEffectOnLockMemory =
 
 export interface Decision {
   readonly outcome: 'Allow' | 'Deny';
-  /**
-   * The name of the policy that set the strictest violated rule. Without a violation, the most specific policy for the lock, or `built-in
-   * defaults`.
-   */
+  /** The policy that set the strictest violated rule. Without a violation, the lock's most specific policy, or `built-in defaults`. */
   readonly policy: string;
   readonly transition: LockWriteKind;
   /** The rules that the write breaks, strictest first: Deny, Warn, Audit. Empty for nearly every write. */
   readonly violations: readonly Violation[];
-  /**
-   * Whether the lease was live before the write. For a deleted or released lock, this describes the earlier lease that the replica
-   * remembers.
-   */
+  /** Whether the lease was live before the write. For a deleted or released lock, this is about its remembered last lease. */
   readonly expiry: Expiry;
   readonly effect: WriteEffectOnLockMemory | null;
-  /**
-   * A request to look up whether the holder's process still runs. If it is not null, the caller should make the lookup and decide again,
-   * because the answer can change the decision.
-   */
+  /** If not null, the caller should look up whether the holder's process still runs, and decide again with the answer. */
   readonly question: HolderProcessLookup | null;
 }

@@ -20,24 +20,18 @@ export interface DeletedOrReleasedLease {
   readonly isEmptying: boolean;
 }
 
-/**
- * The last lease of a lock that was deleted, released or shortened, combining what this webhook replica saw with what other replicas have
- * shared.
- */
+/** The last lease of a deleted, released or shortened lock, from what this replica saw and what other replicas have shared. */
 export interface EndedLeaseWithSharedFacts {
   readonly promise: ObservedStoredLock;
   readonly by: LeaseEndedByOrSuspected;
   readonly holderPod: PodRef | null;
-  /**
-   * The time by which the deleted or released lock's lease has certainly expired, on the API server's clock. Null if no replica has shared
-   * that time.
-   */
+  /** When the deleted or released lock's lease has expired at the latest, by the API server's clock. Null if no replica shared it. */
   readonly spentBy: ServerMs | null;
 }
 
 /**
- * Whether a lock was deleted or released legitimately, so that its lease needs no more protection: the holder did it, the holder's process
- * had ended, or the writer was exempt.
+ * Whether a lock was deleted or released legitimately, so that its lease needs no more protection: the holder, the control plane or an
+ * exempt user did it, or the holder's process had ended.
  */
 export function isEndedByHolderOrSystem(by: LeaseEndedByOrSuspected | null): by is 'holder' | 'system' {
   return by === 'holder' || by === 'system';
@@ -55,10 +49,7 @@ export function endedLeaseToRemember(
   return isByStranger && (later.by === null || later.by === 'unknown') ? earlier : later;
 }
 
-/**
- * Merges what this webhook replica saw of a lock's deletion or release with what another replica has shared about it. The result does not
- * depend on which information arrived first.
- */
+/** Merges what this replica saw of a lock's deletion or release with another replica's report. The order of arrival does not matter. */
 export function mergeEndedLeaseWithSharedFact(
   own: DeletedOrReleasedLease | null,
   fact: LockDeletionFact | null,
@@ -77,7 +68,7 @@ export function mergeEndedLeaseWithSharedFact(
   return isSilent ? null : { promise: own.promise, by: own.by ?? 'unknown', holderPod: null, spentBy: null };
 }
 
-/** Whether a deletion or release that a replica has shared concerns the same object, holder and renewal as the given lock state. */
+/** Whether a shared report of a deletion or release is about the same object, holder and renewal as the given lock state. */
 export function isDeletionOfLease(fact: LockDeletionFact, state: LockState): boolean {
   const { holder, leaseDurationMs } = lockRecordOf(state) ?? {};
   return (
@@ -95,7 +86,6 @@ export function isLeaseShortened(before: LockState, after: LockState): boolean {
   return (now.leaseDurationMs ?? Infinity) < (then.leaseDurationMs ?? 0);
 }
 
-/** Whether a lock looks as if nobody has ever held it: it has no holder, no renew or acquire time, and no transitions. */
 export function wasLockNeverHeld(record: LockRecord | null): boolean {
   if (record === null) return true;
   const { holder, renewTime, acquireTime, transitions } = record;

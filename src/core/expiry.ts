@@ -42,14 +42,11 @@ export type RenewalTimeSource = 'observed' | 'stamped' | 'recorded';
  */
 export type Expiry = { readonly verdict: 'free' | 'untimed' } | HeldLeaseExpiry;
 
-/**
- * Whether the lease of a held lock is live, for a lock that has a lease duration and a time to count from: a renew time, or an acquire time
- * with a managedFields timestamp.
- */
+/** Whether the lease of a held lock is live. The lock has a duration, and a renew time or an acquire time with a server timestamp. */
 export interface HeldLeaseExpiry {
   readonly verdict: 'live' | 'expired' | 'doubt';
   readonly holder: string;
-  /** The lock's lease duration, capped at one day, which is the longest that lockwarden protects a lease. */
+  /** The lock's lease duration, capped at the longest time for which lockwarden protects a lease. */
   readonly leaseDurationMs: number;
   /** Bounds on the time since the last renewal was stored. `max` is Infinity if there is no upper bound. */
   readonly ageMs: Interval;
@@ -107,10 +104,7 @@ export function expiryOf(
   return { verdict, holder, leaseDurationMs, ageMs, source };
 }
 
-/**
- * Bounds on the API server's time of a write: the write's managedFields timestamp, narrowed or widened by the replica's estimate of the API
- * server's clock. Null if neither is known.
- */
+/** Bounds on the API server's time of a write, from its managedFields timestamp and the replica's estimate. Null without either. */
 export function serverTimeBoundsOfWrite(
   stamp: ServerMs | null,
   serverNow: ApiServerTimeBounds | null,
@@ -170,7 +164,6 @@ function narrow(bounds: readonly Interval[], toleranceMs: number): Interval {
   return narrowed;
 }
 
-/** The interval between two disjoint intervals, or null if it is wider than `widthMax`. */
 function gap(a: Interval, b: Interval, widthMax: number): Interval | null {
   const between = { min: Math.min(a.max, b.max), max: Math.max(a.min, b.min) };
   return between.max - between.min <= widthMax ? between : null;

@@ -15,21 +15,15 @@ import type { Interval, ServerMs } from './time.ts';
 export interface RenewalObservation {
   readonly ageMs: Interval;
   readonly stampedAt: ServerMs | null;
-  /**
-   * Set if the watch has not shown the lock's current renewal yet, so that this observation is about the previous renewal. The current
-   * renewal is younger.
-   */
+  /** Set if the watch has not shown the lock's current renewal yet, so that this observation is about an older renewal. */
   readonly isOfEarlierPair?: true;
 }
 
-/** A pod's namespace, name and uid, as a bound ServiceAccount token or the API server gives them. */
 export interface PodRef {
   readonly namespace: string;
   readonly name: string;
   readonly uid: string;
-  /**
-   * Set if no webhook replica saw this pod write to the lock. The pod was looked up instead, because the holder identity contains its name.
-   */
+  /** Set if no replica saw this pod write to the lock. The pod was looked up because the holder identity contains its name. */
   readonly isFound?: true;
 }
 
@@ -44,10 +38,7 @@ export interface LeaseTombstone {
   readonly attribution: 'other' | 'suspected' | 'unknown';
   /** The pod that last took or renewed the lock before it was deleted, released or shortened. Null if that pod is not known. */
   readonly holderPod: PodRef | null;
-  /**
-   * Set if another holder may have taken and released the lock since this lease, in writes that the watch has not shown. Early takeovers
-   * then only cause warnings.
-   */
+  /** Set if another holder may have taken and released the lock unseen since this lease. Early takeovers then only cause warnings. */
   readonly mayBeOver?: true;
 }
 
@@ -55,7 +46,7 @@ export interface LeaseTombstone {
 export interface HolderProcessLookup {
   readonly pod: PodRef;
   readonly tenancy: HolderAcquireAndRenewTimes;
-  /** The resource version at which the lock was last renewed. Null if it is not known. */
+  /** The lock's resource version, which is usually that of its last renewal. Null if it is not known. */
   readonly version: ResourceVersion | null;
   /**
    * Set if the holder identity may be the UID of a resource that any pod can renew for, and the lock's last write was a renewal. If the
@@ -75,33 +66,24 @@ export interface HolderProcessLookup {
 export interface KnownHolderPods {
   /** The pod that last took or renewed the lock for the current holder. Null if that pod is not known. */
   readonly holderPod: PodRef | null;
-  /**
-   * The pod whose write made the current holder the holder, or null if no webhook replica saw that write. A renewal by another pod never
-   * changes this field.
-   */
+  /** The pod that took the lock for the current holder, or null if no replica saw that write. Renewals never change this field. */
   readonly takenBy: PodRef | null;
-  /**
-   * Whether the holder's process still runs in the holder's pod. The value is `unasked` until a decision has requested a lookup of that
-   * pod.
-   */
+  /** Whether the holder's process still runs in its pod. `unasked` until a decision has requested a lookup of that pod. */
   readonly holderProcess: HolderProcessState | 'unasked';
   /** The holder identity that the requester's pod last wrote into this lock. */
   readonly requesterAsserted: string | null;
-  /** Whether the requester's pod once took or renewed the lock under the current holder's identity, and another pod has done so since. */
+  /** Whether the requester's pod once took or renewed the lock under the current holder identity, and another pod has since. */
   readonly requesterSuperseded: boolean;
   /**
    * Set if another pod may lead under the same holder identity by now: since the holder's pod was last seen writing, the lease has expired
    * or a new leadership term has begun.
    */
   readonly isHolderPodOutdated?: true;
-  /**
-   * Set if the ConfigMap that webhook replicas share did not confirm the holder's pod: the ConfigMap could not be read, or names another
-   * pod.
-   */
+  /** Set if the ConfigMap that replicas share did not confirm the holder's pod: it could not be read, or names another pod. */
   readonly isUnconfirmed?: true;
 }
 
-/** A lock with the same namespace and name as the lock being written, but of another kind, such as a ConfigMap lock beside a new Lease. */
+/** A lock with the namespace and name of the lock being written, but of another kind, such as a ConfigMap beside a new Lease. */
 export interface SameNamedLockOfOtherKind {
   readonly kind: LockKind;
   readonly state: LockState;
@@ -115,19 +97,12 @@ export interface DecisionFacts {
   readonly observation: RenewalObservation | null;
   readonly tombstone: LeaseTombstone | null;
   readonly bindings: KnownHolderPods;
-  /**
-   * The renew times (Unix milliseconds) that the holder in the request's new object has stored in this lock before. They reveal a replayed
-   * renew time.
-   */
+  /** The renew times (Unix milliseconds) that the write's holder has stored in this lock before. They reveal a replayed time. */
   readonly storedRenewTimes: readonly number[];
-  /**
-   * The ConfigMap and Endpoints locks with the same namespace and name as the lock being written. They are given only for a Lease that
-   * nobody has held yet.
-   */
+  /** The ConfigMap and Endpoints locks with the same namespace and name. They are given only for a Lease that was never held. */
   readonly namesakes?: readonly SameNamedLockOfOtherKind[];
 }
 
-/** The input for a decision by a replica that knows nothing about the lock or the API server's time. */
 export const emptyDecisionFacts: DecisionFacts = {
   serverNow: null,
   observation: null,

@@ -3,10 +3,7 @@ import type { RuleContext } from './context.ts';
 import type { SpecClauseId } from './decision.ts';
 import type { Enforcement, ViolationReason } from './reasons.ts';
 
-/**
- * A rule's objection to a write, before the policy is applied. `atMost` is the strictest action allowed for it, for example `Warn` if the
- * evidence is too weak for a rejection.
- */
+/** A rule's objection to a write, before the policy is applied. `atMost` limits the action, such as to `Warn` for weak evidence. */
 export interface RuleFinding {
   readonly clause: SpecClauseId;
   readonly reason: ViolationReason;

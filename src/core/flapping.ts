@@ -4,27 +4,18 @@
  */
 import type { MonotonicMs } from './time.ts';
 
-/**
- * The time window in which a lock's changes of holder are counted to detect flapping. LIMIT: about the duration of a slow rollout of a few
- * replicas.
- */
+/** LIMIT: a lock's changes of holder are counted in this window, which is about as long as a slow rollout of a few replicas. */
 export const flappingWindowMs = 600_000;
-/**
- * A lock counts as flapping after this many changes of holder within the time window. LIMIT: a rollout that replaces three replicas one by
- * one changes the holder at most three times.
- */
+/** LIMIT: this many changes of holder in the window count as flapping. A rollout of three replicas causes at most three. */
 export const flappingHolderChangesMin = 4;
 
-/** A lock's most recent holder, even if that holder has released the lock, and the times of the latest changes of holder, oldest first. */
+/** A lock's last holder, even if it has released the lock, and the times of the latest changes of holder, oldest first. */
 export interface HolderChanges {
   readonly last: string;
   readonly changedAt: readonly MonotonicMs[];
 }
 
-/**
- * Records that a holder was seen holding the lock at the given time. If the same holder takes the lock again after a release, that does not
- * count as a change of holder.
- */
+/** Records that the holder was seen in the lock. If the same holder takes the lock again after a release, that is no change. */
 export function withObservedHolder(changes: HolderChanges, holder: string, at: MonotonicMs): HolderChanges {
   if (holder === changes.last) return changes;
   return { last: holder, changedAt: [...changes.changedAt, at].slice(-flappingHolderChangesMin) };

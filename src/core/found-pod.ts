@@ -41,9 +41,7 @@ export function matchPodToHolder(pod: PodProcessStatus, tenancy: HolderAcquireAn
   return existedAt(acquiredAt ?? renewedAt) ? 'yes' : 'no';
 }
 
-/**
- * Whether the requester may be the real writer behind a holder identity, although a lookup by the name in that identity found another pod.
- */
+/** Whether the requester may be the real holder, although a lookup of the name in the holder identity found another pod. */
 export function requesterMayBeRealHolder(found: PodRef, holder: string, write: LockWrite): boolean {
   if (isByAnotherFieldManager(write.before, write.after) || mayBeGarbageCollector(write.requester))
     return false;

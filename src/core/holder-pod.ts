@@ -11,7 +11,7 @@ import { identityContainsPodName, withoutUuids, workloadOf } from './pod-names.t
  */
 export type PodCertainty = 'seen' | 'found' | 'likely' | 'possible';
 
-/** The pod behind a holder identity, with how certain that is. `uid` is empty if the pod's name was only guessed from the identity. */
+/** The pod behind a holder identity, and how certain that is. `uid` is empty if the pod's name was only guessed. */
 export interface ResolvedHolderPod extends PodRef {
   readonly certainty: PodCertainty;
 }
@@ -27,10 +27,7 @@ export const holderIdentityLengthMax = 256;
  */
 const namesMax = 4;
 
-/**
- * The control plane locks that static pods hold. Those pods are called `COMPONENT-NODE`, and their holder identities begin with the node's
- * name.
- */
+/** Static pods hold these locks. They are called `COMPONENT-NODE`, and their holder identities begin with the node's name. */
 const controlPlaneLocks: readonly string[] = ['kube-scheduler', 'kube-controller-manager'];
 
 /**

@@ -53,15 +53,11 @@ export function relationToHolder(
   }
 }
 
-/**
- * Whether a pod's name is the most likely of the pod names that can be guessed from a holder identity. The substring test runs first,
- * because it is cheap and nearly always false.
- */
+/** Whether a pod's name is the likeliest one in a holder identity. The substring test comes first: it is cheap, and rarely true. */
 function namesFirst(holder: string, { name }: PodRef): boolean {
   return identityContainsPodName(holder, name) && possiblePodNamesInIdentity(holder)[0] === name;
 }
 
-/** Whether the requester's pod last wrote another holder identity into this lock than the given one. */
 export function requesterUsedAnotherIdentity(
   holder: string | null,
   requester: Requester,
@@ -70,9 +66,7 @@ export function requesterUsedAnotherIdentity(
   return requester.pod !== null && requesterAsserted !== null && requesterAsserted !== holder;
 }
 
-/**
- * Whether a holder identity belongs to the given pod alone: it contains the pod's name, or a UUID, which each process generates for itself.
- */
+/** Whether a holder identity belongs to this pod alone: it contains the pod's name, or a UUID, which a process generates itself. */
 export function isIdentityOfOnePod(holder: string, pod: PodRef): boolean {
   return identityContainsPodName(holder, pod.name) || uuidsIn(holder).length > 0;
 }
@@ -109,13 +103,12 @@ export function identityRefersToPod(holder: string, pod: PodRef, holderPod: PodR
   return pod.namespace === holderPod.namespace && pod.name.includes(hostNameOf(holderPod.name));
 }
 
-/** Whether a pod made another pod the holder: it wrote the other pod's identity into the lock, and the other pod has renewed since. */
+/** Whether a pod made another pod the holder: it wrote that pod's identity into the lock, and that pod has renewed since. */
 function hasAppointed(holder: string, pod: PodRef, { holderPod, takenBy }: KnownHolderPods): boolean {
   if (takenBy?.uid !== pod.uid || holderPod === null) return false;
   return identityContainsPodName(holder, holderPod.name) && !identityContainsPodName(holder, pod.name);
 }
 
-/** The requester's ServiceAccount, or null for other users. */
 export function serviceAccountOf(
   requester: Requester,
 ): { readonly namespace: string; readonly name: string } | null {
@@ -135,10 +128,7 @@ export const apiServerUser = 'system:apiserver';
 export const garbageCollectorUser = 'system:serviceaccount:kube-system:generic-garbage-collector';
 /** The user of all controllers if kube-controller-manager runs without `--use-service-account-credentials`. */
 const controllerManager = 'system:kube-controller-manager';
-/**
- * The users whose deletions of locks are never rejected: the API server, and the controllers that remove objects whose owner or namespace
- * is gone.
- */
+/** Deletions of locks by these users are never rejected: the API server, and the controllers that remove orphans and namespaces. */
 export const controlPlaneDeleterUsers: readonly string[] = [
   apiServerUser,
   garbageCollectorUser,
@@ -154,9 +144,6 @@ export function mayBeGarbageCollector({ username }: Requester): boolean {
   return username === garbageCollectorUser || username === controllerManager;
 }
 
-/**
- * Whether a requester is the API server, the garbage collector or the namespace controller, whose deletions of locks are never rejected.
- */
 export function isControlPlaneDeleter(requester: Requester): boolean {
   return controlPlaneDeleterUsers.includes(requester.username);
 }
@@ -173,10 +160,7 @@ export function withReleasersGroup(write: LockWrite): LockWrite {
   return { ...write, requester: { ...requester, groups: [...requester.groups, forcedReleaseUserGroup] } };
 }
 
-/**
- * Whether a requester is exempt, so that its rule violations only cause warnings. Exempt are the API server itself, and the users and
- * groups that the policy lists.
- */
+/** Whether a requester's violations only cause warnings: it is the API server itself, or the policy lists its user or group. */
 export function isExempt(
   requester: Requester,
   exempt: { readonly usernames: readonly string[]; readonly groups: readonly string[] },

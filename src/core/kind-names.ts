@@ -1,7 +1,4 @@
-/**
- * The names of the lock kinds (Lease, ConfigMap, Endpoints) in the forms that help texts, regular expressions, and RBAC and admission rules
- * need.
- */
+/** The names of the lock kinds in the forms that help texts, regular expressions, and RBAC and admission rules need. */
 import { lockKindApiInfo, lockKinds, type LockKind } from './lock.ts';
 
 const all = lockKinds.map((kind) => lockKindApiInfo[kind]);
@@ -12,7 +9,7 @@ export const lockKindPatterns = {
   singular: lockKinds.join('|').toLowerCase(),
   /** Matches the resource name of any lock kind, as in an API path: `leases`. */
   resource: all.map(({ resource }) => resource).join('|'),
-  /** Matches the resource of any lock kind with its API group, as in the API server's error messages: `leases.coordination.k8s.io`. */
+  /** Matches any lock kind's resource with its API group, as in the API server's errors: `leases.coordination.k8s.io`. */
   qualified: all
     .map(({ group, resource }) => (group === '' ? resource : `${resource}.${group}`))
     .join('|')
@@ -24,7 +21,6 @@ const shortForms = lockKinds.map((kind) => `${kind.toLowerCase()}/NAME`);
 /** The text `lease/NAME, configmap/NAME or endpoints/NAME`, which help and error messages use to say how to name a lock. */
 export const lockArgumentFormsText = `${shortForms.slice(0, -1).join(', ')} or ${shortForms.at(-1)}`;
 
-/** The resource names of the given lock kinds, grouped by API group. */
 export function resourcesByGroup(
   kinds: readonly LockKind[],
 ): readonly { readonly group: string; readonly resources: readonly string[] }[] {

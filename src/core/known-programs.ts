@@ -5,7 +5,7 @@
  */
 
 interface Program {
-  /** The namespace in which this third-party program is usually installed. */
+  /** The namespace in which the program is usually installed. */
   readonly namespace: string;
   /** The names of this program's locks that are ordinary leader elections. They get no exception, and stay protected. */
   readonly elections: readonly string[];
@@ -17,7 +17,7 @@ interface Program {
 interface TakingByPriority extends Program {
   readonly habit: 'TakesByPriority';
   readonly locks: readonly string[];
-  /** A looser name pattern for the locks that this program may take early. The pattern applies only in the program's usual namespace. */
+  /** A looser name pattern for the locks that this program may take early. It applies only in the program's usual namespace. */
   readonly locksAtHome?: string;
 }
 
@@ -27,10 +27,7 @@ interface ElectingNobody extends Program {
   readonly locks: readonly string[];
 }
 
-/**
- * A program whose ServiceAccount manages Leases on behalf of nodes, overwrites their holders and removes their times. Such writes only
- * cause warnings.
- */
+/** A program whose ServiceAccount manages Leases for nodes. It only gets warnings for overwriting holders and removing times. */
 interface KeepingForNodes extends Program {
   readonly habit: 'KeepsForNodes';
   readonly account: string;
@@ -42,8 +39,7 @@ export const knownRuleBreakingPrograms = {
   Istio: {
     habit: 'TakesByPriority',
     namespace: 'istio-system',
-    // Istio's locks are listed one by one, because the lock names of other programs begin with `istio-` too. Some of the names end with the
-    // Istio revision.
+    // Istio's locks are listed one by one, because other programs' locks begin with `istio-` too. Some names end with the revision.
     locks: [
       'istio-analyze-leader',
       'istio-clustertrustbundle-controller-election',

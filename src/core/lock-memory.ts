@@ -62,7 +62,6 @@ export interface LockMemory {
   readonly learntAt: MonotonicMs | null;
 }
 
-/** The initial state of a replica's memory of a lock, before the replica has seen the lock. */
 export const emptyLockMemory: LockMemory = {
   stored: null,
   ending: null,
@@ -87,27 +86,21 @@ interface ServerTime {
 type Moment = ServerTime & { readonly at: MonotonicMs };
 
 export type LockMemoryEvent =
-  /** The event that this webhook replica has allowed a write to the lock. The write may still fail to be stored. */
+  /** This replica has allowed a write to the lock. The write may still fail to be stored. */
   | { readonly kind: 'admitted'; readonly effect: WriteEffectOnLockMemory; readonly at: MonotonicMs }
-  /** The event that a watch, a list or the old object of an admission request shows a stored state of the lock. */
+  /** A watch, a list or the old object of an admission request shows a stored state of the lock. */
   | ({ readonly kind: 'shown'; readonly state: LockState; readonly source: LockStateSource } & Moment)
-  /** The event that the lock object was deleted. `state` is the object's last state, or null if only its absence was noticed. */
+  /** The lock object was deleted. `state` is the object's last state, or null if only its absence was noticed. */
   | ({ readonly kind: 'gone'; readonly state: LockState | null } & Moment)
-  /**
-   * The event that a lookup of the holder's pod has finished after the admission request was answered. The result tells who deleted,
-   * released or shortened the lock.
-   */
+  /** A lookup of the holder's pod has finished after the admission response, and tells who deleted, released or shortened the lock. */
   | ({ readonly kind: 'attributed'; readonly state: LockState; readonly by: LeaseEndedBy } & ServerTime)
-  /** The event that the holder's pod was found by looking up the pod name in the holder identity. */
+  /** The holder's pod was found by looking up the pod name in the holder identity. */
   | { readonly kind: 'found'; readonly stored: ObservedStoredLock; readonly pod: PodRef }
-  /**
-   * The event that shared information about the lock's holder pods or deletion has arrived, from another replica or from this replica
-   * before its restart.
-   */
+  /** Another replica, or this one before its restart, has shared which pods held the lock or who deleted it. */
   | { readonly kind: 'shared'; readonly facts: SharedLockFacts; readonly at: MonotonicMs }
-  /** The event that the lock's namespace was deleted. The processes in the namespace have ended with it, so no lease needs protection. */
+  /** The lock's namespace was deleted. Its processes have ended with it, so no lease needs protection. */
   | { readonly kind: 'namespace deleted' }
-  /** The event that etcd was restored from a backup, so that resource versions continue from the older `version`. */
+  /** etcd was restored from a backup, so that resource versions continue from the older `version`. */
   | { readonly kind: 'restored'; readonly version: ResourceVersion };
 
 type EventOf<Kind> = Extract<LockMemoryEvent, { kind: Kind }>;
@@ -267,7 +260,7 @@ function attributed(memory: LockMemory, { state, by, serverNow }: EventOf<'attri
   return published({ ...memory, admitted, ending: { ...ending, by } }, serverNow);
 }
 
-/** Records which pod took or renewed the lock, by matching the newly stored state with the writes that this replica has allowed. */
+/** Records which pod took or renewed the lock, by matching the stored state with the writes that this replica has allowed. */
 function withAuthors(
   memory: LockMemory,
   previous: ObservedStoredLock | null,

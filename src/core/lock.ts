@@ -9,9 +9,8 @@ interface KindTraits {
   readonly group: string;
   readonly version: string;
   readonly resource: string;
-  /** The other names that kubectl accepts for this kind of lock, beside the singular and the resource name. */
+  /** The other names that kubectl accepts for this kind, beside the singular and the resource name. */
   readonly aliases: readonly string[];
-  /** The plural of the lock kind's name, such as `Leases`, for use in messages. */
   readonly plural: string;
   /**
    * Where a kind of lock keeps its election record. `spec`: in the fields of a Lease, and every object of the kind is a lock. `annotation`:
@@ -55,21 +54,18 @@ export type LockKind = keyof typeof lockKindApiInfo;
 
 export const lockKinds = Object.keys(lockKindApiInfo) as readonly LockKind[];
 
-/** Whether a kind of lock keeps its election record in the leader annotation (ConfigMap, Endpoints), and not in its `spec`. */
 export function hasRecordInAnnotation(kind: LockKind): boolean {
   return lockKindApiInfo[kind].recordIn === 'annotation';
 }
 
-/** The lock kinds that keep the election record in an annotation (ConfigMap, Endpoints), and those that keep it in the `spec` (Lease). */
 export const annotationLockKinds: readonly LockKind[] = lockKinds.filter(hasRecordInAnnotation);
 export const specLockKinds: readonly LockKind[] = lockKinds.filter((kind) => !hasRecordInAnnotation(kind));
 
-/** The lock kind for an API resource name, such as `Lease` for `leases`. Null if the resource is no kind of lock. */
 export function kindOfResource(resource: string): LockKind | null {
   return lockKinds.find((kind) => lockKindApiInfo[kind].resource === resource) ?? null;
 }
 
-/** Identifies a lock by kind, namespace and name. The reference stays the same if the object is deleted and recreated. */
+/** Identifies a lock. The reference stays the same if the object is deleted and recreated. */
 export interface LockRef {
   readonly kind: LockKind;
   readonly namespace: string;
@@ -99,10 +95,7 @@ export interface LockRecord {
   readonly acquireTime: ClientWrittenTime | null;
   /** The number of changes of holder, as the clients count them in the lock. Many clients do not count. */
   readonly transitions: number | null;
-  /**
-   * The candidate to which a coordinated leader election wants the holder to yield. The field is only shown in reports, and affects no
-   * admission decision.
-   */
+  /** The candidate to which a coordinated leader election wants the holder to yield. It affects no admission decision. */
   readonly preferredHolder?: string;
 }
 
@@ -113,9 +106,8 @@ export interface LockRecord {
 export const releasedLeaseDurationMs = 1_000;
 
 /**
- * Whether a lock has all five fields of a leader election: holder, duration, renew time, acquire time and transition count. Leases that
- * only signal liveness, like the kubelet's, have no transition count, and several pods may renew them on purpose. The official Python
- * client writes no count either, so its elections look like such Leases.
+ * Whether a lock has all five fields of a leader election. Leases that only signal liveness have no transition count, and several pods may
+ * renew one on purpose. The official Python client writes no count either, so its elections look like such Leases.
  * SOURCE: https://github.com/kubernetes/component-helpers/blob/master/apimachinery/lease/controller.go (newLease)
  */
 export function hasAllElectionFields(record: LockRecord | null): boolean {
@@ -145,7 +137,6 @@ export function keepsAcquireTime(earlier: string | null, later: string | null): 
  */
 export const protectedLeaseDurationMaxMs = 86_400_000;
 
-/** An election record with no fields set: nobody holds the lock. */
 export const emptyLockRecord: LockRecord = {
   holder: null,
   leaseDurationMs: null,
@@ -168,28 +159,19 @@ export interface ManagedFieldsStamp {
   /** Identifies a managedFields entry within its list: the manager, operation, apiVersion and subresource, joined into one string. */
   readonly key: string;
   readonly manager: string;
-  /** When the API server last wrote this managedFields entry, rounded down to whole seconds. Null if the entry has no readable time. */
+  /** When the API server last wrote this managedFields entry, rounded down to whole seconds. Null if it has no readable time. */
   readonly at: ServerMs | null;
-  /**
-   * Whether this managedFields entry owns the renew time: `f:spec.f:renewTime` of a Lease, or the leader annotation of a ConfigMap or
-   * Endpoints.
-   */
+  /** Whether this managedFields entry owns the renew time: `spec.renewTime` of a Lease, or else the leader annotation. */
   readonly ownsRenewTime: boolean;
-  /**
-   * Whether this managedFields entry owns the holder: `f:spec.f:holderIdentity` of a Lease, or the leader annotation of a ConfigMap or
-   * Endpoints.
-   */
+  /** Whether this managedFields entry owns the holder: `spec.holderIdentity` of a Lease, or else the leader annotation. */
   readonly ownsHolder: boolean;
-  /**
-   * Set if this managedFields entry of a Lease also owns labels, annotations or owner references. A write to those updates the entry's
-   * timestamp too, without being a renewal.
-   */
+  /** Set if this entry of a Lease also owns metadata, such as labels. A write to that moves the entry's time without a renewal. */
   readonly ownsMetadata?: true;
 }
 
 /**
- * A lock's `metadata.managedFields`. `entries` holds at most 64 of them; of a longer list, the entries that own the renew time or the
- * holder are kept first. `count` is the length of the whole list.
+ * A lock's managedFields. `count` is the length of the whole list. If the list is too long, `entries` has only a part of it, with the
+ * owners of the renew time and the holder first.
  */
 export interface ManagedFieldsStamps {
   readonly entries: readonly ManagedFieldsStamp[];
@@ -197,46 +179,38 @@ export interface ManagedFieldsStamps {
 }
 
 /**
- * LIMIT: a lock may have at most this many managedFields entries, because each entry slows down renewals (measured: 1.0 s at 400 entries,
- * 5.8 s at 1,000). An honest list stays short, unless each leader uses server-side apply under its own manager: the API server merges old
- * entries once more than ten managers have updated an object.
+ * LIMIT: a write may not add managedFields entries to a lock beyond this number, except a candidate's own entry. Each entry slows down
+ * renewals (measured: 1.0 s at 400 entries, 5.8 s at 1,000). An honest list stays short, because the API server merges old entries once
+ * more than ten managers have updated an object. It grows only if each leader uses server-side apply under its own manager.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/fieldmanager.go (DefaultMaxUpdateManagers)
  */
 export const managedFieldsEntriesMax = 64;
 
-/**
- * Builds synthetic managedFields whose only entry says that the lock was renewed at the given time. The list is empty if the time is null.
- */
+/** Builds managedFields whose only entry says that the lock was renewed at the given time. The list is empty if that is null. */
 export function syntheticManagedFieldsAt(at: ServerMs | null): ManagedFieldsStamps {
   if (at === null) return { entries: [], count: 0 };
   return { entries: [{ key: '', manager: '', at, ownsRenewTime: true, ownsHolder: true }], count: 1 };
 }
 
-/** The parsed state of a lock object at one resource version: its election record, its managedFields timestamps and some metadata. */
+/** The parsed state of a lock object at one resource version. */
 export interface LockState {
-  /** The lock's `metadata.uid`. Empty on an object that is only about to be created. */
+  /** Empty on an object that is only about to be created. */
   readonly uid: string;
-  /** `metadata.resourceVersion`, which grows with every write to any object. Null if it is absent or not a number. */
+  /** The lock's `metadata.resourceVersion`. Null if it is absent or not a number. */
   readonly version: ResourceVersion | null;
   readonly reading: LockRecordParseResult;
   readonly stamps: ManagedFieldsStamps;
   /** `metadata.creationTimestamp`, in whole seconds. Only the API server can write it. Null if it is absent. */
   readonly createdAt: ServerMs | null;
-  /** Whether the lock's `metadata.deletionTimestamp` is set: the object was deleted, but a finalizer still keeps it. */
+  /** Whether the lock's `metadata.deletionTimestamp` is set. */
   readonly terminating: boolean;
 }
 
-/**
- * The authenticated user that sends a write to a lock. The user name does not identify the holder, because all candidates usually share one
- * ServiceAccount.
- */
+/** The authenticated user of a write. The user name does not identify the holder, because candidates usually share a ServiceAccount. */
 export interface Requester {
   readonly username: string;
   readonly groups: readonly string[];
-  /**
-   * The pod that the requester's ServiceAccount token is bound to (`authentication.kubernetes.io/pod-name`, `/pod-uid`), or null. Tokens
-   * also name the pod's node since Kubernetes 1.30.
-   */
+  /** The pod that the requester's ServiceAccount token is bound to, or null. Tokens name the pod's node since Kubernetes 1.30. */
   readonly pod: { readonly name: string; readonly uid: string; readonly node?: string } | null;
 }
 
@@ -248,14 +222,11 @@ export interface LockWrite {
   readonly after: LockState | null;
   readonly requester: Requester;
   readonly dryRun: boolean;
-  /**
-   * The reason that the user gave to `lockwarden release`, if the write comes from that command. The text is logged, and grants no
-   * permission.
-   */
+  /** The reason that the user gave to `lockwarden release`, if the write comes from it. It is logged, and grants no permission. */
   readonly releaseReason?: string;
 }
 
-/** The lower-case singular name of each lock kind, as kubectl takes it. The names are computed once, because every renewal needs one. */
+/** The lower-case name of each lock kind, as kubectl takes it. The names are computed once, because every renewal needs one. */
 const kindWords = new Map(lockKinds.map((kind) => [kind, kind.toLowerCase()]));
 
 /** The text form of a lock reference in messages and logs: `lease/ns/name`. */
@@ -263,10 +234,7 @@ export function describeLock(lock: LockRef): string {
   return `${kindWords.get(lock.kind)}/${lock.namespace}/${lock.name}`;
 }
 
-/**
- * Parses a lock reference of the form `lease/namespace/name`. Splitting at slashes is safe, because neither namespaces nor names contain a
- * slash.
- */
+/** Parses a lock reference of the form `lease/namespace/name`. Neither namespaces nor names can contain a slash. */
 export function parseLockRef(text: string): LockRef {
   const [first, second] = [text.indexOf('/'), text.lastIndexOf('/')];
   const kind = lockKinds.find((each) => text.slice(0, first) === kindWords.get(each)) ?? 'Lease';

@@ -8,7 +8,7 @@ import { describeLock, type LockRef } from './lock.ts';
 import { violationReasonDescriptions } from './reasons.ts';
 import type { RuleFinding } from './finding.ts';
 
-/** LIMIT: a violation message is cut to 1,024 characters. The API server does not truncate Status messages, but logs and Events do. */
+/** LIMIT: a violation message is cut to this length. The API server does not truncate Status messages, but logs and Events do. */
 const messageMaxLength = 1024;
 /** LIMIT: a rejection message should fit in two lines of a terminal, because a rejected candidate logs it every few seconds. */
 const rejectionMaxLength = 240;
@@ -40,10 +40,6 @@ export function violationMessageFor(finding: RuleFinding, context: RuleContext):
   return `${text.length <= textMax ? text : truncateText(text, textMax - 3)}${rule}`;
 }
 
-/**
- * Whether a rule violation leads to a rejection: the evidence is strong enough, the policy sets the rule to `Deny`, and the requester is
- * not exempt.
- */
 function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext): boolean {
   return (
     atMost === 'Deny' && context.settings.enforcement[reason] === 'Deny' && !requesterMayBreakRules(context)
@@ -65,8 +61,7 @@ function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boo
     yield [what, held(), renewed, expires, advice];
     yield [what, held(), expires, advice];
     yield [what, held(quotedMaxLength), expires, advice];
-    // If a person's manual release of a lock is rejected, the `lockwarden release` command matters more than the explanation, so the
-    // explanation is dropped first.
+    // A person whose manual release is rejected needs the `lockwarden release` command more than the explanation.
     if (advice !== '' && clause === 'U11') yield [held(quotedMaxLength), expires, advice];
   }
   yield [what, held(quotedMaxLength), wayOut];
@@ -79,7 +74,6 @@ function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boo
   if (essence + wayOut !== '') yield [essence || summary, held(quotedMaxLength), expires, wayOut];
 }
 
-/** The `lockwarden release` command line that a user can run to release the given lock. */
 export function releaseCommandLine({ kind, namespace, name }: LockRef, { force = false } = {}): string {
   return `lockwarden release ${kind.toLowerCase()}/${name} -n ${namespace}${force ? ' --force' : ''} --reason TEXT`;
 }
@@ -92,8 +86,7 @@ const worthReleasingMs = 60_000;
 
 function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
   const { write, expiry } = context;
-  // The message does not suggest `lockwarden release` to a writer that is already running that command, or that is exempt and so is not
-  // rejected.
+  // `lockwarden release` is not suggested to a writer that is already running it, or that is exempt and so is not rejected.
   if ((write.releaseReason ?? '') !== '' || requesterMayBreakRules(context)) return '';
   if (clause === 'U11' && write.requester.pod === null)
     return `to free it by hand: ${releaseCommandLine(write.lock)}`;
@@ -121,18 +114,15 @@ export function truncateText(text: string, lengthMax = quotedMaxLength): string 
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}...`;
 }
 
-/** Quotes untrusted text from a lock for use in a message: cut to a maximum length, with control characters escaped, in backticks. */
+/** Quotes untrusted text from a lock for a message: shortened, with control characters escaped, in backticks. */
 export function quoteUntrustedText(text: string): string {
   const cut = truncateText(text);
   return `\`${cut.replace(/[\p{C}`]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16) ?? ''}}`)}\``;
 }
 
-/**
- * The phrases with which a violation message describes the lease: holder, duration, last renewal and expiry. All are empty if the lock is
- * free or has no duration or time.
- */
+/** The phrases with which a violation message describes the lease. All are empty if the lock is free or has no duration or time. */
 interface PromiseWords extends Record<'term' | 'renewed' | 'evidence' | 'expires', string> {
-  /** Builds the phrase `held by HOLDER` for a violation message. With `lengthMax`, the holder identity is abbreviated to that length. */
+  /** Builds the phrase `held by HOLDER`. With `lengthMax`, the holder identity is abbreviated to that length. */
   readonly held: (lengthMax?: number) => string;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Finds out whether a webhook replica should wait briefly before it decides on a write, because information that could change the decision
  * is on its way. A thief can delete and recreate a lock faster than a watch event or another replica's report arrives.
- * `judge/update-waiter.ts` does the waiting.
+ * `src/enforcement/judge/update-waiter.ts` does the waiting.
  */
 import { admittedLeaseEndingWrites } from './admitted.ts';
 import {
@@ -48,10 +48,7 @@ const expectedMs = 3_000;
  */
 const spreadMs = 250;
 
-/**
- * The information that the replica should wait for before it decides on a write that has arrived at the given time. Null if the replica can
- * decide at once.
- */
+/** The information to wait for before deciding on a write that arrived at the given time. Null if the replica can decide at once. */
 export function decisionInputToWaitFor(
   memory: LockMemory,
   given: DecisionInputs,
@@ -78,7 +75,7 @@ export function deletionResponseDelayMs(memory: LockMemory, { effect }: Decision
   return Math.max(0, Math.min(shownAt, at) + spreadMs - at);
 }
 
-/** Whether a write needs no waiting for more information: it is an ordinary renewal, or would be allowed whatever the replica learns. */
+/** Whether a write needs no waiting for more information: it is an ordinary renewal, or is allowed whatever the replica learns. */
 function isHarmless(context: RuleContext): boolean {
   const { write, transition, before, after, relation, settings } = context;
   if (transition === 'unchanged' || transition === 'unheld') return true;
@@ -115,21 +112,16 @@ function isOutOfSight({ stored }: LockMemory, { write: { lock, before }, facts }
 
 function lacksEvent(memory: LockMemory, { write, expiry, facts }: RuleContext, at: MonotonicMs): boolean {
   const [{ stored }, { before }] = [memory, write];
-  // The lock watch skips a ConfigMap or Endpoints without the leader annotation, so such an old object is treated like a lock that does not
-  // exist.
+  // The watch skips a ConfigMap or Endpoints without the leader annotation, so such an object counts as a missing lock.
   if (before === null || before.reading.kind === 'none')
     return stored !== null || hasUnshownHolder(memory, at);
   if (before.version === null || before.version === stored?.version) return false;
   if (expiry.verdict === 'doubt' || facts.tombstone !== null) return true;
-  // Most changes of holder need not wait for a watch event, because the request's old object already shows a lease that was released or has
-  // expired.
+  // Most changes of holder need not wait for the watch, because the request's old object shows a released or expired lease.
   return before.uid !== stored?.state.uid && expiry.verdict !== 'expired';
 }
 
-/**
- * Whether another replica's report or an admission request has just revealed that the lock has a holder, although this replica's watch
- * shows no object yet.
- */
+/** Whether another replica or an admission request has just revealed a holder, although this replica's watch shows no object yet. */
 function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at: MonotonicMs): boolean {
   const knownUpTo = laterVersion(known.deleted?.version ?? 0, heldAt);
   const isTold = known.asserted.some(({ version, pod }) => version > knownUpTo && pod?.isFound !== true);
@@ -156,8 +148,7 @@ function lacksDeleter(
   at: MonotonicMs,
 ): boolean {
   if (ending?.by !== null || ending.isEmptying || !leaseMayBeLive(context.predecessor)) return false;
-  // If the holder recreates its own deleted lock, that only continues its lease, so there is no need to wait and learn who deleted the
-  // lock.
+  // A holder that recreates its own deleted lock only continues its lease, so it does not matter who deleted the lock.
   if (reusesHolderOfDeletedLock(context) && context.predecessorRelation === 'own') return false;
   const { deleted } = known;
   const { state, version } = ending.promise;

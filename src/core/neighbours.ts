@@ -1,14 +1,8 @@
-/**
- * Recognises locks of other programs in lockwarden's namespace. lockwarden protects no lock in its own namespace, so the owners of such
- * locks must be warned.
- */
+/** Recognises locks of other programs in lockwarden's namespace. No lock there is protected, so their owners must be warned. */
 import { canaryLeaseName } from './canary.ts';
 import type { LockRef } from './lock.ts';
 
-/**
- * The names of lockwarden's own Leases: for its leader election, for the dry runs that test the webhook (the canary), and for telling the
- * stand-in that the webhook works (the heartbeat).
- */
+/** lockwarden's own Leases: its leader election, the canary that tests the webhook, and the heartbeat that the stand-in reads. */
 const ownLeases: readonly string[] = ['lockwarden', canaryLeaseName, 'lockwarden-guard'];
 
 export function isForeignLockInOwnNamespace(
@@ -21,7 +15,6 @@ export function isForeignLockInOwnNamespace(
 export const lockInOwnNamespaceAdvice =
   'all locks in lockwarden’s namespace are excluded: move the program to another one, or give lockwarden a namespace of its own';
 
-/** Whether a lock is one of the three Leases that lockwarden itself keeps in its namespace. */
 export function isLockwardensOwnLock(lock: LockRef, ownNamespace: string): boolean {
   return lock.namespace === ownNamespace && !isForeignLockInOwnNamespace(lock, ownNamespace);
 }

@@ -22,14 +22,14 @@ export function hostInIdentity(holder: string): string | null {
   return hostAndUuid.exec(holder)?.[1] ?? null;
 }
 
-/** The host name that a process in the given pod sees. LIMIT: a host name has at most 63 characters, so a longer pod name is truncated. */
+/** The host name that a process in the pod sees. LIMIT: a host name has at most 63 characters, so a longer pod name is cut. */
 export function hostNameOf(podName: string): string {
   return podName.slice(0, 63);
 }
 
 /** Whether an identity contains a pod's name with no letter or digit next to it: `web-1` is in `web-1.shop.svc`, but not in `web-10`. */
 export function identityContainsPodName(holder: string, podName: string): boolean {
-  // An empty pod name must be ruled out first: `indexOf` always finds an empty string, so the search loop would never end.
+  // `indexOf` always finds an empty string, so the search for an empty pod name would never end.
   if (podName === '') return false;
   const name = hostNameOf(podName);
   const isInWord = (character: string | undefined): boolean => /^[a-z0-9]$/i.test(character ?? '');
@@ -38,10 +38,7 @@ export function identityContainsPodName(holder: string, podName: string): boolea
   return false;
 }
 
-/**
- * Whether a holder identity contains a node's name. Only the first DNS label of the name is compared, because the host name is often just
- * that label.
- */
+/** Whether a holder identity contains a node's name. Only the first DNS label counts, because the host name is often just that. */
 export function identityContainsNodeName(holder: string, node: string): boolean {
   const [label = ''] = node.split('.');
   return identityContainsPodName(holder, /^\d+$/.test(label) ? node : label);
@@ -56,10 +53,7 @@ export const randomPodSuffixPattern = '[bcdfghjklmnpqrstvwxz2456789]{5}';
 export const deploymentPodSuffixPattern = `[4-9bcdf]{6,10}-${randomPodSuffixPattern}`;
 export const statefulSetOrdinalPattern = '[0-9]{1,4}';
 
-/**
- * The workload that owns a pod, as inferred from the pod's name. `Generated` stands for DaemonSets, Jobs and all other owners that use
- * `generateName`.
- */
+/** The workload that a pod's name suggests. `Generated` stands for DaemonSets, Jobs and all other owners that use `generateName`. */
 export interface Workload {
   readonly kind: 'Deployment' | 'Generated' | 'StatefulSet';
   readonly name: string;
@@ -67,8 +61,7 @@ export interface Workload {
 
 const suffixes = [
   ['Deployment', new RegExp(`-${deploymentPodSuffixPattern}$`)],
-  // For a Deployment with a long name, Kubernetes truncates the pod-template hash in the pod's name, and appends the five random characters
-  // without a dash.
+  // If a Deployment's name is long, its pods' names have a truncated pod-template hash, and no dash before the random characters.
   ['Deployment', new RegExp(`(?<=^.{47,57})-[4-9bcdf]{0,10}${randomPodSuffixPattern}(?<=^.{63})$`)],
   ['Generated', new RegExp(`-${randomPodSuffixPattern}$`)],
   ['StatefulSet', new RegExp(`-${statefulSetOrdinalPattern}$`)],

@@ -35,10 +35,7 @@ export const forbiddenCandidateRule: Rule = ({ write, settings }) => {
   };
 };
 
-/**
- * Reports a new holder identity that does not match the name of the requester's pod as the policy demands, or that fails the policy's
- * expression for holders (P3).
- */
+/** Reports a new holder identity that does not match the requester's pod name, or the holder expression, as the policy demands (P3). */
 export const holderMustMatchPodRule: Rule = (context) => {
   const { write, after, settings } = context;
   const { holder: rule, holderCondition } = settings.candidates;

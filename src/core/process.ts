@@ -8,10 +8,7 @@ import type { LockState, ClientWrittenTime } from './lock.ts';
 import { identityContainsPodName, hostInIdentity, uuidsIn } from './pod-names.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from './stamps.ts';
 
-/**
- * Whether and when one container of the holder's pod has started and ended, read from the pod's status. Times are Unix milliseconds on the
- * node's clock.
- */
+/** When one container of the holder's pod started and ended. Times are Unix milliseconds on the node's clock. */
 export interface ContainerRunStatus {
   readonly name: string;
   /** When the container's last finished run ended, according to the container runtime. Null if the runtime reported no end. */
@@ -22,16 +19,12 @@ export interface ContainerRunStatus {
   readonly runningSince: number | null;
 }
 
-/** The parts of a Pod object that show whether the processes in the pod still run. */
 export interface PodProcessStatus {
   readonly name: string;
   readonly uid: string;
   /** When the pod was created, by the API server's clock. */
   readonly createdAt: number | null;
-  /**
-   * When the API server last stored a change of the pod's container statuses, by its managedFields timestamp. Null if the pod has no such
-   * timestamp.
-   */
+  /** When the API server last stored a change of the pod's container statuses, by managedFields. Null if there is no timestamp. */
   readonly reportedAt?: number | null;
   /** Whether the Pod object has been deleted, so that the other fields describe its last known state. */
   readonly isDeleted: boolean;
@@ -40,38 +33,24 @@ export interface PodProcessStatus {
   readonly isScheduled: boolean;
   /** Whether the pod has succeeded by finishing its work, and not because it was told to stop. */
   readonly hasCompleted?: boolean;
-  /**
-   * The pod's containers that may run the leader election. Containers that end by design, such as finished init and debug containers, are
-   * left out.
-   */
+  /** The pod's containers that may run the leader election. Those that end by design, such as init containers, are left out. */
   readonly containers: readonly ContainerRunStatus[];
-  /** The UUIDs in the pod's metadata and spec. A holder identity that is built from them stays the same after a container restart. */
+  /** The UUIDs in the pod's metadata and spec. A holder identity that is built from them survives a container restart. */
   readonly uuids: readonly string[];
-  /**
-   * Whether the pod has a `RestartAllContainers` rule. The kubelet then removes ended containers, so the pod's status does not show when
-   * they ended.
-   */
+  /** Whether the pod has a `RestartAllContainers` rule. The kubelet then removes ended containers, which hides when they ended. */
   readonly restartsAll: boolean;
-  /**
-   * The host names that the pod's processes may see, besides the pod's name. Null if they see the node's host name, which the Pod object
-   * does not reveal.
-   */
+  /** The host names that the pod's processes may see, besides the pod's name. Null if they see the node's unknown host name. */
   readonly hostNames: readonly string[] | null;
 }
 
-/**
- * A lock's holder, with the latest times at which it can have acquired and last renewed the lock, in Unix milliseconds. A time is null if
- * it is unknown.
- */
+/** A lock's holder, and when it acquired and last renewed the lock at the latest, in Unix milliseconds. Null means unknown. */
 export interface HolderAcquireAndRenewTimes {
   readonly holder: string;
   readonly acquiredAt: number | null;
   readonly renewedAt: number | null;
   /** How far the holder's clock was ahead of the API server's at the last renewal. */
   readonly aheadMs?: number;
-  /**
-   * Whether one field manager wrote the holder identity and another field manager renews the lock, as when an operator picks the leader.
-   */
+  /** Whether one field manager wrote the holder identity and another renews the lock, as when an operator picks the leader. */
   readonly isAppointed?: boolean;
   /** The name of the container that runs the leader election in the holder's pod. Null if it could be any container. */
   readonly container?: string | null;
@@ -89,7 +68,6 @@ export interface HolderAcquireAndRenewTimes {
  */
 export type ProcessEndProof = 'PodEnded' | 'ContainerEnded' | 'NeverStarted';
 
-/** Either the proof that the holder's process has ended, or a human-readable reason why there is no proof. */
 export type ProcessEndVerdict =
   { readonly proof: ProcessEndProof } | { readonly proof: null; readonly why: string };
 
@@ -125,19 +103,13 @@ export function holderAcquireAndRenewTimesOf(state: LockState): HolderAcquireAnd
   };
 }
 
-/**
- * How far the renew time that the holder wrote is behind the API server's managedFields timestamp of that write; negative if it is ahead.
- * Null if either time is missing.
- */
+/** How far the written renew time is behind the write's managedFields timestamp; negative if ahead. Null if either is missing. */
 export function holderClockBehindMs(state: LockState): number | null {
   const [stampedAt, writtenAt] = [serverTimeOfLastRenewal(state), lockRecordOf(state)?.renewTime?.at ?? null];
   return stampedAt === null || writtenAt === null ? null : stampedAt - writtenAt;
 }
 
-/**
- * Whether a pod's status belongs to the holder's pod: either the pod that took the lock, or a recreated StatefulSet pod of the same name,
- * which continues with ordinary renewals.
- */
+/** Whether a pod is the holder's: it took the lock, or is a recreated StatefulSet pod that goes on renewing under the same name. */
 export function isHolderPod(
   report: PodProcessStatus,
   taker: KnownPod,
@@ -148,12 +120,11 @@ export function isHolderPod(
   return hasRenewed && report.name === taker.name && identitySurvivesPodRecreation(holder, taker.name);
 }
 
-/** Whether a recreated pod of the same name would use the same holder identity: the identity contains the pod's name and no UUID. */
+/** Whether a recreated pod of the same name would use the same holder identity. */
 export function identitySurvivesPodRecreation(holder: string, podName: string): boolean {
   return identityContainsPodName(holder, podName) && uuidsIn(holder).length === 0;
 }
 
-/** Checks whether a pod's status proves that the process which holds the lock has ended. */
 export function proveHolderProcessEnded(
   pod: PodProcessStatus,
   tenancy: HolderAcquireAndRenewTimes,
@@ -175,7 +146,7 @@ export function podCompletedLeavingLockHeld(
   );
 }
 
-/** Checks whether a pod's status proves that the holder's process has ended, assuming that no other pod uses the holder identity. */
+/** Checks whether a pod's status proves that the holder's process has ended, assuming that no other pod uses its identity. */
 function endInPod(pod: PodProcessStatus, tenancy: HolderAcquireAndRenewTimes): ProcessEndVerdict {
   if (pod.isDeleted && !pod.isScheduled) return { proof: 'NeverStarted' };
   const electors = electorsOf(pod, tenancy);
@@ -215,7 +186,7 @@ export function mayBeSharedIdentity(
   return isAppointed || isElsewhere || !uuidsIn(holder).some((each) => each === uid || !uuids.includes(each));
 }
 
-/** Whether a holder identity contains a UUID that the process generated itself, so that a restart of its container gives a new identity. */
+/** Whether a holder identity contains a UUID that the process generated, so that a container restart gives a new identity. */
 export function isIdentityOfOneProcess({ uid, uuids = [] }: KnownPod, holder: string): boolean {
   return uuidsIn(holder).some((each) => each !== uid && !uuids.includes(each));
 }
@@ -269,9 +240,7 @@ function unproven(why: string): ProcessEndVerdict {
   return { proof: null, why };
 }
 
-/**
- * Why lockwarden could not prove the end of the holder's process if that process crashed now. Null if no obstacle to such a proof is known.
- */
+/** Why lockwarden could not prove the end of the holder's process if it crashed now. Null if no obstacle is known. */
 export function whyHolderCrashIsUnprovable(
   pod: KnownPod | PodProcessStatus,
   tenancy: HolderAcquireAndRenewTimes,
@@ -279,8 +248,7 @@ export function whyHolderCrashIsUnprovable(
   const { holder, acquiredAt, container = null } = tenancy;
   if (mayBeSharedIdentity(pod, tenancy)) return sharedName;
   if ('containers' in pod) {
-    // A pod has no container statuses until its kubelet has reported them, so an empty list does not mean that the configured container is
-    // missing.
+    // A pod has no container statuses until its kubelet has reported, so an empty list does not mean that the container is missing.
     const isMissing = pod.containers.length > 0 && electorsOf(pod, tenancy).length === 0;
     if (container !== null && isMissing) return `its pod has no container ${container}`;
     if (pod.restartsAll) return 'its pod has a RestartAllContainers rule, which hides the end of a container';

@@ -1,18 +1,9 @@
-/**
- * The list of all admission rules, by the reason code that their violations carry, and the default action for each. `docs/semantics.md`
- * specifies every rule.
- */
+/** Lists all admission rules by their reason codes, with the default action for each. `docs/semantics.md` specifies every rule. */
 
-/**
- * The CamelCase code of an admission rule, such as `PrematureTakeover`. The codes are stable across versions, and appear in rejections,
- * logs and metrics.
- */
+/** The code of an admission rule, such as `PrematureTakeover`. It appears in rejections, logs and metrics, and never changes. */
 export type ViolationReason = keyof typeof violationReasonDescriptions;
 
-/**
- * The actions that a policy can set for a rule violation: reject the write (`Deny`), allow it with a warning to the client (`Warn`), or
- * only record it (`Audit`).
- */
+/** What a rule violation causes: a rejection (`Deny`), a warning to the client (`Warn`), or only a record (`Audit`). */
 export const enforcementActions = ['Deny', 'Warn', 'Audit'] as const;
 
 export type Enforcement = (typeof enforcementActions)[number];
@@ -23,7 +14,7 @@ export function milderEnforcement(a: Enforcement, b: Enforcement): Enforcement {
   return enforcementSeverity[a] <= enforcementSeverity[b] ? a : b;
 }
 
-/** The reason code of every admission rule, with the one-line description that violation messages use. */
+/** The one-line description of each admission rule, for violation messages. */
 export const violationReasonDescriptions = {
   PrematureTakeover: "another identity takes the lock before the holder's lease has expired",
   PrematureRecreation: 'a live lock was deleted, and another identity takes it before its lease has expired',
@@ -54,10 +45,7 @@ export const violationReasonDescriptions = {
 
 export const allViolationReasons = Object.keys(violationReasonDescriptions) as readonly ViolationReason[];
 
-/**
- * The action for each rule under the default policy profile, `Compatible`. Rules that only apply once a policy configures them, such as
- * bounds on the lease duration, are set to `Deny`.
- */
+/** The action for each rule in the default profile, `Compatible`. Rules that a policy must configure first are set to `Deny`. */
 export const compatibleEnforcementProfile: Readonly<Record<ViolationReason, Enforcement>> = {
   PrematureTakeover: 'Deny',
   PrematureRecreation: 'Deny',
@@ -86,10 +74,7 @@ export const compatibleEnforcementProfile: Readonly<Record<ViolationReason, Enfo
   CouldNotJudge: 'Warn',
 };
 
-/**
- * The action for each rule under the policy profile `Strict`, which is meant for client-go and clients that write like it. Beyond the
- * defaults, the profile rejects writes that client-go never makes.
- */
+/** The action for each rule in the profile `Strict`, for client-go and similar clients. It also rejects what client-go never writes. */
 export const strictEnforcementProfile: Readonly<Record<ViolationReason, Enforcement>> = {
   ...compatibleEnforcementProfile,
   DeadHolderTakeover: 'Deny',

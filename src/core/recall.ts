@@ -65,7 +65,7 @@ export function decisionFactsFromLockMemory(
   };
 }
 
-/** A copy of the replica's memory of a lock, as it will be once the watch has caught up with the old object of an admission request. */
+/** A copy of the replica's memory of a lock, as it will be once the watch has reached the admission request's old object. */
 export function lockMemoryCaughtUpToRequest(
   memory: LockMemory,
   before: LockState | null,
@@ -87,8 +87,7 @@ export function lockMemoryCaughtUpToRequest(
   const isShown = ended === null || (memory.stored !== null && isSameLockVersion(ended, memory.stored.state));
   const view = isShown ? memory : show(memory, ended);
   if (before !== null) return show(view, before);
-  // A request to create the lock does not prove that the old object is gone, because admission runs before the API server checks whether
-  // the name is free.
+  // A request to create the lock does not prove that the old object is gone: admission runs before the check for a name conflict.
   const { stored, heldAt, known } = view;
   const isTold = known.deleted?.uid === stored?.state.uid && (known.deleted?.version ?? 0) >= heldAt;
   const mayBeGone = stored !== null && (ended !== null || isTold || stored.state.terminating);
@@ -110,8 +109,7 @@ function guardingEnding(
   if (ending === null) return null;
   const { promise, spentBy } = ending;
   if (spentBy !== null && serverNow !== null && serverNow.min >= spentBy) return null;
-  // The remembered lease of a deleted or released lock is ignored if the stored object is older than that lease, or has a new lease of its
-  // own.
+  // The remembered lease of a deleted or released lock is ignored if the stored object is older, or has a new lease of its own.
   if (stored !== null && (stored.state.version ?? Infinity) < promise.version) return null;
   if (stored?.holder != null && !isLeaseShortened(promise.state, stored.state)) return null;
   // The remembered lease is obsolete if another replica has reported a later holder, which this replica's watch has not shown yet.
@@ -150,7 +148,7 @@ function isWatchBehind(
   before: LockState | null,
   serverNow: Interval | null,
 ): boolean {
-  // The lock watch skips a ConfigMap or Endpoints without the leader annotation, so such an object does not show that the watch is behind.
+  // The watch skips a ConfigMap or Endpoints without the leader annotation, so such an object does not show that it is behind.
   if (before?.reading.kind !== 'record' || before.uid === stored?.state.uid) return false;
   return (serverNow?.min ?? -Infinity) - (before.createdAt ?? Infinity) > shownWithinMs;
 }
@@ -181,10 +179,7 @@ function bindingsFor(
   };
 }
 
-/**
- * Bounds on the time since the renewal in an admission request's old object was stored, as far as this replica observed it. The watch may
- * not have shown that renewal yet.
- */
+/** Bounds on the age of the renewal in an admission request's old object, which this replica's watch may not have shown yet. */
 function observationFor(
   { stored, admitted }: LockMemory,
   before: LockState,

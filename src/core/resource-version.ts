@@ -8,10 +8,7 @@
  */
 export type ResourceVersion = number | bigint;
 
-/**
- * Parses a resource version. Null unless the text is a positive decimal integer. LIMIT: at most 40 digits are accepted, which hold 128
- * bits; etcd counts in 64 bits.
- */
+/** Parses a resource version. Null unless it is a positive decimal integer. LIMIT: 40 digits hold 128 bits, and etcd counts in 64. */
 export function parseVersion(text: string): ResourceVersion | null {
   if (!/^[1-9]\d{0,39}$/.test(text)) return null;
   const version = Number(text);
@@ -28,7 +25,6 @@ export function laterVersion(a: ResourceVersion, b: ResourceVersion): ResourceVe
   return a < b ? b : a;
 }
 
-/** Compares two resource versions for sorting, oldest first. */
 export function compareVersions(a: ResourceVersion, b: ResourceVersion): number {
   return a < b ? -1 : Number(a > b);
 }

@@ -70,10 +70,7 @@ function takeoverOfLiveLock(context: RuleContext): RuleFinding {
   return { clause: 'U15', reason: 'PrematureTakeover', summary, detail: '' };
 }
 
-/**
- * The phrases for the message about a takeover of a lock whose live lease was cut off. `released` is used if the lock is still the same
- * object, and `deleted` otherwise.
- */
+/** The phrases for a message about a lease that was cut off: `released` if the lock is still the same object, or else `deleted`. */
 const endings = {
   deleted: {
     summary: 'it was deleted while held',
@@ -217,7 +214,7 @@ function isLateRelease({ transition, write, before, after, facts: { bindings } }
   const holder = before?.holder ?? '';
   if (transition !== 'release' || after?.leaseDurationMs !== releasedLeaseDurationMs) return false;
   if (bindings.holderPod !== null && isIdentityOfOnePod(holder, bindings.holderPod)) return false;
-  // If the holder identity contains the name of the requester's pod, that pod has become the holder again, and is releasing its own lock.
+  // If the holder identity names the requester's pod, that pod has become the holder again, and is releasing its own lock.
   if (identityContainsPodName(holder, write.requester.pod?.name ?? '')) return false;
   return requesterUsedAnotherIdentity(holder, write.requester, bindings);
 }
@@ -400,7 +397,7 @@ const rulesOf: Readonly<Record<LockWriteKind, readonly Rule[]>> = {
   delete: [liveLockDeleted, policyConditionsRule],
 };
 
-/** The ids of the rules that check a lock's renew time, acquire time and transition count, which make sense only in a leader election. */
+/** The clauses that check a lock's times and transition count, which make sense only in a leader election. */
 const aboutElections: readonly SpecClauseId[] = ['U12', 'S2', 'W1', 'W2', 'W3', 'W4'];
 
 /**

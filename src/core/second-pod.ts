@@ -35,10 +35,7 @@ export function isOnePodPerIdentityEnforced({ settings, transition, before, afte
   );
 }
 
-/**
- * The pod that holds the live lock, if the requester is another pod with the same holder identity, and the policy allows only one pod per
- * identity (P5). Null otherwise.
- */
+/** The pod that holds the live lock, if the requester is another pod with the same identity, and a policy forbids that (P5). */
 export function firstPodWithIdentity(context: RuleContext): PodRef | null {
   const { write, expiry, relation, facts } = context;
   const { holderPod, isHolderPodOutdated = false } = facts.bindings;
@@ -56,10 +53,7 @@ function seemsLive(expiry: Expiry): boolean {
   return expiry.verdict === 'live' || (expiry.verdict === 'doubt' && expiry.ageMs.max === Infinity);
 }
 
-/**
- * Whether the requester is a second pod with the holder's identity, while the policy forbids that and nothing proves that the first pod has
- * ended.
- */
+/** Whether the requester is a forbidden second pod with the holder's identity, and nothing proves that the first pod has ended. */
 export function isSecondPodWithSameIdentity(context: RuleContext): boolean {
   const { holderProcess } = context.facts.bindings;
   return firstPodWithIdentity(context) !== null && holderProcess !== 'ended' && holderProcess !== 'outlived';

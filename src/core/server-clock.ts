@@ -27,19 +27,13 @@ const samplesMax = 8;
 const skewMaxMs = 5000;
 
 export interface ApiServerClockEstimate {
-  /** The latest measurements of the API server's clock minus this replica's monotonic clock, as intervals in milliseconds, oldest first. */
+  /** The latest measurements of the API server's clock minus the monotonic clock, in milliseconds, oldest first. */
   readonly samples: readonly Interval[];
-  /** Bounds on the API server's clock minus this replica's monotonic clock, combined from all samples. Null before the first sample. */
+  /** Bounds on the API server's clock minus the monotonic clock, combined from all samples. Null before the first sample. */
   readonly offset: Interval | null;
-  /**
-   * When a jump between the API server's clock and the monotonic clock was last noticed, or null. Monotonic times from before the jump
-   * cannot be compared with later ones.
-   */
+  /** When a clock jump was last noticed, or null. Monotonic times from before the jump cannot be compared with later ones. */
   readonly steppedAt: MonotonicMs | null;
-  /**
-   * An interval that covers the clock offsets of all API servers, set while their clocks are known to differ. It is then used in place of
-   * the samples from `Date` headers.
-   */
+  /** An interval that covers the clock offsets of all API servers, while those are known to differ. It then replaces the samples. */
   readonly spread?: Interval | null;
 }
 
@@ -68,10 +62,7 @@ export function withDateHeaderSample(
   return { ...clock, samples, offset: offsetOf(samples) };
 }
 
-/**
- * Bounds on the API server's time at a moment of the monotonic clock, in Unix milliseconds. Null until the API server's clock has been
- * measured.
- */
+/** Bounds on the API server's time at a moment of the monotonic clock, in Unix milliseconds. Null before the first measurement. */
 export function serverTimeAt(clock: ApiServerClockEstimate, at: MonotonicMs): ApiServerTimeBounds | null {
   if (clock.spread) return { min: at + clock.spread.min, max: at + clock.spread.max, isSpread: true };
   const { offset } = clock;

@@ -11,7 +11,7 @@ import {
 } from './reasons.ts';
 import type { LockWriteForCel } from './view.ts';
 
-/** A policy's CEL expression that a write must satisfy, compiled to a pure function. `holds` returns null if the evaluation fails. */
+/** A policy's CEL expression that a write must satisfy, compiled to a pure function. `holds` returns null if evaluation fails. */
 export interface CompiledPolicyCondition {
   readonly name: string;
   /** The name of the policy that defines this condition, for violation messages. */
@@ -21,9 +21,8 @@ export interface CompiledPolicyCondition {
   readonly holds: (view: LockWriteForCel) => boolean | null;
 }
 
-/** A policy's restrictions on who may take a lock, and under which holder identity. */
 export interface AllowedCandidates {
-  /** The ServiceAccounts that may take the lock, as user names (`system:serviceaccount:<namespace>:<name>`). Null means anybody. */
+  /** The ServiceAccounts that may take the lock, as user names (`system:serviceaccount:NAMESPACE:NAME`). Null means anybody. */
   readonly usernames: readonly string[] | null;
   /** Whether a new holder identity may be anything, must equal the name of the requester's pod, or must begin with that name. */
   readonly holder: 'Any' | 'PodName' | 'PodNamePrefix';
@@ -50,7 +49,7 @@ type UncheckedSetting =
  */
 export interface PolicyFloorSettings {
   readonly values: Required<Omit<Settings, UncheckedSetting | 'origins'>> & Pick<Settings, 'origins'>;
-  /** For each rule, the strictest action (`Deny`, `Warn` or `Audit`) that the check against this floor may cause. */
+  /** For each rule, the strictest action that the check against this floor may cause. */
   readonly atMost: Settings['enforcement'];
 }
 
@@ -63,11 +62,10 @@ export interface SettingsBeforeStricterPolicy {
   readonly values: Partial<Pick<Settings, 'toleranceMs' | 'exempt'>>;
 }
 
-/** The effective policy settings with which one write to a lock is checked. */
 export interface Settings {
   /** The name of the most specific policy that applies to the lock, or `built-in defaults`. */
   readonly policy: string;
-  /** For each rule, the policy that set the rule, where that is not the most specific policy. Violation messages name that policy. */
+  /** For each rule, the policy that set it, if that is not the most specific policy. Violation messages name that policy. */
   readonly origins?: Readonly<Partial<Record<ViolationReason, string>>>;
   readonly floors?: readonly PolicyFloorSettings[];
   readonly tightened?: readonly SettingsBeforeStricterPolicy[];
@@ -86,12 +84,9 @@ export interface Settings {
    * candidate may recreate the lock until the lease has expired. With `Deny`, the deletion is rejected.
    */
   readonly deletion: 'Tombstone' | 'Deny';
-  /** The users and groups whose rule violations only cause warnings, for emergency (break-glass) access. */
+  /** The users and groups whose rule violations only cause warnings, for emergency access. */
   readonly exempt: { readonly usernames: readonly string[]; readonly groups: readonly string[] };
-  /**
-   * The shortest and longest lease duration, in milliseconds, that the policy allows when a lock is taken or its lease is lengthened. Null
-   * means no bound.
-   */
+  /** The policy's bounds on the duration of a lease that is taken or lengthened, in milliseconds. Null means no bound. */
   readonly leaseDurationMs: { readonly min: number | null; readonly max: number | null };
   readonly candidates: AllowedCandidates;
   /** The policies' custom CEL conditions, which writes other than renewals must meet. */
@@ -105,10 +100,7 @@ export function responsiblePolicyFor({ origins, policy }: Settings, reason: Viol
   return origins?.[reason] ?? policy;
 }
 
-/**
- * Returns the settings with some values overridden. The values are also overridden in the settings of every floor, so that no floor
- * restores the old ones.
- */
+/** Returns the settings with some values overridden, also in every floor, so that no floor restores the old values. */
 export function overriddenSettings(
   settings: Settings,
   values: Partial<PolicyFloorSettings['values']>,
@@ -117,10 +109,7 @@ export function overriddenSettings(
   return { ...settings, ...values, ...(floors && { floors }) };
 }
 
-/**
- * The complete settings for checking a write against one floor: the ClusterLockPolicy's values, with each rule's action limited to what
- * that floor enforces.
- */
+/** The complete settings for checking a write against one floor, with each rule's action limited to what the floor enforces. */
 function settingsOfFloor(settings: Settings, { values, atMost }: PolicyFloorSettings): Settings {
   const enforcement = { ...settings.enforcement };
   for (const reason of allViolationReasons)
@@ -136,9 +125,9 @@ export function floorAndOwnSettings(settings: Settings): readonly Settings[] {
 /**
  * The settings for a lock to which no policy applies.
  *
- * LIMIT: a takeover is allowed one second before the lease expires. That tolerance covers a request's latency on both sides, the skew
+ * LIMIT: the tolerance is how long before a lease expires a takeover is allowed. It covers a request's latency on both sides, the skew
  * between the API servers of one cluster, and the clock error of candidates that compare the renew time with their own clock (margins down
- * to -49 ms were recorded with all clocks in sync). A larger tolerance would allow takeovers that much earlier.
+ * to -49 ms were recorded with all clocks in sync).
  */
 export const builtInDefaults: Settings = {
   policy: 'built-in defaults',

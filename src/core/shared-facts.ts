@@ -50,7 +50,7 @@ export interface HolderPodFact extends AcquireTimeAndTransitions {
   readonly pod: PodRef | null;
 }
 
-/** A record, shared between webhook replicas, that a lock was deleted, released or shortened while its lease may have been live. */
+/** A report, shared between replicas, that a lock was deleted, released or shortened while its lease may have been live. */
 export interface LockDeletionFact {
   readonly uid: string;
   /** The resource version of the deletion. For a released or shortened lock, the last resource version that showed the whole lease. */
@@ -69,10 +69,7 @@ export interface LockDeletionFact {
   readonly spentBy: ServerMs;
 }
 
-/**
- * The information that webhook replicas share about one lock. `asserted` lists which pod wrote which holder identity, sorted by resource
- * version, oldest first.
- */
+/** What replicas share about one lock. `asserted` lists which pod wrote which holder identity, oldest resource version first. */
 export interface SharedLockFacts {
   readonly asserted: readonly HolderPodFact[];
   /** The lock's latest deletion, release or shortening that a replica has shared. Null if there is none. */
@@ -81,7 +78,7 @@ export interface SharedLockFacts {
 
 export const noSharedLockFacts: SharedLockFacts = { asserted: [], deleted: null };
 
-/** The categories of who deleted or released a lock, ordered from the most to the least likely to be a thief. */
+/** Who may have deleted or released a lock, from the most to the least likely to be a thief. */
 const bySuspicion: readonly LeaseEndedByOrSuspected[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
 
 /**
@@ -92,9 +89,7 @@ export function leastSuspiciousDeleter<T extends LeaseEndedByOrSuspected>(a: T, 
   return bySuspicion.indexOf(a) > bySuspicion.indexOf(b) ? a : b;
 }
 
-/**
- * Marks a lock's deletion as harmless, so that the deleted lease keeps no candidate out. Null if the deletion already counts as harmless.
- */
+/** Marks a lock's deletion as harmless, so that the deleted lease keeps no candidate out. Null if it is harmless already. */
 export function asHarmlessDeletion(deleted: LockDeletionFact): LockDeletionFact | null {
   const attribution = leastSuspiciousDeleter<LeaseEndedBy>(deleted.attribution, 'system');
   return attribution === deleted.attribution ? null : { ...deleted, attribution };
@@ -114,10 +109,7 @@ export function mergeFacts(a: SharedLockFacts, b: SharedLockFacts, max = holderP
   return isNew ? { asserted, deleted } : a;
 }
 
-/**
- * Drops the shared records about a lock that are newer than the given resource version. They are invalid after etcd was restored from a
- * backup that ends at that version.
- */
+/** Drops the shared records that are newer than the given resource version, after etcd was restored from a backup that ends there. */
 export function factsUpToVersion(
   { asserted, deleted }: SharedLockFacts,
   version: ResourceVersion,
@@ -126,7 +118,7 @@ export function factsUpToVersion(
   return { asserted: asserted.filter(isLeft), deleted: deleted !== null && isLeft(deleted) ? deleted : null };
 }
 
-/** A holder, and the range of the lock's resource versions in which to search for the pods that wrote during the holder's current term. */
+/** A holder, and the range of resource versions in which to search for the pods that wrote during its current term. */
 export interface HolderTermVersionRange extends AcquireTimeAndTransitions {
   readonly uid: string;
   readonly holder: string;
@@ -154,8 +146,7 @@ export function holderPodFactsOfTerm(
   const before = within.findLastIndex((each) => each.holder !== span.holder || !continues(each, span));
   const all = within.slice(before + 1);
   const term = all.filter(({ pod }) => pod?.isFound !== true);
-  // A pod that was only looked up by the name in the holder identity counts only if no replica saw any pod write during this leadership
-  // term.
+  // A pod that was only looked up by name counts only if no replica saw any pod write during this leadership term.
   if (term.length < 2) return term.length === 0 ? all.slice(-1) : term;
   // Each resource version comes from one write. If two pods are recorded for the same version, one of them lost a race with identical
   // content, or sent a forged AdmissionReview. Then only a pod whose name is in the holder identity counts.
@@ -170,7 +161,6 @@ export function holderPodFactsOfTerm(
   return isSettled ? likely : [];
 }
 
-/** The holder identity that a pod last wrote into this lock, or null. */
 export function lastIdentityOfPod(asserted: readonly HolderPodFact[], podUid: string | null): string | null {
   if (podUid === null) return null;
   return asserted.findLast(({ pod }) => pod?.uid === podUid)?.holder ?? null;
@@ -207,10 +197,7 @@ export function deletionFactOf(
   };
 }
 
-/**
- * Rebuilds a deleted lock's last state from the record that a replica has shared, with just enough fields to check whether its lease has
- * expired.
- */
+/** Rebuilds enough of a deleted lock's last state, from a replica's report, to check whether its lease has expired. */
 export function lockStateFromDeletionFact({
   uid,
   version,
@@ -263,10 +250,7 @@ function laterDeletion(a: LockDeletionFact | null, b: LockDeletionFact | null): 
   return isNew ? { ...a, attribution, holderPod, spentBy } : a;
 }
 
-/**
- * Picks one pod when replicas report different holder pods for the same deletion. The order by uid is arbitrary, but makes every replica
- * pick the same pod.
- */
+/** Picks one of two holder pods that replicas report for a deletion. The order by uid is arbitrary, but the same in every replica. */
 function laterPod(a: PodRef | null, b: PodRef | null): PodRef | null {
   if (a === null || b === null) return a ?? b;
   return b.uid > a.uid ? b : a;

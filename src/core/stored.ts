@@ -1,7 +1,4 @@
-/**
- * Tracks the last stored state of a lock, together with when this webhook replica saw the lock renewed, and when it saw the holder's term
- * begin.
- */
+/** Tracks a lock's last stored state, with when this replica saw the lock renewed, and when it saw the holder's term begin. */
 import type { RenewalObservation, PodRef } from './facts.ts';
 import { keepsAcquireTime, type LockState } from './lock.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
@@ -42,26 +39,17 @@ export interface ObservedLeadershipTerm extends AcquireTimeAndTransitions {
 
 export interface ObservedStoredLock extends HolderAndRenewTime {
   readonly state: LockState;
-  /** The lock's resource version. For a lock state without a resource version, a local counter that preserves the order of the states. */
+  /** The lock's resource version. For a lock state without one, a local counter that preserves the order of the states. */
   readonly version: ResourceVersion;
-  /**
-   * Bounds on when the lock's current holder and renew time were stored, on this replica's monotonic clock. `min` is -Infinity if there is
-   * no lower bound.
-   */
+  /** Bounds on when the current holder and renew time were stored, on the monotonic clock. `min` is -Infinity if it is unknown. */
   readonly since: Interval;
   readonly stampedAt: ServerMs | null;
   readonly term: ObservedLeadershipTerm;
-  /**
-   * The resource version of the last renewal or takeover that came after the previous lease had expired. 0 if the watch has shown no such
-   * write.
-   */
+  /** The resource version of the last renewal or takeover that came after the lease had expired. 0 if the watch has shown none. */
   readonly resumedAt: ResourceVersion;
 }
 
-/**
- * Where a replica saw a lock's state. A watch shows every change, while a list or the old object of an admission request may skip some
- * changes.
- */
+/** Where a replica saw a lock's state. A watch shows every change; a list or an admission request's old object may skip some. */
 export type LockStateSource = 'watch' | 'list' | 'request';
 
 /**
@@ -78,8 +66,7 @@ export function nextStoredLock(
   const { holder, renewTime } = holderAndRenewTimeOf(state);
   const isSame = previous?.holder === holder && previous.renewTime === renewTime;
   const known = previous?.version ?? 0;
-  // If a lock's states have no resource versions, a local counter orders them. The counter advances by two, to leave room for a write that
-  // was not seen.
+  // Without resource versions, a local counter orders the lock's states. It advances by two, to leave room for an unseen write.
   const version = laterVersion(known, state.version ?? versionPlus(known, isSame ? 0 : 2));
   if (isSame) return { ...previous, state, version };
   if (previous !== null && isRenewTimeSetBack(previous.state, state)) {
@@ -153,7 +140,6 @@ export function holderPodsOf(
   return holderPodFactsOfTerm(asserted, { ...term, uid: state.uid, holder, upTo }).map(({ pod }) => pod);
 }
 
-/** The pod that last took or renewed the lock for its holder. Null if it is not known. */
 export function holderPodOf(
   stored: ObservedStoredLock,
   asserted: readonly HolderPodFact[],
@@ -192,10 +178,7 @@ export function podThatTookLock(
   return first !== undefined && first.version <= term.heldFrom ? podIfSeenWritingLock(first.pod) : null;
 }
 
-/**
- * Returns the given pod if a webhook replica saw it write to the lock. Null if the pod was only looked up by the name in the holder
- * identity.
- */
+/** Null if no replica saw the pod write to the lock, and it was only looked up by the name in the holder identity. */
 export function podIfSeenWritingLock(pod: PodRef | null): PodRef | null {
   return pod?.isFound === true ? null : pod;
 }

@@ -84,8 +84,7 @@ export function mayBeSuccessorOfManagingPod({ write, before, after, facts, setti
  */
 function mayBeItself(holder: string, next: string, pod: PodRef, node: string): boolean {
   if (identityContainsPodName(holder, pod.name) || identityContainsPodName(next, pod.name)) return true;
-  // A process with `hostNetwork` uses its node's name in its holder identity, so the old and the new identity may both be the requester's
-  // own.
+  // A process with `hostNetwork` uses its node's name as its identity, so both identities may be the requester's own.
   if (uuidsIn(holder).length === 0)
     return identityContainsPodName(holder, node) && identityContainsPodName(next, node);
   // A restarted process generates a new UUID for its `HOST_UUID` identity, but keeps its host name.

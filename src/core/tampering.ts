@@ -27,9 +27,8 @@ const mergedManager = 'ancient-changes';
 const adoptedManager = 'before-first-apply';
 
 /**
- * LIMIT: a backup tool may restore at most this many managedFields entries on a lock. Real lists are shorter: the API server keeps ten
- * update entries, and few managers use server-side apply. Half of the overall maximum leaves room for later writers, and does not slow them
- * down.
+ * LIMIT: a backup tool may restore at most this many managedFields entries on a lock. The API server keeps only ten update entries, and few
+ * managers use server-side apply. The rest of the overall limit is left for later writers.
  */
 export const restoredManagedFieldsMax = managedFieldsEntriesMax / 2;
 
@@ -152,10 +151,7 @@ function surplusEntries(before: LockState | null, after: LockState): readonly Ma
   return touched.length > 1 ? touched : [];
 }
 
-/**
- * Finds a lock's managedFields entry by its key. A linear search is enough for the usual one to three entries, and at most 64; an index
- * would have to be built for each write.
- */
+/** Finds a managedFields entry by its key. A linear search suits the usual one to three entries; an index would be built per write. */
 function entryOf(state: LockState | null, key: string): ManagedFieldsStamp | undefined {
   // If several managedFields entries have the same key, the API server keeps the last, so the search starts from the end.
   return state?.stamps.entries.findLast((entry) => entry.key === key);

@@ -12,14 +12,10 @@ export type ServerMs = number & { readonly clock: 'server' };
 /** An instant on this process's monotonic clock, in milliseconds since an arbitrary start. Never compare across processes. */
 export type MonotonicMs = number & { readonly clock: 'monotonic' };
 
-/** Types a number of Unix milliseconds as a time on the API server's clock, so that the compiler keeps it apart from monotonic times. */
 export function serverMs(ms: number): ServerMs {
   return ms as ServerMs;
 }
 
-/**
- * Types a number of milliseconds as a time on this process's monotonic clock, so that the compiler keeps it apart from API server times.
- */
 export function monotonicMs(ms: number): MonotonicMs {
   return ms as MonotonicMs;
 }
@@ -34,27 +30,20 @@ export interface Interval {
   readonly max: number;
 }
 
-/** The smallest interval that contains both given intervals. */
 export function enclosingInterval(a: Interval, b: Interval): Interval {
   return { min: Math.min(a.min, b.min), max: Math.max(a.max, b.max) };
 }
 
-/** The overlap of two intervals. Null if the intervals are disjoint. */
+/** Null if the intervals are disjoint. */
 export function intersect(a: Interval, b: Interval): Interval | null {
   const both = { min: Math.max(a.min, b.min), max: Math.min(a.max, b.max) };
   return both.min <= both.max ? both : null;
 }
 
-/**
- * LIMIT: the API server's timestamps are accurate only to one second, because `managedFields[].time` is a metav1.Time, which is rounded
- * down to whole seconds.
- */
+/** LIMIT: `managedFields[].time` is a metav1.Time, which the API server rounds down to whole seconds. */
 export const serverTimestampResolutionMs = 1000;
 
-/**
- * The one-second interval in which the true time of a managedFields timestamp or a `Date` header lies. Both are rounded down to whole
- * seconds.
- */
+/** The interval that holds the true time of a managedFields timestamp or a `Date` header. Both are rounded down to seconds. */
 export function oneSecondIntervalFrom(stamp: number): Interval {
   return { min: stamp, max: stamp + serverTimestampResolutionMs };
 }

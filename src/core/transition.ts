@@ -1,7 +1,4 @@
-/**
- * Classifies a write to a lock as a takeover, renewal, release, deletion and so on. The names of the kinds are the rows of the truth table
- * in docs/semantics.md.
- */
+/** Classifies a write to a lock as a takeover, renewal, release and so on. The kinds are the rows of the table in docs/semantics.md. */
 import { emptyLockRecord, type LockRecord, type LockWrite } from './lock.ts';
 import { lockRecordOf } from './stamps.ts';
 
@@ -23,10 +20,7 @@ export type LockWriteKind =
   | 'takeover'
   | 'delete';
 
-/**
- * Classifies a write to a lock as a takeover, renewal, release and so on. Never throws: a missing old or new object counts as an object
- * without an election record.
- */
+/** Never throws: a missing old or new object counts as an object without an election record. */
 export function lockWriteKindOf(write: Pick<LockWrite, 'operation' | 'before' | 'after'>): LockWriteKind {
   if (write.operation === 'DELETE') return 'delete';
   if (write.operation === 'CREATE')

@@ -7,7 +7,7 @@ import { serviceAccountOf } from './identity.ts';
 import type { LockKind, LockRecord, LockWrite } from './lock.ts';
 import type { LockWriteKind } from './transition.ts';
 
-/** A lock's election record before or after a write, as a policy's CEL expressions see it. Durations are in seconds. */
+/** A lock's election record before or after a write, as a policy's CEL expressions see it. */
 export interface LockRecordForCel {
   readonly held: boolean;
   readonly holder: string;
@@ -15,9 +15,7 @@ export interface LockRecordForCel {
   readonly transitions: number;
 }
 
-/**
- * The variables of a policy's CEL expressions: the kind of write, the lock before and after it, the state of the lease, and the requester.
- */
+/** The variables of a policy's CEL expressions. */
 export interface LockWriteForCel {
   readonly operation: LockWrite['operation'];
   readonly transition: LockWriteKind;

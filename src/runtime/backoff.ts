@@ -1,6 +1,5 @@
 /** Computes growing, randomised delays between the retries of a failing operation. */
 
-/** The first and the longest delay of an exponential back-off, and the source of its jitter. */
 export interface BackoffOptions {
   /** The upper bound of the first retry delay, in milliseconds. The bound doubles with each further failure. */
   readonly baseMs?: number;
@@ -14,10 +13,7 @@ export interface BackoffOptions {
  * a refused connection.
  */
 const baseMsDefault = 500;
-/**
- * LIMIT: by default no retry delay is longer than this, so that an API server that returns after an outage is noticed within the usual
- * lease duration (15 s).
- */
+/** LIMIT: with this cap on the retry delay, an API server that returns after an outage is noticed within the usual lease (15 s). */
 const capMsDefault = 10_000;
 
 /**
@@ -36,15 +32,14 @@ export class Backoff {
     this.#random = options.random ?? Math.random;
   }
 
-  /** The number of retry delays that this back-off has handed out since it was last reset. */
+  /** The number of retry delays that were handed out since the last reset. */
   get attempts(): number {
     return this.#attempts;
   }
 
   /** The delay before the next retry, in whole milliseconds. It is never below `atLeastMs`, which is meant for a server's `Retry-After`. */
   nextMs(atLeastMs = 0): number {
-    // 2 ** attempts overflows to Infinity after about a thousand attempts. That is harmless, because `Math.min` still limits the delay to
-    // the cap.
+    // 2 ** attempts overflows to Infinity after about a thousand attempts, but the cap still limits the delay.
     const stepMs = Math.min(this.#capMs, this.#baseMs * 2 ** this.#attempts);
     this.#attempts += 1;
     return Math.max(atLeastMs, Math.round(stepMs * (0.5 + this.#random() / 2)));

@@ -11,18 +11,13 @@ import { monotonicMs, type MonotonicMs } from '../core/time.ts';
 
 /** The source of monotonic and wall-clock time. It is injected, so that tests can use a clock that they advance by hand. */
 export interface Clock {
-  /**
-   * Monotonic milliseconds since an arbitrary start. The value includes time in which the machine was suspended, and never goes backwards.
-   */
+  /** Milliseconds since an arbitrary start. The value includes time in which the machine was suspended, and never goes backwards. */
   monotonicMs(): MonotonicMs;
   /** Milliseconds since the Unix epoch, by this machine's clock. For display and certificates only: it may be wrong, and may step. */
   wallMs(): number;
 }
 
-/**
- * The three operating system clocks, in milliseconds, from which a monotonic clock is built that keeps counting while the machine is
- * suspended.
- */
+/** The operating system's clocks, in milliseconds, from which a monotonic clock is built that keeps counting during a suspend. */
 export interface RawSystemClocks {
   /** A monotonic clock that stands still while the machine is suspended. */
   runningMs(): number;
@@ -43,7 +38,6 @@ const machineClocks: RawSystemClocks = {
  */
 const suspendMinMs = 50;
 
-/** Creates the real clock of this machine, whose monotonic time includes the time in which the machine was suspended. */
 export function systemClock(sources: RawSystemClocks = machineClocks): Clock {
   const bootLeadMs = sources.bootMs() - sources.runningMs();
   let wallLeadMs = sources.wallMs() - sources.runningMs();

@@ -8,29 +8,19 @@ import type { Sleep } from './ports.ts';
 export interface LoopOptions {
   /** Runs one iteration of the background loop. Resolves to the delay before the next iteration, in milliseconds. */
   readonly check: (signal: AbortSignal) => Promise<number>;
-  /** Called when an iteration of the loop throws, with the error and the delay before the retry. */
   readonly onError: (error: unknown, retryInMs: number) => void;
   /** Returns the minimum delay before the loop retries after the given error. The default is the error's own `Retry-After`, if any. */
   readonly retryAfterMs?: (error: unknown) => number;
   readonly backoff?: BackoffOptions;
-  /**
-   * A fixed delay before the loop retries after an error, in place of the exponential back-off. `wake` can end this delay early. Meant for
-   * cheap periodic checks.
-   */
+  /** A fixed delay before a retry, in place of the exponential back-off, for cheap periodic checks. `wake` can end it early. */
   readonly retryMs?: number;
   readonly sleep: Sleep;
 }
 
-/**
- * LIMIT: the loop sleeps for at most a day, because a Node.js timer of more than 24.8 days fires at once. One extra check a day is
- * harmless.
- */
+/** LIMIT: the loop's sleep is capped, because a Node.js timer of more than 24.8 days fires at once. An extra check is harmless. */
 const pauseMaxMs = 86_400_000;
 
-/**
- * The abort reason that is passed when the loop's sleep is interrupted. Without a reason, each `abort()` would build an exception with a
- * stack trace.
- */
+/** The reason for aborting the loop's sleep. Without a reason, each `abort()` would build an exception with a stack trace. */
 const woken = 'woken';
 
 /** A background reconcile loop. Either call `start` and `stop`, or call `run`, which loops until its signal aborts. */
@@ -68,14 +58,13 @@ export class Loop {
     this.#pause.abort(woken);
   }
 
-  /** Runs the loop's check repeatedly until `signal` aborts. The promise never rejects: errors go to the error handler. */
+  /** Runs the loop's check repeatedly until `signal` aborts. Never rejects: errors go to `onError`. */
   async run(signal: AbortSignal): Promise<void> {
     const { sleep } = this.#options;
     const endPause = (): void => this.#pause.abort(woken);
     signal.addEventListener('abort', endPause);
     while (!signal.aborted) {
-      // INVARIANT: a used abort controller is replaced before the check and not after it, so that a `wake` call during the check leads to
-      // another check.
+      // INVARIANT: the abort controller is replaced before the check, so that a `wake` call during the check leads to another check.
       if (this.#pause.signal.aborted) this.#pause = new AbortController();
       const changed = this.#pause.signal;
       const { pauseMs, quietMs } = await this.#check(signal);
@@ -87,10 +76,7 @@ export class Loop {
     signal.removeEventListener('abort', endPause);
   }
 
-  /**
-   * Runs the loop's check once, and returns how long to sleep afterwards. `quietMs` is the first part of that sleep, which waking the loop
-   * does not interrupt.
-   */
+  /** Runs one check, and returns how long to sleep afterwards. `quietMs` is the first part of that sleep, which `wake` does not end. */
   async #check(signal: AbortSignal): Promise<{ readonly pauseMs: number; readonly quietMs: number }> {
     const { check, onError, retryAfterMs = retryAfterOf, retryMs } = this.#options;
     try {

@@ -2,27 +2,21 @@
 import type { MonotonicClock, Sleep } from './ports.ts';
 
 interface Pace {
-  /** How long a computation may run before it yields to the event loop. This is the longest that it keeps an admission request waiting. */
+  /** How long a computation may run before it yields to the event loop, and so how long it may keep an admission request waiting. */
   readonly sliceMs: number;
   /** After this much total computing time, a long computation is throttled to a fifth of the process's time. */
   readonly unhurriedAfterMs: number;
 }
 
-/**
- * LIMIT: background work yields to the event loop every 5 ms, and is throttled after a second, because a pass over all locks can wait and
- * an admission request cannot.
- */
+/** LIMIT: background work yields often and is throttled, because a pass over all locks can wait and an admission request cannot. */
 const inBackground: Pace = { sliceMs: 5, unhurriedAfterMs: 1_000 };
 /**
- * LIMIT: urgent work, such as handling watch events, yields to the event loop every 10 ms and is never throttled. Yielding takes up to a
- * millisecond, so shorter time slices would much reduce the rate of events that a watch can handle.
+ * LIMIT: urgent work, such as handling watch events, is never throttled. Yielding takes up to a millisecond, so shorter time slices would
+ * much reduce the rate of events that a watch can handle.
  */
 export const urgentWorkTimeSlices: Pace = { sliceMs: 10, unhurriedAfterMs: Infinity };
 
-/**
- * Splits one long computation into time slices, and yields to the event loop between them. The first slice begins when the object is
- * constructed.
- */
+/** Splits one long computation into time slices, and yields to the event loop between them. The constructor starts the first slice. */
 export class WorkTimeSlicer {
   readonly #clock: MonotonicClock;
   readonly #sleep: Sleep;
@@ -82,10 +76,7 @@ export class WorkTimeSlicer {
     return this.waitFor(this.#sleep(this.workMs < unhurriedAfterMs ? 0 : 4 * sliceMs, this.#signal));
   }
 
-  /**
-   * Ends the current time slice and awaits the given promise. The next slice begins when the promise has settled, so the wait does not
-   * count as computing time.
-   */
+  /** Ends the time slice and awaits the promise. The next slice begins afterwards, so the wait does not count as computing time. */
   async waitFor(waiting: Promise<unknown>): Promise<void> {
     this.#earlierSlicesMs = this.workMs;
     try {

@@ -7,10 +7,7 @@ export interface MonotonicClock {
   monotonicMs(): MonotonicMs;
 }
 
-/**
- * A sleep function that resolves after `ms` milliseconds, or as soon as `signal` aborts. It never rejects, so callers must check the
- * signal.
- */
+/** Resolves after `ms` milliseconds, or as soon as `signal` aborts. It never rejects, so callers must check the signal. */
 export type Sleep = (ms: number, signal: AbortSignal) => Promise<void>;
 
 /** A structured logger: the message is a constant, and variable data goes into fields. A pino logger satisfies this interface. */
@@ -29,7 +26,6 @@ export const timerSleep: Sleep = async (ms, signal) => {
   }
 };
 
-/** Resolves once `signal` is aborted. */
 export function untilAborted(signal: AbortSignal): Promise<unknown> {
   return new Promise((resolve) => {
     signal.addEventListener('abort', resolve, { once: true });
@@ -37,10 +33,7 @@ export function untilAborted(signal: AbortSignal): Promise<unknown> {
   });
 }
 
-/**
- * Like `AbortSignal.timeout`, but timed by the given sleep function, so that tests can control it. The result also aborts as soon as
- * `signal` does.
- */
+/** Like `AbortSignal.timeout`, but on the given sleep function, which tests can control. It also aborts as soon as `signal` does. */
 export function abortAfter(
   ms: number,
   sleep: Sleep,
@@ -51,10 +44,7 @@ export function abortAfter(
   return timeout.signal;
 }
 
-/**
- * Calls a function at a fixed interval until `signal` aborts. Unlike `setInterval` it uses the given sleep function, so that tests can
- * control it.
- */
+/** Like `setInterval` until `signal` aborts, but on the given sleep function, which tests can control. */
 export async function repeatUntilAborted(
   work: () => void,
   ms: number,
@@ -68,7 +58,6 @@ export async function repeatUntilAborted(
   }
 }
 
-/** Creates a task with `start` and `stop` methods that calls a function at a fixed interval while it runs. */
 export function periodicTask(ms: number, sleep: Sleep, work: () => void): { start(): void; stop(): void } {
   const stopping = new AbortController();
   return {

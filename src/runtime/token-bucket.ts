@@ -1,7 +1,7 @@
 /** A token bucket for rate limiting. The caller passes in the current time, so the bucket reads no clock. */
 import type { MonotonicMs } from '../core/time.ts';
 
-/** The rate limit of a token bucket: up to `burst` events at once after an idle period, and `perSecond` events in the long run. */
+/** Allows up to `burst` events at once after an idle period, and `perSecond` events in the long run. */
 export interface RateLimit {
   readonly burst: number;
   readonly perSecond: number;

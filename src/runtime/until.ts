@@ -9,7 +9,7 @@ export interface PollOptions {
   readonly signal: AbortSignal;
 }
 
-/** LIMIT: a condition is polled ten times a second. That is cheap, and fast enough for conditions that take seconds to come true. */
+/** LIMIT: polling at this interval is cheap, and fast enough for conditions that take seconds to come true. */
 const pollMs = 100;
 
 /**

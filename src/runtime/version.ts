@@ -13,7 +13,6 @@ export function packageFilePath(path: string): string {
   return fileURLToPath(new URL(`${root}/${path}`, import.meta.url));
 }
 
-/** The version of the package, such as `0.1.0`. */
 export function ownVersion(): string {
   const manifest: unknown = JSON.parse(readFileSync(packageFilePath('package.json'), 'utf8'));
   const isManifest = typeof manifest === 'object' && manifest !== null && 'version' in manifest;

@@ -9,7 +9,7 @@ import type { WriteThatBypassedWebhook } from '../reports/records/bypass.ts';
 import { setInLruMap } from '../reports/records/lru.ts';
 import { webhookBypassRetentionMs, type ReplicaWebhookBypassReport } from './bypasses.ts';
 
-/** A stored write that ended a live lease, and may have bypassed the webhook. It is reported unless some webhook replica has allowed it. */
+/** A stored write that ended a live lease, and may have bypassed the webhook. It is reported unless some replica has allowed it. */
 export interface SuspectedWebhookBypass {
   /** An id for the version of the lock that the write stored. Every replica computes the same id. */
   readonly id: string;
@@ -36,13 +36,11 @@ interface Case extends SuspectedWebhookBypass {
   comparisons: number;
 }
 
-/**
- * LIMIT: a replica compares its list of allowed writes with the other replicas' lists at most this often, however many leaders step down.
- */
+/** LIMIT: a replica compares its allowed writes with those of the other replicas at most this often, however many leaders step down. */
 export const webhookBypassCheckIntervalMs = 2_000;
 /**
- * LIMIT: a suspicious write is looked up at most this many times in the lists of replicas that have not answered. That gives ten seconds to
- * a replica that is slow, or backs off after an outage of the API server.
+ * LIMIT: a suspicious write is compared with the other replicas' lists at most this many times. That gives ten seconds to a replica that is
+ * slow, or backs off after an outage of the API server.
  */
 const comparisonsMax = 6;
 /**
@@ -55,22 +53,19 @@ const listedMax = 200;
  * this many others were allowed.
  */
 const rememberedMax = 10_000;
-/** LIMIT: a replica stores at most this many writes that bypassed the webhook, which is as many as `lockwarden status` prints. */
+/** LIMIT: a replica keeps at most this many reports of writes that bypassed the webhook, as many as `lockwarden status` prints. */
 const foundMax = 5;
 /**
  * LIMIT: a report about a lock waits at most this long to learn whether a write bypassed the webhook. That is time for two comparisons
  * between the replicas, and as long again for a busy API server.
  */
 const decidedMs = 4 * webhookBypassCheckIntervalMs;
-/**
- * LIMIT: a write that bypassed the webhook is offered as evidence for why its lock lost a leader only for this long after the watch showed
- * it.
- */
+/** LIMIT: for this long after a write has bypassed the webhook, it is offered as evidence for why its lock lost a leader. */
 const recentMs = 60_000;
 
 export class AllowedWritesComparer {
   readonly #name: string;
-  /** The hashes of the writes that this webhook replica has allowed, each with the API server's time at which it was allowed. */
+  /** The hashes of the writes that this replica has allowed, each with the API server's time at which it was allowed. */
   readonly #allowed = new Map<string, number>();
   /** The hashes of the writes that this replica has allowed although they released a lock that another pod held. */
   #foreign: readonly string[] = [];
@@ -110,7 +105,7 @@ export class AllowedWritesComparer {
     if (hasPeers) this.#news.made += 1;
   }
 
-  /** Whether the watch has shown the write with this hash, and the replicas are still working out whether any of them allowed it. */
+  /** Whether the watch has shown the write with this hash, and the replicas have not yet settled whether one of them allowed it. */
   isOpen(key: string): boolean {
     return [...this.#open].some((each) => each.key === key);
   }
@@ -119,7 +114,7 @@ export class AllowedWritesComparer {
     this.#foreign = [...this.#foreign, key].slice(-listedMax);
   }
 
-  /** Whether another webhook replica has allowed somebody other than the holder to release the given lock, at about the given time. */
+  /** Whether another replica has allowed somebody other than the holder to release the lock, at about the given time. */
   wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
     return this.#foreignElsewhere.some(
       (each) =>
@@ -136,16 +131,12 @@ export class AllowedWritesComparer {
     if (change === 'create' && suspect.isTheft)
       for (const each of this.#open)
         each.isTheft ||= each.bypass.lock === lock && each.bypass.holder === holder;
-    // The last 20 places in the list of suspicious writes are reserved for proven thefts, so that a burst of normal handovers cannot hide a
-    // theft.
+    // The last places in the list of suspicious writes are reserved for proven thefts, so that a burst of handovers cannot hide one.
     if (!this.#allowed.has(suspect.key) && this.#open.size < (suspect.isTheft ? listedMax : listedMax - 20))
       this.#open.add({ ...suspect, state: 'new', replicas: [], comparisons: 0 });
   }
 
-  /**
-   * The writes to a lock in the last minute that bypassed the webhook. Null while the replicas are still working out whether any of them
-   * allowed a recent write to that lock.
-   */
+  /** The recent writes to a lock that bypassed the webhook. Null while the replicas are still comparing a write to that lock. */
   recentOf(lock: string, at: number): readonly WriteThatBypassedWebhook[] | null {
     const within = (ms: number) => (each: SuspectedWebhookBypass) =>
       each.bypass.lock === lock && at - each.seenAt < ms;
@@ -153,10 +144,7 @@ export class AllowedWritesComparer {
     return this.#known.filter(within(recentMs)).map(({ bypass }) => bypass);
   }
 
-  /**
-   * Builds this replica's entry for the ConfigMap in which replicas compare the writes that they allowed. Null if there is no reason to
-   * write the entry now.
-   */
+  /** Builds this replica's entry for the ConfigMap in which replicas compare allowed writes. Null if it need not be written now. */
   entry(atMs: number, at: number): ReplicaWebhookBypassReport | null {
     for (const each of this.#open)
       if (each.state === 'new' && at - each.seenAt >= webhookBypassCheckIntervalMs / 2) this.#list(each);
@@ -216,7 +204,7 @@ export class AllowedWritesComparer {
     this.#claimed = [...this.#claimed, open.id].slice(-listedMax);
   }
 
-  /** The replicas that have not yet said whether they allowed a suspicious write. Null if a replica has allowed the write, or may have. */
+  /** The replicas that have not yet said whether they allowed a suspicious write. Null if one has allowed it, or may have. */
   #silentAbout(
     open: Case,
     others: ReadonlyMap<string, ReplicaWebhookBypassReport>,

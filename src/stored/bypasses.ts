@@ -12,33 +12,24 @@ import { webhookBypassSchema, type WriteThatBypassedWebhook } from '../reports/r
 
 export const webhookBypassesConfigMapName = 'lockwarden-bypasses';
 
-/** LIMIT: a write that bypassed the webhook is shown to users for an hour, which is as long as Kubernetes keeps Events. */
+/** LIMIT: a write that bypassed the webhook is shown to users for as long as Kubernetes keeps Events. */
 export const webhookBypassRetentionMs = 3_600_000;
 
 const entrySchema = z.object({
   /** When the replica wrote this ConfigMap entry, in Unix milliseconds on the API server's clock. */
   atMs: z.number(),
-  /**
-   * The ids of recent stored writes that ended a live lease, and for which this replica got no admission request. Usually another replica
-   * got the request.
-   */
+  /** The ids of recent stored writes that ended a live lease, and that this replica was not asked about. Usually another one was. */
   notAllowed: z.array(z.string()),
-  /** The latest writes that this replica has reported as bypassing the webhook: they were stored although no replica had allowed them. */
+  /** The latest writes that this replica has reported because they were stored although no replica had allowed them. */
   found: z.array(webhookBypassSchema),
-  /**
-   * The hashes of the latest writes that this replica has allowed. Older lockwarden releases write neither this field nor the fields after
-   * it.
-   */
+  /** The hashes of the latest writes that this replica has allowed. Older releases write neither this field nor the following ones. */
   allowed: z.array(z.string()).default([]),
   /**
    * The hashes of the writes that this replica allowed although they released another pod's lock. Other replicas need the list, because in
    * a watch event such a write looks like the holder's own release.
    */
   foreign: z.array(z.string()).optional(),
-  /**
-   * When this replica allowed the newest write that has dropped out of its size-limited list of allowed writes. 0 if no write has dropped
-   * out.
-   */
+  /** When this replica allowed the newest write that has dropped out of its list of allowed writes. 0 if none has dropped out. */
   droppedAtMs: z.number().default(0),
   /**
    * The ids of the writes that bypassed the webhook and that this replica volunteers to report. Only the first replica to list a write
@@ -60,10 +51,7 @@ export function lockWriteHashOf(lock: LockRef, before: LockState | null, after: 
   return hash('sha256', JSON.stringify(fields), 'base64').slice(0, 16);
 }
 
-/**
- * Parses the ConfigMap in which webhook replicas list the writes that they allowed, into entries by replica name. An entry that cannot be
- * parsed is omitted.
- */
+/** Parses the ConfigMap in which replicas list the writes that they allowed, by replica name. A damaged entry is omitted. */
 export function readWebhookBypassReports(
   configMap: ConfigMap,
 ): ReadonlyMap<string, ReplicaWebhookBypassReport> {
@@ -85,10 +73,7 @@ export function recentWebhookBypasses(
     .sort((a, b) => b.atMs - a.atMs);
 }
 
-/**
- * The names of the replicas that have not updated their entry in the ConfigMap `lockwarden-bypasses` for an hour, so that the entry can be
- * removed.
- */
+/** The replicas whose entry in the ConfigMap `lockwarden-bypasses` is so old that it can be removed. */
 export function replicasWithStaleBypassReports(configMap: ConfigMap, nowMs: number): readonly string[] {
   return [...readWebhookBypassReports(configMap)].flatMap(([key, { atMs }]) =>
     nowMs - atMs > webhookBypassRetentionMs ? key : [],

@@ -37,9 +37,7 @@ import {
   type CanaryCheckFailure,
 } from './canary-outcome.ts';
 
-/**
- * The canary Lease as the API server returned it, with the time from the response's `Date` header, which is rounded down to whole seconds.
- */
+/** The canary Lease, with the time from the `Date` header of the API server's response, which is rounded down to whole seconds. */
 export interface CanaryLeaseWithServerTime {
   readonly lease: Lease;
   readonly serverMs: number;
@@ -47,25 +45,16 @@ export interface CanaryLeaseWithServerTime {
 
 export interface CanaryTakeoverResult {
   readonly outcome: 'proven' | CanaryCheckFailure;
-  /** The time from the `Date` header of the API server's response to the dry-run takeover. Null if the takeover was rejected. */
+  /** The time from the `Date` header of the response to the dry-run takeover. Null if the takeover was rejected. */
   readonly dateMs: number | null;
   readonly warnings: readonly string[];
-  /**
-   * Whether the dry-run takeover of the canary Lease also proved that lockwarden is not suspended, by using a holder identity for which a
-   * suspension skips the webhook.
-   */
+  /** Whether the dry-run takeover also proved that lockwarden is not suspended: a suspension skips the webhook for its identity. */
   readonly isUnsuspended?: boolean;
 }
 
-/**
- * LIMIT: the canary Lease, which lockwarden tries to steal in dry runs, has a duration of an hour. That outlasts most outages, and one
- * renewal every half hour costs nothing.
- */
+/** LIMIT: the canary Lease's duration outlasts most outages, and one renewal every half hour costs nothing. */
 const leaseDurationMs = 3_600_000;
-/**
- * LIMIT: requests for the canary Lease time out after three seconds. The API server itself waits two seconds for the webhook, and then
- * needs time to report that timeout.
- */
+/** LIMIT: requests for the canary Lease must outlast the API server's own two-second wait for the webhook, and its report of that. */
 const timeoutMsDefault = 3_000;
 
 const fieldManager = 'lockwarden';
@@ -85,10 +74,7 @@ export class CanaryLeaseClient {
     this.#place = { ...leases, namespace, name: canaryLeaseName };
   }
 
-  /**
-   * Returns the canary Lease in a live state. Creates or renews the Lease first if it is missing, has another holder, or is past half of
-   * its duration.
-   */
+  /** Returns the live canary Lease. Writes it first if it is missing, has another holder, or is past half of its duration. */
   async ensureLive(signal: AbortSignal): Promise<CanaryLeaseWithServerTime> {
     const found = await this.#send({ method: 'GET', signal }).then(readingOf, nullOnErrorKind('not-found'));
     if (found === null) return this.#create(signal);
@@ -134,10 +120,7 @@ export class CanaryLeaseClient {
     }
   }
 
-  /**
-   * Tries to take over the canary Lease under the given holder identity, in a dry run. Throws if the response does not show whether the
-   * webhook was called.
-   */
+  /** Tries to take over the canary Lease in a dry run. Throws if the response does not show whether the webhook was called. */
   async trySteal(
     { lease, serverMs }: CanaryLeaseWithServerTime,
     thief: string,
@@ -202,8 +185,7 @@ export class CanaryLeaseClient {
   }
 
   async #create(signal: AbortSignal): Promise<CanaryLeaseWithServerTime> {
-    // The canary Lease's renew time must come from the API server's clock, so it is taken from the `Date` header of a request for
-    // `/version`.
+    // The canary Lease's renew time must come from the API server's clock, so it is taken from a response's `Date` header.
     const now = dateOf(
       await this.#client.request({ method: 'GET', path: '/version', timeoutMs: this.#timeoutMs, signal }),
     );
@@ -228,9 +210,7 @@ export class CanaryLeaseClient {
   }
 }
 
-/**
- * Whether the canary Lease's managedFields timestamps prove to any replica that the Lease is live, with at least half of its duration left.
- */
+/** Whether the canary Lease's managedFields timestamps prove to any replica that at least half of its lease is left. */
 function isProvablyLive({ lease, serverMs }: CanaryLeaseWithServerTime): boolean {
   const state = readLock('Lease', lease);
   const now = oneSecondIntervalFrom(serverMs);
@@ -246,9 +226,7 @@ function isProvablyLive({ lease, serverMs }: CanaryLeaseWithServerTime): boolean
   );
 }
 
-/**
- * Whether the canary Lease's managedFields is intact: it has a timestamp for the renew time, and no more entries than lockwarden allows.
- */
+/** Whether the canary Lease's managedFields is intact: it has a timestamp for the renew time, and not too many entries. */
 function isStamped({ lease }: Pick<CanaryLeaseWithServerTime, 'lease'>): boolean {
   const { stamps } = readLock('Lease', lease);
   return renewTimeManagedFieldsTime(stamps) !== null && stamps.count <= managedFieldsEntriesMax;

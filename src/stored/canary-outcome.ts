@@ -12,10 +12,7 @@ import {
 } from '../enforcement/cel/webhook-configuration.ts';
 import { canaryWouldRejectWarning } from '../core/canary.ts';
 
-/**
- * The reasons why a dry run can fail to prove that the API server calls the webhook, each with a sentence for the log that explains the
- * failure and what to do about it.
- */
+/** The reasons why a dry run can fail to prove that the API server calls the webhook, each with its advice for the log. */
 export const canaryFailureAdviceByCause = {
   allowed:
     'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`, and repeat the command that installed lockwarden where it is missing',
@@ -37,10 +34,7 @@ export const canaryFailureAdviceByCause = {
     'lockwarden cannot make the attempt; its namespace must exist, and it needs get, create, update and delete on the Lease `lockwarden-canary` there',
 } as const;
 
-/**
- * The advice for a cause of a failed webhook test that was read from the cluster. A newer lockwarden release may have written an unknown
- * cause, which gets a generic text.
- */
+/** The advice for a stored cause of a failed webhook test. An unknown cause, from a newer release, gets a generic text. */
 export function canaryFailureAdviceFor(cause: string): string {
   return (
     Object.entries(canaryFailureAdviceByCause).find(([known]) => known === cause)?.[1] ??
@@ -48,17 +42,11 @@ export function canaryFailureAdviceFor(cause: string): string {
   );
 }
 
-/**
- * Why a dry-run takeover of the canary Lease did not prove that the API server calls lockwarden. `detail` is the API server's message, in
- * one line.
- */
+/** Why a dry-run takeover of the canary Lease did not prove that the webhook is called. `detail` is the API server's message. */
 export interface CanaryCheckFailure {
   readonly cause: keyof typeof canaryFailureAdviceByCause;
   readonly detail: string;
-  /**
-   * The API server's `Retry-After`, if the dry run failed because the API server itself is in trouble. `isStalled` then says whether the
-   * API server did not answer at all.
-   */
+  /** Set if the dry run failed because the API server itself is in trouble: its `Retry-After`, and whether it did not answer at all. */
   readonly retryAfterMs?: number;
   readonly isStalled?: boolean;
 }
@@ -86,23 +74,17 @@ const callFailures: readonly (readonly [RegExp, CanaryCheckFailure['cause']])[] 
   [/context deadline exceeded|i\/o timeout|Client\.Timeout|TLS handshake timeout/u, 'timeout'],
 ];
 
-/**
- * The kinds of request error that mean that the API server itself is unreachable or in trouble. Such errors say nothing about lockwarden's
- * permissions or its namespace.
- */
+/** The errors that mean that the API server itself is in trouble. They say nothing about lockwarden's permissions or namespace. */
 const unreachableKinds = ['unreachable', 'timeout', 'throttled', 'server-error', 'too-large', 'malformed'];
 
-/** Whether an error is lockwarden's own rejection of an early takeover of the canary Lease, which proves that the webhook was called. */
+/** Whether an error is lockwarden's own rejection of a takeover of the canary Lease, which proves that the webhook was called. */
 export function isExpectedCanaryRejection(error: unknown): boolean {
   return (
     error instanceof KubeError && rejectedByCanary.test(error.message) && error.message.includes(expectedRule)
   );
 }
 
-/**
- * Whether a response's warnings include lockwarden's note that it would have rejected the dry-run takeover of the canary Lease. That note
- * proves that the webhook was called.
- */
+/** Whether lockwarden warns that it would have rejected the takeover of the canary Lease, which proves that it was called. */
 export function hasWouldRejectWarning(warnings: readonly string[]): boolean {
   return warnings.includes(canaryWouldRejectWarning);
 }

@@ -35,7 +35,6 @@ const uid = text(64);
 /** LIMIT: a stored namespace or object name has at most 253 characters, the length of a DNS subdomain. */
 const name = text(253);
 
-/** The schema that validates a lock's namespace and name at the start of a stored line. */
 const namesEntry = z.tuple([name, name]);
 /** The schema of a stored pod: `[namespace, name, uid]`. An empty namespace means the lock's namespace. */
 const podEntry = z.tuple([name.or(z.literal('')), name, uid]).nullable();
@@ -90,10 +89,7 @@ const foundMark = 'found:';
 export type ParsedLockFactsLine =
   { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
 
-/**
- * Filters a lock's records of holder pods and of its deletion down to those that fit the size limits of the stored line, and counts the
- * records that do not fit.
- */
+/** Keeps those of a lock's shared records that fit the size limits of the stored line, and counts the others. */
 export function lockFactsThatFitLineFormat({ asserted, deleted }: SharedLockFacts): {
   readonly facts: SharedLockFacts;
   readonly dropped: number;
@@ -106,7 +102,7 @@ export function lockFactsThatFitLineFormat({ asserted, deleted }: SharedLockFact
   };
 }
 
-/** Encodes a lock's holder pods and last deletion as one line for the ConfigMap that replicas share. Null if the line would be too long. */
+/** Encodes a lock's holder pods and last deletion as one line for the shared ConfigMap. Null if the line would be too long. */
 export function encodeLockFactsLine(lock: LockRef, { asserted, deleted }: SharedLockFacts): string | null {
   const kept = asserted
     .slice(-storedHolderPodFactsMax)
@@ -145,7 +141,6 @@ function withoutMark(each: HolderPodFact): HolderPodFact {
   return { ...each, uid: each.uid.slice(foundMark.length), pod: { ...each.pod, isFound: true } };
 }
 
-/** Parses the lock reference `kind/namespace/name` with which a stored line begins. Null if the reference is invalid. */
 function lockOf(key: string): LockRef | null {
   const [kindText, namespace, lockName, ...more] = key.split('/');
   const kind = lockKinds.find((each) => each.toLowerCase() === kindText);
@@ -173,8 +168,7 @@ function entryOfDeletion(
 ): z.input<typeof deletionEntry> | null {
   if (deleted === null) return null;
   const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
-  // A deletion is stored without the holder's pod if that pod was only looked up by name, because the record about the holder already names
-  // the pod.
+  // A holder's pod that was only looked up by name is left out of a deletion, because the record about the holder names it.
   const pod = entryOfPod(podIfSeenWritingLock(deleted.holderPod), namespace);
   const promise = [deleted.holder, leaseDurationMs, renewTime.raw, stampedAt, spentBy] as const;
   return [entryOfVersion(version), deleted.uid, attribution, pod, ...promise];

@@ -51,19 +51,18 @@ export function factsConfigMapsToWatch(namespace: string): WatchedResource<Confi
   };
 }
 
-/** A lock, with what webhook replicas share about it: which pods held it, and who deleted it. */
 export interface LockWithSharedFacts {
   readonly lock: LockRef;
   readonly facts: SharedLockFacts;
 }
 
-/** One lock's line in a ConfigMap that replicas share, and when this replica first saw that text. */
+/** One lock's line in a shared ConfigMap, and when this replica first saw that text. */
 interface ShardLine {
   readonly line: string;
   readonly seenAt: MonotonicMs;
 }
 
-/** The lines of one ConfigMap that replicas share, keyed by the lock that each line describes (`lease/namespace/name`). */
+/** The lines of one shared ConfigMap, keyed by the lock that each line describes (`lease/namespace/name`). */
 export type FactLinesByLock = ReadonlyMap<string, ShardLine>;
 
 /**
@@ -122,10 +121,7 @@ export function parseFactsConfigMap(
   return { lines, changed, broken };
 }
 
-/**
- * Reads one lock's holder pods and last deletion from a ConfigMap that replicas share. Null if the ConfigMap has no readable line for the
- * lock.
- */
+/** Reads one lock's holder pods and last deletion from a shared ConfigMap. Null if it has no readable line for the lock. */
 export function lockFactsInConfigMap(object: ConfigMap | null, lock: LockRef): SharedLockFacts | null {
   const key = describeLock(lock);
   const line = factsConfigMapTextOf(object)
@@ -198,10 +194,7 @@ export function withoutObsoleteLines(
   return new Map([...lines].filter(([key, entry]) => isNeeded(key, entry)));
 }
 
-/**
- * Builds the shared ConfigMap object that holds the given lines about locks. With a resource version, writing the object is a
- * compare-and-swap.
- */
+/** Builds a shared ConfigMap from its lines about locks. With a resource version, writing the object is a compare-and-swap. */
 export function buildFactsConfigMap(
   name: string,
   namespace: string,
@@ -223,10 +216,7 @@ export function buildFactsConfigMap(
   };
 }
 
-/**
- * The labels and annotations of a stored ConfigMap. lockwarden keeps them when it rewrites the ConfigMap, because an admission policy in
- * the cluster may require them.
- */
+/** The labels and annotations of a stored ConfigMap. Rewrites keep them, because an admission policy may require them. */
 export type LabelsAndAnnotations = Pick<ObjectMeta, 'labels' | 'annotations'>;
 
 export function labelsAndAnnotationsOf({ metadata }: ConfigMap): LabelsAndAnnotations {

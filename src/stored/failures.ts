@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { ReplicaTaskFailure } from '../enforcement/claims/failures.ts';
 import { parseJson } from '../core/locks/json.ts';
 
-/** The schema of a replica's failing background task. The field names are stored in clusters, so they must not be renamed. */
+/** A replica's failing background task. The field names are stored in clusters, so they must not be renamed. */
 export const replicaTaskFailureSchema = z.object({
   replica: z.string(),
   task: z.string(),

@@ -1,6 +1,6 @@
 /** Names by which replicas and commands find lockwarden's own objects. */
 
-/** The name of the leader election among lockwarden's own replicas, and of its Lease in lockwarden's namespace. */
+/** The name of the leader election among lockwarden's own replicas, and of its Lease. */
 export const ownElectionLeaseName = 'lockwarden';
 
 /** The label selector for lockwarden's webhook pods. All lockwarden manifests put these labels on their pods. */
@@ -9,8 +9,5 @@ export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes
 /** The base path of the read-only HTTP API from which the CLI fetches a replica's recent rejections and other records. */
 export const readApiRoot = '/apis/review/v1';
 
-/**
- * The audience of the tokens for lockwarden's read-only HTTP API. Tokens for the API server or other services are invalid at that API, and
- * its tokens are invalid elsewhere.
- */
+/** The audience of tokens for lockwarden's read-only HTTP API. Other tokens are invalid there, and these are invalid elsewhere. */
 export const readApiAudience = 'lockwarden-review';

@@ -52,10 +52,7 @@ export interface OwnObjectRequest {
   readonly lastsMs: number;
 }
 
-/**
- * Finds which of the replica's background tasks an API request belongs to. Null unless the request is about one of lockwarden's own
- * objects.
- */
+/** Finds the background task that an API request belongs to. Null unless the request is about one of lockwarden's own objects. */
 export function classifyOwnObjectRequest(
   { method, path, query = {}, body }: KubeRequest,
   ownNamespace: string,

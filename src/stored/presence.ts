@@ -2,8 +2,8 @@
  * The format of the ConfigMap in which each webhook replica regularly reports that it is alive, which certificate it serves, and which of
  * its tasks fail.
  *
- * The leader removes an old CA from the bundle only when no living replica reports that it needs that CA. Reporting through a ConfigMap
- * needs no connection from pod to pod, and no permissions on pods.
+ * The leader removes an old CA from the bundle only when no living replica needs it. Reporting through a ConfigMap needs no connection from
+ * pod to pod, and no permissions on pods.
  */
 import { z } from 'zod';
 import type { ConfigMap } from '../api-server/objects.ts';
@@ -11,7 +11,6 @@ import type { RotationPlan } from '../certificates/plan.ts';
 import { parseJson } from '../core/locks/json.ts';
 import { replicaTaskFailureSchema } from './failures.ts';
 
-/** The name of the ConfigMap in lockwarden's namespace in which each webhook replica reports its state. */
 export const replicasConfigMapName = 'lockwarden-replicas';
 export const replicasConfigMapLabels = {
   'app.kubernetes.io/managed-by': 'lockwarden',
@@ -34,10 +33,7 @@ const lineSchema = z.object({
   saidAtMs: z.number(),
   /** SHA-256 of the certificate that the replica serves, in hexadecimal; null: none. */
   servesLeaf: text.nullable().catch(null),
-  /**
-   * The earliest expiry in the chain of the certificate that the replica serves. Earlier lockwarden releases report the expiry of the leaf
-   * certificate itself.
-   */
+  /** The earliest expiry in the chain of the certificate that the replica serves. Earlier releases report the leaf's own expiry. */
   leafNotAfterMs: time,
   /**
    * Says which certificate in the replica's serving chain expires first, and when its validity began. `what` is the text `the certificate`
@@ -46,25 +42,14 @@ const lineSchema = z.object({
   endsWith: z.object({ what: text, notBeforeMs: z.number() }).optional().catch(undefined),
   /** The SHA-256 of each CA that must stay in the webhook's `caBundle` for this replica to be trusted. Absent if that is not known. */
   needs: z.array(text).optional().catch(undefined),
-  /**
-   * A phrase that says what is wrong with the replica's serving certificate, or why the replica serves none. Null if there is no problem.
-   */
+  /** A phrase that says what is wrong with the replica's serving certificate, or why it serves none. Null if there is no problem. */
   hesitates: text.nullable().catch(null),
   version: z.string().catch(''),
-  /**
-   * Where the replica's externally provided certificate comes from, such as `secret/NAME`. Absent if lockwarden issues its own
-   * certificates.
-   */
+  /** Where the replica's external certificate comes from, such as `secret/NAME`. Absent if lockwarden issues its own certificates. */
   brought: text.optional().catch(undefined),
-  /**
-   * The phase and the next step of the certificate rotation. Only the leader reports them, because the certificate lifetimes come from the
-   * leader's flags.
-   */
+  /** The certificate rotation's phase and next step. Only the leader reports them, because the lifetimes come from its flags. */
   plan: planSchema.optional().catch(undefined),
-  /**
-   * The replica's failing background tasks, plus those of other replicas that cannot write to this ConfigMap themselves. Absent if there
-   * are none.
-   */
+  /** The replica's failing background tasks, plus those of replicas that cannot write this ConfigMap. Absent if there are none. */
   failures: z.array(replicaTaskFailureSchema).optional().catch(undefined),
   /** Set if the replica is shutting down, and only answers the admission requests that still reach it. */
   leaves: z.literal(true).optional().catch(undefined),
@@ -103,17 +88,14 @@ export function recentlyReportingReplicas(
   return replicas.filter(({ saidAtMs }) => nowMs - saidAtMs < livesMs);
 }
 
-/** When this replica last stored its status report, and when it last failed to report for a while, on the API server's clock. */
+/** When this replica last stored its status report, and when it last could not for a while, on the API server's clock. */
 export interface OwnReportTimes {
   readonly lastMs: number;
   /** The latest period in which this replica could not store its status report, as during an outage of the API server. */
   readonly gap: { readonly fromMs: number; readonly toMs: number } | null;
 }
 
-/**
- * LIMIT: a replica counts as having been unable to report if this much time passes between two of its status reports. Two reports in a row
- * are then missing.
- */
+/** LIMIT: a replica counts as unable to report if this much time passes between its reports. Two in a row are then missing. */
 const gapMs = 11_000;
 
 export function nextOwnReportTimes(before: OwnReportTimes | null, nowMs: number): OwnReportTimes {

@@ -26,48 +26,34 @@ export function summaryConfigMapRef(namespace: string): ObjectApiLocation<Config
  */
 export const idleSummarySaveIntervalMs = 300_000;
 
-/** LIMIT: times in the summary ConfigMap are valid only up to the year 9999, so that every time can be printed as a date. */
+/** LIMIT: times in the summary ConfigMap are valid only up to the year 9999, so that each can be printed as a date. */
 const ms = z.number().min(0).max(253_402_300_799_000);
 const period = { fromMs: ms, toMs: ms };
 
-/** The schema of a count of writes over time: a list of `[first time, last time, number of writes]` buckets, oldest first. */
+/** A count of writes over time: a list of `[first time, last time, number of writes]` buckets, oldest first. */
 const tally = z.array(z.tuple([ms, ms, z.int().min(1)])).min(1);
 
-/**
- * The schema of the record about one process of a webhook replica, from its start to its exit. The record shows for which period the
- * summary ConfigMap has that process's data.
- */
+/** One process of a webhook replica, from its start to its exit, and the period for which the summary ConfigMap has its data. */
 const run = z.looseObject({
-  /**
-   * The id of the replica's process. Empty if only other replicas have recorded the process, because it is of an older release or could not
-   * write the summary ConfigMap.
-   */
+  /** Empty if only other replicas have recorded the process, because it is of an older release or could not write the summary. */
   id: z.string(),
   replica: z.string(),
-  /** The summary ConfigMap has the results of all admission requests that this replica process handled between `fromMs` and `savedMs`. */
+  /** The summary has the results of all admission requests that this replica process handled between `fromMs` and `savedMs`. */
   fromMs: ms,
   savedMs: ms,
-  /**
-   * The sequence number of the last batch of records that this replica process saved, so that a retried write does not count the batch
-   * twice.
-   */
+  /** The sequence number of the last batch that this replica process saved, so that a retried write does not count it twice. */
   batch: z.int(),
   /** The last time at which this replica process is known to have been running. */
   aliveMs: ms,
-  /** Whether this replica process has shut down in order, and saved all its records to the summary ConfigMap. */
+  /** Whether this replica process has shut down cleanly, and saved all its records to the summary ConfigMap. */
   hasEnded: z.boolean(),
-  /** Whether this replica process was ready and was being called by the API server when it last saved to the summary ConfigMap. */
+  /** Whether the process checked writes at its last save: it was ready, the API server called it, and lockwarden was not suspended. */
   isWatching: z.boolean(),
-  /**
-   * Whether this replica process's log level includes all violations, so that its log covers the time after its last save to the summary
-   * ConfigMap.
-   */
+  /** Whether this replica process logs all violations, so that its log covers the time after its last save to the summary. */
   isLogging: z.boolean(),
 });
 
-/**
- * The fields by which violations are grouped in the summary ConfigMap. Violations that agree in all of these fields are counted in one row.
- */
+/** Violations that agree in all of these fields are counted in one row of the summary ConfigMap. */
 const violationIdentity = z.looseObject({
   lockKind: z.string(),
   namespace: z.string(),
@@ -89,10 +75,7 @@ const summarySchema = z.looseObject({
   violations: z.array(z.looseObject({ record: violationIdentity, tally })),
   /** The number of changes of holder that the webhook checked and allowed, per namespace and over time. */
   changes: z.array(z.looseObject({ namespace: z.string(), tally })),
-  /**
-   * The occasions on which a lock lost its leader or changed leaders. `observed` is the evidence for the cause, in the same form as in the
-   * replica's log line.
-   */
+  /** The occasions on which a lock lost or changed its leader. `observed` is the evidence for the cause, as in the log line. */
   incidents: z.array(
     z.looseObject({
       lock: z.string(),
@@ -131,10 +114,7 @@ export function parseSummary(configMap: ConfigMap): ReplicaActivitySummary | nul
   return summarySchema.safeParse(parseJson(configMap.data?.[summaryConfigMapDataKey] ?? '')).data ?? null;
 }
 
-/**
- * The key by which violations are grouped into rows of the summary ConfigMap. Writes share a row if the same writer broke the same rules on
- * the same lock, with the same outcome.
- */
+/** The key of a violation's row in the summary: the same writer broke the same rules on the same lock, with the same outcome. */
 export function violationKey(record: JsonObject): string {
   const keys = [...Object.keys(violationIdentity.shape), 'neverRefusedFor'];
   return JSON.stringify(keys.map((key) => record[key] ?? null));

@@ -34,7 +34,7 @@ export function readAnnotatedLock(object: unknown): LockState {
   };
 }
 
-/** Whether an object has the leader annotation, whether or not the election record in it can be parsed. */
+/** Whether an object has the leader annotation, even an unreadable one. */
 export function hasLeaderAnnotation(object: unknown): boolean {
   return annotationOf(object, leaderAnnotation) !== undefined;
 }

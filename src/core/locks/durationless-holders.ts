@@ -1,7 +1,4 @@
-/**
- * Describes locks that have no lease duration, such as operator-lib's leader-for-life ConfigMap, together with the state of their holders'
- * pods. The code does no I/O.
- */
+/** Describes locks without a lease duration, such as operator-lib's leader-for-life ConfigMap, and the state of their holders' pods. */
 import type { LockRef, LockState } from '../lock.ts';
 import {
   adviceForDeadHolder,
@@ -23,7 +20,7 @@ interface HoldingPod {
 export interface HolderWithPodState extends DurationlessLockHolder {
   /** The pod that holds the lock. Null if neither the lock nor an admission request names a pod. */
   readonly pod: HoldingPod | null;
-  /** How the holder's pod has ended: deleted, finished or stopped. Null if the pod runs, or its state is not known. */
+  /** How the holder's pod has ended. Null if the pod runs, or its state is not known. */
   readonly end: PodTerminationKind | null;
 }
 
@@ -40,7 +37,7 @@ export interface DurationlessLock extends DurationlessLockRecord {
 export interface DeadHolderPodReport {
   readonly pod: HoldingPod;
   readonly end: PodTerminationKind;
-  /** The evidence for the user that the holder's pod has ended, as a lower-case phrase: `the pod NAMESPACE/NAME holds it, and is gone`. */
+  /** The evidence that the holder's pod has ended, as a lower-case phrase: `the pod NAMESPACE/NAME holds it, and is gone`. */
   readonly evidence: string;
   readonly remedy: string;
 }

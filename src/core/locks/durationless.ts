@@ -15,16 +15,10 @@ import {
   type OwnerReference,
 } from './fields.ts';
 
-/**
- * A holder of a lock that has no lease duration. The strings are untrusted content of the lock object, so escape them before they are
- * shown.
- */
+/** A holder of a lock without a lease duration. The strings come from the lock object, so escape them before they are shown. */
 export interface DurationlessLockHolder {
   readonly identity: string;
-  /**
-   * The name of the election that the holder leads, because one ConfigMap may hold several elections. Null if the object has only one
-   * election.
-   */
+  /** The election that the holder leads, because one ConfigMap may hold several. Null if the object has only one election. */
   readonly role: string | null;
   /** The name of the holder's pod in the lock's namespace. Null unless the program uses pod names as holder identities. */
   readonly podName: string | null;
@@ -32,7 +26,7 @@ export interface DurationlessLockHolder {
 
 export interface DurationlessLockRecord {
   readonly program: DurationlessLockProgram;
-  /** The holders of a lock that has no lease duration. Empty if the lock is free. */
+  /** Empty if the lock is free. */
   readonly holders: readonly DurationlessLockHolder[];
 }
 
@@ -51,10 +45,7 @@ export interface HolderWithTerminatedPod {
 
 interface LeaselessKind {
   readonly kind: LockKind;
-  /**
-   * Whether an object may be a lock of this program. The test needs only the metadata of a ConfigMap, because ConfigMaps are listed without
-   * their data.
-   */
+  /** Whether an object may be a lock of this program. The test reads no ConfigMap data, because only the metadata is listed. */
   readonly resembles: (object: unknown) => boolean;
   /** Reads the lock's holders from the whole object. Null if the object turns out not to be a lock of this program. */
   readonly holdersOf: (object: unknown) => readonly DurationlessLockHolder[] | null;
@@ -122,10 +113,7 @@ export type DurationlessLockProgram = keyof typeof leaselessKinds;
 
 const programs = Object.keys(leaselessKinds) as readonly DurationlessLockProgram[];
 
-/**
- * Whether an object looks like a known program's lock without a lease duration. For a ConfigMap, the metadata is enough to tell whether its
- * data is worth fetching.
- */
+/** Whether an object looks like a known program's lock without a lease duration. A ConfigMap's metadata is enough to tell. */
 export function mayBeDurationlessLock(kind: LockKind, object: unknown): boolean {
   return resembled(kind, object).length > 0;
 }
@@ -201,10 +189,7 @@ function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<
   };
 }
 
-/**
- * Matches a valid name of a Kubernetes object, which is a DNS subdomain.
- * SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names
- */
+/** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names */
 const objectName = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
 
 function podHolder(identity: string, role: string | null): DurationlessLockHolder {
@@ -222,7 +207,7 @@ function ownerPodOf(object: unknown): string | null {
   return isPod && others.length === 0 ? asText(owner.name) : null;
 }
 
-/** The keys of a ConfigMap's data. They are also read from `managedFields`, so that they are known when only the metadata was fetched. */
+/** The keys of a ConfigMap's data. They are also read from `managedFields`, in case only the metadata was fetched. */
 function dataKeysOf(object: unknown): readonly string[] {
   return (['data', 'binaryData'] as const).flatMap((field) => [
     ...Object.keys(fieldsOf(asUnchecked<LockObjectFields>(object)[field])),

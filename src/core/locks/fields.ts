@@ -47,7 +47,7 @@ export interface ElectionRecordFields {
   readonly leaseTransitions: number;
   /** The number of changes of holder, under the name that the leader annotation of a ConfigMap or Endpoints uses. */
   readonly leaderTransitions: number;
-  /** The lease duration as the fabric8 Java client writes it into the leader annotation: an ISO 8601 duration such as `PT15S`. */
+  /** The lease duration as the fabric8 Java client writes it into the leader annotation, such as `PT15S`. */
   readonly leaseDuration: string;
   /** An extra field of the election record that only Istio writes into the leader annotation. */
   readonly holderKey: string;
@@ -61,7 +61,6 @@ export function specOf(object: unknown): Unchecked<ElectionRecordFields> {
   return asUnchecked<ElectionRecordFields>(asUnchecked<LockObjectFields>(object).spec);
 }
 
-/** The value of an annotation. Undefined if the object lacks it. */
 export function annotationOf(object: unknown, key: string): unknown {
   return valueAtPath(metadataOf(object).annotations, [key]);
 }

@@ -48,10 +48,7 @@ interface Properties {
   get(key: (typeof knownKeys)[number]): Node | undefined;
 }
 
-/**
- * Parses the JSON of a leader annotation into its values by key. Returns the reason as a string if the text is invalid or has ambiguous
- * keys.
- */
+/** Parses a leader annotation into its values by key. Returns the reason as a string if the JSON is invalid or ambiguous. */
 function propertiesOf(text: string): Properties | string {
   const errors: ParseError[] = [];
   const tree = parseTree(text, errors, { disallowComments: true });
@@ -103,10 +100,7 @@ function textOf(properties: Properties, key: (typeof knownKeys)[number]): string
   return typeof value === 'string' ? value : undefined;
 }
 
-/**
- * Reads the lease duration from the JSON election record, in milliseconds. Null if the duration is absent or not positive; undefined if it
- * is unreadable.
- */
+/** The election record's lease duration in milliseconds. Null if it is absent or not positive; undefined if it is unreadable. */
 function durationOf(properties: Properties): number | null | undefined {
   const seconds = wholeOf(properties.get('leaseDurationSeconds'), true);
   const iso = isoDurationOf(properties.get('leaseDuration'));
@@ -116,10 +110,7 @@ function durationOf(properties: Properties): number | null | undefined {
   return secondsMs === null || secondsMs === iso ? iso : undefined;
 }
 
-/**
- * Reads a JSON integer as strictly as Go does: digits only. With `quoted`, digits inside a string are accepted too, which is how the
- * official Python client writes its lease duration.
- */
+/** Reads a JSON integer as Go does: digits only. `quoted` also accepts a string, as the Python client writes its lease duration. */
 function wholeOf(node: Node | undefined, quoted: boolean): number | null | undefined {
   if (node === undefined || node.type === 'null') return null;
   const value: unknown = node.value;

@@ -1,6 +1,4 @@
-/**
- * Helpers that read JSON of unknown shape. They look only at own properties, so that `__proto__` and `constructor` are keys like any other.
- */
+/** Reads JSON of unknown shape. Only own properties count, so that `__proto__` and `constructor` are keys like any other. */
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -10,10 +8,7 @@ export type JsonObject = Readonly<Record<string, unknown>>;
  */
 export type Unchecked<T> = { readonly [K in keyof T]?: UncheckedField<Exclude<T[K], null | undefined>> };
 
-/**
- * The type of one field of unvalidated JSON. Nested objects keep their field names for the compiler; lists, maps with free keys and scalars
- * become `unknown`.
- */
+/** One field of unvalidated JSON. Nested objects keep their field names; lists, maps with free keys and scalars become `unknown`. */
 type UncheckedField<T> = T extends string | number | readonly unknown[]
   ? unknown
   : string extends keyof T
@@ -22,7 +17,6 @@ type UncheckedField<T> = T extends string | number | readonly unknown[]
       ? Unchecked<T> | null | undefined
       : unknown;
 
-/** Whether `value` is a JSON object. */
 export function isObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
@@ -33,25 +27,20 @@ export function fieldsOf(value: unknown): JsonObject {
   return Object.getPrototypeOf(value) === Object.prototype ? value : { ...value };
 }
 
-/**
- * Types a value as an unvalidated `T`, or returns an empty object if the value is not a JSON object. Plain objects are not copied, so the
- * call is cheap enough for every renewal.
- */
+/** Types a value as an unvalidated `T`, or returns `{}` for a non-object. Plain objects are not copied, so the call is cheap. */
 export function asUnchecked<T>(value: unknown): Unchecked<T> {
   return fieldsOf(value) as Unchecked<T>;
 }
 
-/** Returns the value if it is a string, and the empty string otherwise. */
 export function asText(value: unknown): string {
   return typeof value === 'string' ? value : '';
 }
 
-/** Returns the value if it is an array, and an empty array otherwise. */
 export function asList(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
-/** Returns the strings in an array, and drops its other items. The result is empty if the value is not an array. */
+/** Returns the strings in an array, and drops its other items. */
 export function asStringList(value: unknown): readonly string[] {
   const items = asList(value);
   return items.every(isText) ? items : items.filter(isText);
@@ -78,15 +67,11 @@ export function reuseStringIfEqual(text: string, known: string | null | undefine
   return text === known ? known : text;
 }
 
-/** The value at a path of keys in nested JSON objects, or undefined if the path does not exist. */
 export function jsonValueAt(value: unknown, ...path: readonly string[]): unknown {
   return valueAtPath(value, path);
 }
 
-/**
- * The value at a path of keys in nested JSON objects, or undefined. The path is one array, because passing it on is much faster than
- * spreading it into arguments.
- */
+/** The value at a path of keys in nested JSON, or undefined. The path is one array, because spreading it is much slower. */
 export function valueAtPath(value: unknown, path: readonly string[]): unknown {
   let current = value;
   for (const key of path) {
@@ -96,7 +81,6 @@ export function valueAtPath(value: unknown, path: readonly string[]): unknown {
   return current;
 }
 
-/** The string at a path of keys in nested JSON objects, or the empty string if there is none. */
 export function textAt(value: unknown, ...path: readonly string[]): string {
   return asText(valueAtPath(value, path));
 }
@@ -107,12 +91,10 @@ export function timeAt(value: unknown, ...path: readonly string[]): number | nul
   return Number.isNaN(ms) ? null : ms;
 }
 
-/** The array at a path of keys in nested JSON objects, or an empty array if there is none. */
 export function listAt(value: unknown, ...path: readonly string[]): readonly unknown[] {
   return asList(valueAtPath(value, path));
 }
 
-/** The object at a path of keys in nested JSON objects, or an empty object if there is none. */
 export function objectAt(value: unknown, ...path: readonly string[]): JsonObject {
   const found = valueAtPath(value, path);
   return isObject(found) ? found : {};

@@ -25,7 +25,6 @@ import {
   type ElectionRecordFields,
 } from './fields.ts';
 
-/** The `apiVersion` of a kind of lock: `coordination.k8s.io/v1` or `v1`. */
 export function apiVersionOf(kind: LockKind): string {
   const { group, version } = lockKindApiInfo[kind];
   return group === '' ? version : `${group}/${version}`;
@@ -36,14 +35,11 @@ export interface ClientElectionRecord {
   readonly holder: string;
   readonly leaseDurationMs: number;
   readonly transitions: number;
-  /**
-   * The acquire time exactly as it is stored in the lock. If this property is absent, writing the record sets the acquire time to the
-   * current time.
-   */
+  /** The acquire time exactly as it is stored in the lock. If this property is absent, a write sets the current time. */
   readonly acquireTime?: unknown;
 }
 
-/** Builds a new Lease, ConfigMap or Endpoints lock object with the given election record, or with an empty record if that is null. */
+/** Builds a new lock object with the given election record, or with an empty record if that is null. */
 export function newLock(lock: LockRef, record: ClientElectionRecord | null, nowMs: number): JsonObject {
   const { kind, namespace, name } = lock;
   const bare = { apiVersion: apiVersionOf(kind), kind, metadata: { name, namespace } };

@@ -16,10 +16,7 @@ const secondEnd = 19;
 /** Matches Go's zero time, `0001-01-01T00:00:00Z`, which Go clients write for "never". */
 const zeroTime = /^0001-01-01[Tt ]00:00:00(?:\.0+)?[Zz]$/;
 
-/**
- * Reads a renew or acquire time from a lock. Null if the time is absent, empty or Go's zero time. Any other string is kept as text, even if
- * it cannot be parsed.
- */
+/** Reads a lock's renew or acquire time. Null if it is absent, empty or Go's zero time. An unparsable time is kept as text. */
 export function readClientWrittenTime(
   value: unknown,
   known?: ClientWrittenTime | null,
@@ -65,7 +62,6 @@ function daysSinceEpoch(year: number, month: number, day: number): number {
 /** The day number of 1 January 1970, if 1 March of the year 0 is day 1. */
 const daysUntilEpoch = 719_469;
 
-/** Parses the decimal digits from `start` up to, but excluding, `end`. */
 function digits(text: string, start: number, end: number): number {
   let number = 0;
   for (let at = start; at < end; at += 1) number = number * 10 + digitAt(text, at);

@@ -11,7 +11,6 @@ export function readLock(kind: LockKind, object: unknown, known: LockState | nul
   return hasRecordInAnnotation(kind) ? readAnnotatedLock(object) : readLease(object, known);
 }
 
-/** The lock kind (Lease, ConfigMap or Endpoints) for a Kubernetes API group and kind. Null if objects of that kind cannot be locks. */
 export function lockKindOf(kind: { readonly group: string; readonly kind: string }): LockKind | null {
   return lockKinds.find((each) => each === kind.kind && lockKindApiInfo[each].group === kind.group) ?? null;
 }

@@ -25,7 +25,7 @@ export function isPlainRenewal(before: LockState, after: LockState): boolean {
   );
 }
 
-/** Whether a lock's managedFields is unchanged, except that the timestamp of the entry that owns the renew time may have moved forward. */
+/** Whether a lock's managedFields is unchanged, except that the entry which owns the renew time may have a later timestamp. */
 function hasSameOwners({ stamps: then }: LockState, { stamps: now }: LockState): boolean {
   return (
     then.count === now.count &&

@@ -48,10 +48,7 @@ type Writer = Readonly<Record<'key' | 'manager' | 'operation' | 'version' | 'sub
  * programs that write locks. The API server allows 128 bytes for a manager's name, but an object from a file may have any length.
  */
 const [writersMax, keyLengthMax] = [1_024, 256];
-/**
- * Caches the key and strings of a managedFields entry, by field manager. All locks of a program then share those strings, and the key is
- * not built again for each renewal.
- */
+/** Caches the key and strings of managedFields entries by field manager, so that locks share them and renewals need not rebuild them. */
 const writers = new Map<string, Writer>();
 
 function writerOf(manager: string, operation: string, version: string, subresource: string): Writer {

@@ -4,7 +4,6 @@ import { asText, isObject } from './json.ts';
 import { lockKindOf, readLock } from './registry.ts';
 import { annotationOf, metadataOf } from './fields.ts';
 
-/** The fields of an admission request that are needed to read it as a write to a lock. */
 export interface LockAdmissionRequest {
   readonly kind: { readonly group: string; readonly kind: string };
   readonly subResource: string;
@@ -17,18 +16,13 @@ export interface LockAdmissionRequest {
     readonly groups: readonly string[];
     readonly extra: Readonly<Record<string, readonly string[]>>;
   };
-  /** The admission request's new object, for CREATE and UPDATE. */
   readonly object: unknown;
-  /** The admission request's old object, for UPDATE and DELETE. */
   readonly oldObject: unknown;
   readonly dryRun: boolean;
   readonly fieldManager?: string | null;
 }
 
-/**
- * The field manager name that `lockwarden release` writes with, and the annotation in which that command stores the user's reason on the
- * lock.
- */
+/** The field manager of `lockwarden release`, and the annotation in which that command stores the user's reason on the lock. */
 export const releaseCommandFieldManager = 'lockwarden-release';
 export const releaseReasonAnnotation = 'lockwarden.dev/release-reason';
 
@@ -40,7 +34,7 @@ export const releaseReasonAnnotation = 'lockwarden.dev/release-reason';
 export const podNameKey = 'authentication.kubernetes.io/pod-name';
 export const podUidKey = 'authentication.kubernetes.io/pod-uid';
 const nodeNameKey = 'authentication.kubernetes.io/node-name';
-/** The keys of a user's `extra` that lockwarden reads: the name, uid and node of the requester's pod. */
+/** The keys of a user's `extra` that lockwarden reads. */
 export const requesterUserExtraKeys = [podNameKey, podUidKey, nodeNameKey];
 
 /** Parses an admission request as a write to a lock, or returns the reason why the request is no such write. */
