@@ -1,8 +1,8 @@
 /**
- * lockwarden's HTTP client for the API server, which sends and receives raw JSON over node:https with its own keep-alive agent.
+ * The HTTP client for the API server, which sends raw JSON over node:https with its own keep-alive agent.
  *
- * The library @kubernetes/client-node provides only the types of objects, and the kubeconfig whose credentials are applied to each request.
- * The library's generated clients are not used: they keep no connection alive, so every renewal of a Lease would cost a TLS handshake.
+ * The library @kubernetes/client-node provides only the types of objects and the kubeconfig's credentials. Its generated clients keep no
+ * connection alive, so every renewal of a Lease would cost a TLS handshake.
  */
 import * as http from 'node:http';
 import * as https from 'node:https';
@@ -28,38 +28,34 @@ export interface KubeRequest {
   /** The request's Content-Type header. Default: `application/json`; a PATCH needs one of the patch types. */
   readonly contentType?: string;
   readonly signal?: AbortSignal | undefined;
-  /**
-   * The timeout for receiving the whole response. For a stream, such as a watch, it covers only the response headers. Default:
-   * `defaultRequestTimeoutMs`.
-   */
+  /** The timeout for the whole response; for a stream, only for the response headers. Default: `defaultRequestTimeoutMs`. */
   readonly timeoutMs?: number;
-  /** The largest response body that the client reads, in bytes. A larger body fails the request. Default: `responseBytesMax`. */
+  /** The largest response body that the client reads; a larger body fails the request. Default: `responseBytesMax`. */
   readonly bytesMax?: number;
   /** Whether the client retries the request after a 429 (Too Many Requests). Default: true. */
   readonly isRepeated?: boolean;
 }
 
-/** A successful (2xx) response of the API server, with its parsed JSON body. */
+/** A successful (2xx) response of the API server. */
 export interface KubeResponse {
   readonly status: number;
   readonly body: unknown;
-  /** The response's `Date` header in Unix milliseconds, accurate to whole seconds. Null if the header is missing or invalid. */
+  /** The response's `Date` header in Unix milliseconds, accurate to whole seconds. Null if it is missing or invalid. */
   readonly dateMs: number | null;
   /** The texts of the response's `Warning` headers, which kubectl would print. */
   readonly warnings: readonly string[];
 }
 
-/** A streaming response, such as a watch. */
 export interface KubeStream {
-  /** The bytes of the streaming response's body as they arrive. Iterating throws a KubeError when the connection breaks. */
+  /** The response body as it arrives. Iterating throws a KubeError when the connection breaks. */
   readonly chunks: AsyncIterable<Buffer>;
-  /** Closes the streaming response; reading its body then throws a KubeError of the kind `aborted`. Safe to call more than once. */
+  /** Closes the stream; reading it then throws a KubeError of the kind `aborted`. Safe to call more than once. */
   close(): void;
 }
 
 /** The HTTP client for the API server. Every failure of its methods is a KubeError. */
 export interface KubeClient {
-  /** The URL of the API server, for use in error messages. */
+  /** The URL of the API server, for error messages. */
   readonly server: string;
   request(request: KubeRequest): Promise<KubeResponse>;
   stream(request: KubeRequest): Promise<KubeStream>;
@@ -71,18 +67,13 @@ export interface KubeClient {
    * given, the new client connects directly to that API server.
    */
   another?(address?: string): KubeClient;
-  /**
-   * The number of connections that the client has opened. While the number is unchanged, the client is still talking to the same API server
-   * behind a load balancer.
-   */
+  /** The number of connections that the client has opened. While it is unchanged, the client talks to the same API server. */
   opened?(): number;
-  /** Aborts all of the client's open streams, such as watches, with the error `why`. Later requests and streams use new connections. */
+  /** Aborts all open streams, such as watches, with the error `why`. Later requests and streams use new connections. */
   reconnect?(why: KubeError): void;
 }
 
-/**
- * LIMIT: the default timeout of a request is less than client-go's 32 s, and well above the one second that a slow response usually takes.
- */
+/** LIMIT: the default request timeout is below client-go's 32 s, and well above the second that a slow response usually takes. */
 export const defaultRequestTimeoutMs = 10_000;
 /**
  * LIMIT: the default size limit of a response fits any single object. etcd accepts 1.5 MiB per object, and JSON needs at most six
@@ -102,43 +93,33 @@ export interface Impersonation {
   readonly extra?: Readonly<Record<string, string | readonly string[]>>;
 }
 
-/**
- * The methods of @kubernetes/client-node's KubeConfig that lockwarden's client needs. They are the same in versions 1 and 2 of that
- * library.
- */
+/** The methods of client-node's KubeConfig that the API server client needs. They are the same in client-node 1 and 2. */
 export interface KubeConnectionConfig {
   getCurrentCluster(): { readonly server: string; readonly proxyUrl?: string | undefined } | null;
   getCurrentUser(): { readonly name: string } | null;
   applyToHTTPSOptions(options: https.RequestOptions): Promise<void>;
-  /**
-   * The longest time to wait for an interactive login while obtaining credentials; that wait does not count against a request's timeout.
-   * Undefined if the credentials need no interactive login.
-   */
+  /** The longest wait for an interactive login, which does not count against a request's timeout. Undefined if none can occur. */
   readonly loginMs?: number | undefined;
-  /**
-   * Called when the API server answers 401 to a request that was sent at `sentMs`. Returns true if the client should retry, because it may
-   * get new credentials.
-   */
+  /** Called after a 401 for a request that was sent at `sentMs`. Returns true if a retry may get new credentials. */
   renewCredentials?(sentMs: number): boolean;
 }
 
 export interface KubeClientOptions {
   readonly userAgent?: string;
-  /** The user that the client impersonates in every request. The kubeconfig's user needs the permission to impersonate. */
+  /** The user to impersonate in every request. The kubeconfig's user needs the permission to impersonate. */
   readonly impersonate?: Impersonation;
 }
 
-/** Creates an API server client for the kubeconfig's current context. The client shares no connections with other clients. */
+/** Creates an API server client for the kubeconfig's current context, with its own connections. */
 export function createKubeClient(config: KubeConnectionConfig, options: KubeClientOptions = {}): KubeClient {
   return withRetryAfter(createTransport(config, options), {
     clock: { monotonicMs: () => monotonicMs(performance.now()) },
-    // The wait before a retry uses a timer that keeps Node's event loop alive, unlike `timerSleep`, so that a CLI command does not exit
-    // while waiting.
+    // Unlike `timerSleep`, this timer keeps the event loop alive, so that a CLI command does not exit while it waits to retry.
     sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
   });
 }
 
-/** Wraps a client so that it retries a request after a 429, waiting as long as `Retry-After` says, while the request's timeout allows. */
+/** Wraps a client so that it retries a request after a 429, as `Retry-After` says and as far as the request's timeout allows. */
 export function withRetryAfter(
   client: KubeClient,
   time: { readonly clock: MonotonicClock; readonly sleep: Sleep },
@@ -170,7 +151,7 @@ function createTransport(
   const connections = new ConnectionPool(base, address);
   const asKubeError = (error: unknown) => kubeErrorFromNetworkError(error, server, proxyUrl);
 
-  /** Sends a request, and resolves as soon as the headers of a 2xx response have arrived. Any other status throws a KubeError. */
+  /** Sends a request, and resolves once the headers of a 2xx response have arrived. Any other status throws a KubeError. */
   async function open(
     request: KubeRequest,
     deadline: RequestDeadline,
@@ -182,7 +163,7 @@ function createTransport(
     const body = request.body === undefined ? undefined : JSON.stringify(request.body);
     const requestOptions = {
       ...credentials,
-      // If the kubeconfig names a proxy, the request must use the HTTP agent of @kubernetes/client-node, which keeps no connection alive.
+      // A proxy in the kubeconfig needs the HTTP agent of client-node, which keeps no connection alive.
       agent: proxyUrl === undefined ? connections.agent : credentials.agent,
       port: hostAndPortOfUrl(base).port,
       method: request.method,
@@ -338,15 +319,15 @@ function send(
     signal.throwIfAborted();
     const request = transportOf(server).request(server.origin, options);
     let response: http.IncomingMessage | null = null;
-    // After the response has begun, abort the response instead of the request: destroying the request would end the body without an error.
+    // Once the response has begun, abort it instead of the request: destroying the request would end the body without an error.
     signal.addEventListener('abort', () => (response ?? request).destroy(signal.reason as KubeError));
     request.once('response', (incoming) => {
-      // The response needs an error listener, or a connection error between two reads of its body would crash the process.
+      // Without an error listener, a connection error between two reads of the response body would crash the process.
       response = incoming.on('error', () => undefined);
       resolve(response);
     });
     request.on('error', (error) => {
-      // The server may have closed the kept-alive connection that this request reused. Only a GET is safe to retry on a new connection.
+      // The server may have closed the reused keep-alive connection. Only a GET is safe to retry on a new connection.
       const isStale =
         request.reusedSocket && ['ECONNRESET', 'EPIPE'].includes(systemErrorCodeOf(error) ?? '');
       if (isStale && response === null && options.method === 'GET')

@@ -12,7 +12,7 @@ import { namespaces } from './resources.ts';
  * forbidden. @throws KubeError
  */
 export async function readClusterUid(client: KubeClient, signal: AbortSignal): Promise<string | null> {
-  // The namespace is read with a list instead of a get, because lockwarden needs the `list` permission for its namespace watch anyway.
+  // The namespace is listed instead of read with a get, because the namespace watch needs the `list` permission anyway.
   const resource = { ...namespaces, fieldSelector: 'metadata.name=kube-system' };
   const found = await listWithoutPaging(client, resource, { signal }).catch(nullOnErrorKind('forbidden'));
   return found?.[0]?.metadata?.uid ?? null;

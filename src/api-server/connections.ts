@@ -9,10 +9,7 @@ import type { RequestDeadline } from './deadline.ts';
 import type { KubeError } from './errors.ts';
 import { hostAndPortOfUrl } from './proxy.ts';
 
-/**
- * LIMIT: the client closes idle connections before the API server's idle timeout of 90 seconds, so that the server does not close a
- * connection just as a request reuses it.
- */
+/** LIMIT: idle connections are closed before the API server's idle timeout of 90 s, which could cut off a new request. */
 const idleConnectionMs = 60_000;
 /**
  * LIMIT: TCP keep-alive starts after 30 s, as in client-go, because some load balancers drop a connection that is silent for 60 s. Node
@@ -22,17 +19,13 @@ const idleConnectionMs = 60_000;
 const tcpKeepAliveMs = 30_000;
 
 export class ConnectionPool {
-  /** The number of connections that this pool has opened since its creation. */
   opened = 0;
   readonly #server: URL;
   readonly #address: string | undefined;
   readonly #streams = new Set<RequestDeadline>();
   #agent: http.Agent;
 
-  /**
-   * @param address the `HOST:PORT` to connect to instead of the host in the URL `server`. The TLS certificate must still be valid for the
-   * host in that URL.
-   */
+  /** @param address the `HOST:PORT` to connect to. The TLS certificate must still be valid for the host in `server` */
   constructor(server: URL, address?: string) {
     this.#server = server;
     this.#address = address;
@@ -43,10 +36,7 @@ export class ConnectionPool {
     return this.#agent;
   }
 
-  /**
-   * Registers an open stream, such as a watch, so that the pool can abort the stream when it replaces its connections. Disposing of
-   * `deadline` unregisters the stream.
-   */
+  /** Registers an open stream, so that replacing the pool's connections aborts it. Disposing of `deadline` unregisters it. */
   trackStream(deadline: RequestDeadline): RequestDeadline {
     this.#streams.add(deadline);
     deadline.onDispose = () => this.#streams.delete(deadline);

@@ -1,15 +1,11 @@
 import { KubeError } from './errors.ts';
 
-/**
- * An AbortController that aborts one request with a KubeError, on a timeout or when the caller's signal aborts. Call `dispose` when the
- * request is over.
- */
+/** Aborts one request with a KubeError, on a timeout or when the caller's signal aborts. Call `dispose` when the request is over. */
 export class RequestDeadline extends AbortController {
   readonly #caller: AbortSignal | undefined;
   readonly #onAbort = (): void => this.abort(new KubeError('aborted', 'the request was given up'));
   #timer: NodeJS.Timeout | undefined;
 
-  /** A cleanup callback that runs when the request is over and its deadline is disposed of. */
   onDispose: () => void = () => undefined;
 
   constructor(caller?: AbortSignal) {

@@ -50,7 +50,6 @@ export class KubeError extends Error {
   readonly missing: MissingPermission | null;
   /** The delay that the API server asks for before a retry (`Retry-After`); 0 if it names none. */
   readonly retryAfterMs: number;
-  /** The texts of the error response's `Warning` headers. */
   readonly warnings: readonly string[];
 
   constructor(kind: KubeErrorKind, message: string, details: KubeErrorDetails = {}) {
@@ -68,7 +67,7 @@ export function isKubeErrorOfKind(error: unknown, kind: KubeErrorKind): error is
   return error instanceof KubeError && error.kind === kind;
 }
 
-/** Makes a handler for `Promise.catch` that returns null for a KubeError of the given kind, and rethrows any other error. */
+/** Makes a `catch` handler that returns null for a KubeError of the given kind, and rethrows any other error. */
 export function nullOnErrorKind(kind: KubeErrorKind): (error: unknown) => null {
   return (error) => {
     if (isKubeErrorOfKind(error, kind)) return null;
@@ -77,8 +76,8 @@ export function nullOnErrorKind(kind: KubeErrorKind): (error: unknown) => null {
 }
 
 /**
- * The API server's error messages for a URL path that it does not serve, such as that of a missing CRD. Only the message tells these errors
- * from a missing object, because the status code and reason are the same.
+ * The API server's messages for a URL path that it does not serve, such as that of a missing CRD. Only the message tells these errors from
+ * a missing object.
  */
 const unservedMessages = [
   // SOURCE: apimachinery's generic message for a 404, https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/api/errors/errors.go
@@ -121,7 +120,7 @@ export function kubeErrorFromStatus(
   return new KubeError(kind, message, { status, reason, missing, retryAfterMs, warnings });
 }
 
-/** Converts a network or TLS error to a KubeError. A KubeError is returned unchanged. `proxy` is the proxy's URL, if one is used. */
+/** Converts a network or TLS error to a KubeError, and returns a KubeError unchanged. `proxy` is the proxy's URL, if any. */
 export function kubeErrorFromNetworkError(error: unknown, server: string, proxy?: string): KubeError {
   if (error instanceof KubeError) return error;
   const route = proxy === undefined ? '' : ` through the proxy \`${redactUrlCredentials(proxy)}\``;
@@ -185,8 +184,8 @@ function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string):
 }
 
 /**
- * Builds the message that tells the user which RBAC permission to grant. If a Secret was requested, `secret` is its name, so that the
- * advice grants access to that Secret only and not to all Secrets of the namespace.
+ * Builds the message that tells the user which RBAC permission to grant. `secret` names the requested Secret, if any, so that the advice
+ * does not open all Secrets of the namespace.
  */
 export function describeMissingPermission(missing: MissingPermission, secret?: string): string {
   const { user, verb, resource, apiGroup, namespace } = missing;
@@ -236,19 +235,19 @@ const transportSentences: Readonly<Partial<Record<string, string>>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another host name',
 };
 
-/** Whether a request failed with a network error, a timeout or a 5xx status. A write that failed in this way may still have been stored. */
+/** Whether a request failed with a network error, a timeout or a 5xx status, so that a write may still have been stored. */
 export function isOutcomeUnknownError(error: unknown): error is KubeError {
   return error instanceof KubeError && ['unreachable', 'timeout', 'server-error'].includes(error.kind);
 }
 
-/** Whether the API server will keep rejecting a request until somebody changes a role, a quota, an admission rule or a namespace. */
+/** Whether the API server will keep rejecting a request until somebody changes a role, quota, admission rule or namespace. */
 export function isPermanentRejection(error: unknown): boolean {
   return (
     error instanceof KubeError && ['forbidden', 'unauthorized', 'invalid', 'not-found'].includes(error.kind)
   );
 }
 
-/** Whether an error is temporary (a network error, a timeout, a 5xx or a 429), so that the same request may succeed later. */
+/** Whether an error is temporary, so that the same request may succeed later. */
 export function isTransientError(error: unknown): error is KubeError {
   return isOutcomeUnknownError(error) || isKubeErrorOfKind(error, 'throttled');
 }

@@ -25,27 +25,21 @@ export interface EventRecorderOptions {
   /** Returns the time for Event timestamps, in Unix milliseconds. It should be the API server's time, if that is known. */
   readonly nowMs: () => number;
   readonly logger: Logger;
-  /** Called for each Event that the recorder drops, because its queue was full or closed, or because the write failed. */
+  /** Called for each Event that is dropped because the queue was full or closed, or because the write failed. */
   readonly onDrop?: (why: 'noRoom' | 'notWritten') => void;
   readonly sleep: Sleep;
 }
 
-/**
- * LIMIT: the queue holds this many distinct Events, of about 1 KiB each. Elections and certificate rotations come one at a time, so only an
- * event storm needs more.
- */
+/** LIMIT: a queued Event takes about 1 KiB. Elections and certificate rotations come one at a time, so only a storm needs more. */
 const seriesMax = 256;
 /**
  * An Event that repeats within this time continues its series, as in client-go; a later repeat creates a new Event.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/events/event_broadcaster.go (finishTime)
  */
 const seriesWindowMs = 360_000;
-/**
- * LIMIT: the count of a repeating Event is updated at most every half minute. That is fresh enough, and an event storm then costs two
- * requests a minute per Event series.
- */
+/** LIMIT: the count of a repeating Event is updated only this often, so that an event storm costs few requests. */
 const recountMs = 30_000;
-/** LIMIT: a failed write of an Event is retried for only a few seconds. Other components report longer outages of the API server. */
+/** LIMIT: a failed write of an Event is retried only briefly. Other components report longer outages of the API server. */
 const attemptsMax = 4;
 const timeoutMs = 5_000;
 /** LIMIT: flushing the last Events must not delay shutdown noticeably. */
@@ -54,9 +48,9 @@ const flushMs = 1_000;
 interface QueuedSeries extends EventSeries {
   count: number;
   lastMs: number;
-  /** How many of the Event's occurrences have been written to the API server or dropped. 0 if the Event object has not been created yet. */
+  /** How many occurrences of the Event have been written or dropped. 0 if the Event object has not been created yet. */
   handled: number;
-  /** When the Event last occurred, and when its next write to the API server is due, both on the monotonic clock. */
+  /** When the Event last occurred, and when its next write is due, on the monotonic clock. */
   seenAt: number;
   dueAt: number;
 }
@@ -65,13 +59,13 @@ export class EventRecorder {
   readonly #client: KubeClient;
   readonly #options: EventRecorderOptions;
   readonly #sleep: Sleep;
-  /** The queued and recently written Event series by their key, ordered from the least to the most recently seen. */
+  /** The queued and recently written Event series by key, from the least to the most recently seen. */
   readonly #queue = new Map<string, QueuedSeries>();
   readonly #loop: Loop;
   /** Resolves when the recorder has been stopped and has no Events left to write. */
   readonly #flushed = Promise.withResolvers<undefined>();
   #closed = false;
-  /** Whether a failure to write Events has been logged since the last successful write, so that an outage is logged only once. */
+  /** Whether a failed write of an Event has been logged since the last success, so that an outage is logged only once. */
   #isFailing = false;
 
   constructor(client: KubeClient, options: EventRecorderOptions) {
@@ -85,7 +79,7 @@ export class EventRecorder {
     });
   }
 
-  /** Queues a Kubernetes Event for writing in the background. `times` is the number of occurrences to add to its count. */
+  /** Queues an Event for writing in the background. `times` is the number of occurrences to add to its count. */
   record(content: EventContent, times = 1): void {
     const [now, nowMs] = [this.#options.clock.monotonicMs(), this.#options.nowMs()];
     const key = eventSeriesKey(content);
@@ -140,7 +134,7 @@ export class EventRecorder {
     return this.#queue.size < seriesMax;
   }
 
-  /** Writes the queued Event series that is due first, if its time has come. Resolves to the milliseconds to wait before the next call. */
+  /** Writes the next Event series if it is due. Resolves to the milliseconds to wait before the next call. */
   async #writeNext(signal: AbortSignal): Promise<number> {
     const { clock } = this.#options;
     const pending = [...this.#queue.values()].filter(({ handled, count }) => handled < count);
@@ -193,13 +187,12 @@ export class EventRecorder {
         buildEventSeriesPatch(series),
         common,
       );
-      // The Event to patch may be gone, because the API server keeps Events for an hour and anybody may delete them sooner. The Event is
-      // then created again.
+      // The Event to patch may have expired after an hour, or been deleted sooner. It is then created again.
       const patched = await repeated.catch(nullOnErrorKind('not-found'));
       if (patched !== null) return;
     }
     const body = buildEventObject(series, this.#options.instance);
-    // AlreadyExists counts as success, because an earlier attempt to create the Event may have been stored although no response arrived.
+    // AlreadyExists counts as success, because an earlier attempt to create the Event may have been stored without a response.
     await create(this.#client, events, body, common).catch(nullOnErrorKind('already-exists'));
   }
 

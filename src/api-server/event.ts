@@ -22,7 +22,6 @@ export interface EventContent {
   readonly reason: string;
   /** The Event's `action`, which says what was done, in CamelCase, such as `Elect`. */
   readonly action: string;
-  /** The Event's human-readable message. */
   readonly note: string;
   /**
    * The sixteen-character suffix of the Event's name; random by default. A fixed suffix prevents duplicates, because the API server stores
@@ -35,7 +34,6 @@ export interface EventContent {
 /** A Kubernetes Event that occurred `count` times. `firstMs` and `lastMs` are its first and last occurrence, in Unix milliseconds. */
 export interface EventSeries {
   readonly content: EventContent;
-  /** The name of the Event object. */
   readonly name: string;
   readonly count: number;
   readonly firstMs: number;
@@ -48,10 +46,7 @@ export interface EventSeries {
  */
 const noteBytesMax = 1024;
 const wordLengthMax = 128;
-/**
- * LIMIT: an Event's name may have 253 characters. The unique suffix and its dot take seventeen, which leaves this many for the name of the
- * object that the Event is about.
- */
+/** LIMIT: an Event's name may have 253 characters, of which the unique suffix and its dot take seventeen. */
 const nameLengthMax = 236;
 
 /** Builds a key from an Event's content. Events with the same key are merged into one series with a count. */
@@ -60,18 +55,14 @@ export function eventSeriesKey({ regarding, type, reason, action, note, id = '' 
   return JSON.stringify([apiVersion, kind, namespace, name, uid, type, reason, action, note, id]);
 }
 
-/**
- * The API collection in which an Event is created: the Events in the namespace of the object that it is about, or in `default` for a
- * cluster-scoped object.
- */
+/** The collection in which an Event is created: that of its object's namespace, or of `default` for a cluster-scoped object. */
 export function eventCollectionFor({ regarding }: EventContent): ResourceCollection<EventsApiEvent> {
   return { ...events, namespace: namespaceOf(regarding.namespace) };
 }
 
 /** Builds an Event's name from the name of the object that it is about, and a unique `suffix` of sixteen characters. */
 export function eventName({ regarding: { name } }: EventContent, suffix: string): string {
-  // An Event's name starts with the name of its object, which is sanitized because the names of RBAC objects may contain characters that
-  // Event names may not.
+  // The object's name is sanitized, because the names of RBAC objects may contain characters that Event names may not.
   const allowed = name
     .toLowerCase()
     .replaceAll(/[^a-z0-9.-]/gu, '-')
@@ -82,7 +73,7 @@ export function eventName({ regarding: { name } }: EventContent, suffix: string)
   return `${about === '' ? 'lockwarden' : about}.${suffix}`;
 }
 
-/** Builds the Event object to create. `instance` names the reporting replica, and becomes `reportingInstance`. */
+/** Builds the Event object to create. `instance` names the reporting replica. */
 export function buildEventObject(series: EventSeries, instance: string): EventsApiEvent {
   const { name, count, firstMs } = series;
   const { regarding, type, reason, action, note, annotations } = series.content;
@@ -111,10 +102,7 @@ function namespaceOf(namespace: string): string {
   return namespace === '' ? 'default' : namespace;
 }
 
-/**
- * Truncates `note` to the byte limit of an Event's note, and marks the cut with an ellipsis. The text `end` is appended after the note, and
- * is never cut.
- */
+/** Truncates an Event's `note` to its byte limit, and marks the cut with an ellipsis. `end` is appended, and never cut. */
 export function truncateEventNote(note: string, end = ''): string {
   const bytes = Buffer.from(note, 'utf8');
   if (bytes.length + Buffer.byteLength(end) <= noteBytesMax) return note + end;

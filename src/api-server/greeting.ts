@@ -7,19 +7,13 @@ import type { MonotonicClock } from '../runtime/ports.ts';
 import type { ServerTimeSample } from './server-time.ts';
 
 export interface ApiServerAddressAndTime extends ServerTimeSample {
-  /**
-   * The address that the API server advertises, used as its name. The address may be unreachable from here, and some cloud providers give
-   * all their API servers the same address.
-   */
+  /** The address that the API server advertises. It may be unreachable, and some providers give all their servers the same. */
   readonly name: string;
 }
 
-/**
- * LIMIT: the request for `/api` has a short timeout. The API server answers it from memory, and a slower response would be too imprecise as
- * a sample of the server's clock.
- */
+/** LIMIT: the API server answers `/api` from memory, and a slower response would be too imprecise as a sample of its clock. */
 const timeoutMs = 2_000;
-/** LIMIT: an API server's advertised address is cut to this length, which is enough for a host name and a port. */
+/** LIMIT: an API server's advertised address is cut to this length, which fits a host name and a port. */
 const nameMax = 260;
 
 /**

@@ -29,22 +29,16 @@ export interface HolderProcessLookupResult {
 
 /**
  * LIMIT: an admission request waits this long for a read from the API server, such as that of the holder's pod. The API server gives the
- * webhook two seconds, of which a decision may take one (`requestLimits`). Only writes that pass a lock to a new holder need such a read.
+ * webhook two seconds, of which a decision may take one (`requestLimits`). Ordinary renewals need no such read.
  */
 export const admissionLookupDeadlineMs = 800;
-/**
- * LIMIT: reading the holder's pod times out after five seconds. A later answer would be too late to stop a thief who has released or
- * deleted the lock from taking it.
- */
+/** LIMIT: a slower read of the holder's pod would be too late to stop a thief who has released or deleted the lock. */
 const lateMs = 5_000;
-/**
- * LIMIT: the watch that looks for a pod's past deletion ends after one second. The API server replays past watch events immediately, so
- * waiting longer gains nothing.
- */
+/** LIMIT: the API server replays a pod's past watch events immediately, so waiting longer for its deletion gains nothing. */
 const replayMs = 1_000;
 /**
- * LIMIT: at most 64 reads of holders' pods run at once. Only changes of holder cause them, so it takes many restarting controllers and a
- * slow API server to reach that number.
+ * LIMIT: only this many reads of holders' pods run at once. Ordinary renewals cause none, so it takes many restarting controllers and a
+ * slow API server to reach the limit.
  */
 const inFlightMax = 64;
 
@@ -54,7 +48,7 @@ export class HolderProcessChecker {
   readonly #sleep: Sleep;
   /** The pod reads in flight, by pod uid. Concurrent checks of one pod share a request, even for different locks. */
   readonly #inFlight = new Map<string, Promise<PodProcessStatus | null>>();
-  /** The uids of pods that no longer exist, while a watch from an earlier resource version is still looking for their deletion event. */
+  /** The uids of pods that are gone, while a watch from an earlier resource version still looks for their deletion. */
   readonly #replaying = new Set<string>();
 
   constructor(client: KubeClient, deadlineMs = admissionLookupDeadlineMs, sleep = timerSleep) {
@@ -71,10 +65,7 @@ export class HolderProcessChecker {
     return { soon, late };
   }
 
-  /**
-   * Reads the state of the lock holder's pod, or its last state if the pod was deleted. Resolves to null if the state cannot be found out,
-   * and never rejects.
-   */
+  /** Reads the state of the holder's pod, or its last state if it was deleted. Null if the state is unknown. Never rejects. */
   report(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
     const { namespace, name, uid } = question.pod;
     // With an empty pod name, the GET would list all pods of the namespace.
@@ -114,8 +105,8 @@ export class HolderProcessChecker {
   }
 
   /**
-   * Finds the last state of the holder's deleted pod, by watching the pod from the resource version of the lock's last renewal. That
-   * version precedes the deletion, and the API server keeps its watch history for a minute or more.
+   * Finds the last state of the holder's deleted pod, by watching from the resource version of the lock's last renewal. That finds any
+   * deletion since the renewal, while the API server keeps its watch history: for a minute or more.
    */
   async #findDeleted(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
     if (question.version === null) return null;

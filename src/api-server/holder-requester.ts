@@ -14,9 +14,7 @@ export async function fetchServiceAccountUserOfPod(
   return serviceAccountUserOfPod(await readPodByName(client, pod, signal), pod);
 }
 
-/**
- * The user name and groups of the ServiceAccount that the given Pod object runs as. Null if there is no pod, or it names no ServiceAccount.
- */
+/** The user name and groups of a pod's ServiceAccount. Null if there is no pod, or it names no ServiceAccount. */
 export function serviceAccountUserOfPod(found: Pod | null, { namespace, name }: PodRef): Requester | null {
   const account = found?.spec?.serviceAccountName ?? '';
   if (account === '') return null;

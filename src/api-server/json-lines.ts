@@ -17,10 +17,7 @@ export async function* parseJsonLineStream(
   for await (const chunk of chunks) yield* lines.endedBy(chunk);
 }
 
-/**
- * Parses a stream with one JSON value on each line, synchronously and chunk by chunk. Unlike an async generator, the parser creates no
- * promise for each value, which matters on busy watches.
- */
+/** Parses JSON lines synchronously, chunk by chunk, for busy watches that cannot afford a promise for each value. */
 export class JsonLinesParser {
   readonly #lineBytesMax: number;
   readonly #pending: Buffer[] = [];
@@ -30,10 +27,7 @@ export class JsonLinesParser {
     this.#lineBytesMax = lineBytesMax;
   }
 
-  /**
-   * Yields the JSON values whose lines end in this chunk of the stream. Values are parsed lazily, so the caller must consume them all
-   * before passing the next chunk.
-   */
+  /** Lazily yields the JSON values whose lines end in this chunk. Consume them all before passing the next chunk. */
   *endedBy(chunk: Buffer): Generator<unknown, void, void> {
     let start = 0;
     for (let end = chunk.indexOf(lineFeed); end !== -1; end = chunk.indexOf(lineFeed, start)) {

@@ -1,4 +1,4 @@
-/** Lists a collection of Kubernetes objects page by page, so that only one page at a time needs to be in memory. */
+/** Lists a collection page by page, so that only one page at a time needs to be in memory. */
 import { defaultRequestTimeoutMs, type KubeClient } from './client.ts';
 import { KubeError, nullOnErrorKind } from './errors.ts';
 import type { RequestOptions } from './requests.ts';
@@ -12,25 +12,19 @@ import {
   type WatchedResource,
 } from './resource.ts';
 
-/** LIMIT: a page of a list has 500 objects, as in client-go. A Lease is 1 to 2 KiB, so a page is about 1 MiB. */
+/** LIMIT: the page size of lists is client-go's. A Lease is 1 to 2 KiB, so a page is about 1 MiB. */
 const pageObjects = 500;
 /**
- * LIMIT: a page of a list may have 64 MiB. Writers can inflate Leases with forged managedFields entries, up to 500 times 10 MiB for a page.
- * A larger page is requested again with fewer objects, down to a single object.
+ * LIMIT: a larger page of a list is requested again with fewer objects, down to one. Writers can inflate each Lease to 10 MiB with forged
+ * managedFields entries.
  */
 const pageBytesMax = 64 * 1024 * 1024;
-/**
- * LIMIT: a list may have this many pages, which is five million objects at the default page size. An API server that continues a list
- * beyond that is broken.
- */
+/** LIMIT: this many pages hold five million objects. An API server that continues a list beyond that is broken. */
 const pagesMax = 10_000;
-/** LIMIT: a page of a list may take 60 seconds, which is the API server's own timeout for requests other than watches. */
+/** LIMIT: a page of a list may take as long as the API server's own timeout for requests other than watches. */
 const listTimeoutMs = 60_000;
 
-/**
- * Reads the current resource version of a collection with a list of one object. The version comes from etcd, not from a watch cache that
- * may lag behind.
- */
+/** Reads the current resource version of a collection. It comes from etcd, not from a watch cache that may lag behind. */
 export async function readCurrentResourceVersion<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
@@ -68,9 +62,7 @@ export async function listPages<T>(
   throw new KubeError('malformed', `the list of \`${collectionPath(resource)}\` has no end`);
 }
 
-/**
- * Lists all objects of a collection into one array. Use it only for collections that are small enough to fit into memory. @throws KubeError
- */
+/** Lists all objects of a collection that is small enough to fit into memory. @throws KubeError */
 export async function list<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
@@ -110,11 +102,10 @@ async function getPage<T>(
     method: 'GET',
     path: collectionPath(resource),
     accept: acceptHeaderFor(resource, 'list'),
-    // The list request sets no resourceVersion, so the API server returns the most recent state and never a stale one from its cache.
+    // Without a resourceVersion, the API server lists the most recent state, and never a stale one from its cache.
     query: { limit: String(limit), ...(next !== '' && { continue: next }), ...selectorQueryParams(resource) },
     bytesMax: pageBytesMax,
-    // A small list gets the shorter timeout, because a watch cannot start before its list, and a lost request should not delay the watch by
-    // a minute.
+    // A small list gets the shorter timeout, so that a lost request does not delay the following watch by a minute.
     timeoutMs: isSmall ? defaultRequestTimeoutMs : listTimeoutMs,
     signal,
   });

@@ -1,7 +1,4 @@
-/**
- * Finds the local IP address from which this machine connects to the API server. That address is the best guess for how the API server can
- * reach a webhook on this machine.
- */
+/** Finds the local IP address that connects to the API server: the best guess for how the API server can reach this machine. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { KubeConfig } from '@kubernetes/client-node';
@@ -9,10 +6,7 @@ import { usageError } from '../runtime/errors.ts';
 import { kubeErrorFromNetworkError, KubeError, redactUrlCredentials } from './errors.ts';
 import { hostAndPortOfUrl } from './proxy.ts';
 
-/**
- * LIMIT: the test connection to the API server times out after five seconds. Connecting within a data centre takes milliseconds, but a
- * firewall that drops packets never answers.
- */
+/** LIMIT: connecting to the API server takes milliseconds within a data centre, but a firewall that drops packets never answers. */
 const timeoutMs = 5_000;
 
 /**

@@ -1,4 +1,4 @@
-/** Asks the API server directly whether a lock's object exists, for admission requests in which the watch cache may be out of date. */
+/** Asks the API server whether a lock's object exists, for admission requests that cannot rely on the watch cache. */
 import type { LockRef } from '../core/lock.ts';
 import type { KubeClient } from './client.ts';
 import { admissionLookupDeadlineMs } from './holder-processes.ts';
@@ -14,7 +14,7 @@ export async function lockExists(client: KubeClient, lock: LockRef): Promise<boo
       await getOrThrow(client, lockApiLocation(lock), read);
       return true;
     }
-    // lockwarden's RBAC role allows `list` but not `get` on ConfigMaps and Endpoints, so these locks are read with a field selector.
+    // lockwarden may `list` but not `get` ConfigMaps and Endpoints, so these locks are read with a field selector.
     const { kind, namespace, name } = lock;
     const named = { ...lockResources[kind], namespace, fieldSelector: `metadata.name=${name}` };
     return (await listWithoutPaging<LockObject>(client, named, read)).length > 0;

@@ -14,17 +14,14 @@ export type LockObject<Kind extends LockKind = LockKind> = {
 
 type LockResource<T> = Resource<T> & ListWatchFilter<T>;
 
-/**
- * The API resource to list and watch for each kind of lock. ConfigMaps and Endpoints are fetched as metadata only, because their leader
- * election record is in an annotation.
- */
+/** The API resource for each kind of lock. For ConfigMaps and Endpoints, only the metadata with the leader annotation is fetched. */
 export const lockResources: { readonly [Kind in LockKind]: LockResource<LockObject<Kind>> } = {
   Lease: leases,
   ConfigMap: { ...configMaps, metadataOnly: true, passes: hasLeaderAnnotation },
   Endpoints: { ...endpoints, metadataOnly: true, passes: hasLeaderAnnotation },
 };
 
-/** The API version, resource, namespace and name with which to get or write a lock's object in full, rather than only its metadata. */
+/** The API location at which to get or write a lock's whole object, rather than only its metadata. */
 export function lockApiLocation<Kind extends LockKind>(
   lock: LockRef & { readonly kind: Kind },
 ): ObjectApiLocation<LockObject<Kind>> {

@@ -20,21 +20,15 @@ export interface ObjectReconcilerOptions<T> {
   readonly place: ObjectApiLocation<T>;
   /** Returns the field paths at which the stored object differs from the desired object. An empty list means that no update is needed. */
   readonly drift: (stored: T, desired: T) => readonly string[];
-  /** The back-off between updates that restore the desired state, for an object that somebody else keeps changing. */
+  /** The back-off between updates of an object that somebody else keeps changing. */
   readonly backoff?: BackoffOptions;
 }
 
 export interface ReconcileWriteOptions {
-  /**
-   * Aborts the reconciler's reads. A write that has been sent is always awaited, because the API server may store it even after an abort.
-   */
+  /** Aborts the reconciler's reads. A sent write is always awaited, because it may be stored even after an abort. */
   readonly signal: AbortSignal;
-  /**
-   * Called right before each write of the object. Returns the write's timeout, or throws if this process may not write any more, such as
-   * after losing leadership.
-   */
+  /** Called right before each write. Returns its timeout, or throws if this process may not write, as after losing leadership. */
   readonly writeTimeoutMs: () => number;
-  /** Whether the reconciler may create the object if it does not exist. */
   readonly mayCreate: boolean;
 }
 
@@ -52,26 +46,16 @@ export type ObjectReconcileResult =
    */
   | { readonly kind: 'missing'; readonly rejection: KubeError | null };
 
-/**
- * LIMIT: the back-off between updates of a contested object grows to half a minute. Two lockwarden installations that fight over the object
- * then each write it only that often.
- */
+/** LIMIT: the longest back-off. Two lockwarden installations that fight over an object each write it only this often. */
 const repairCapMs = 30_000;
-/**
- * LIMIT: the back-off starts over once nobody else has changed the object for twice the longest back-off delay, because the fight over the
- * object has then ended.
- */
+/** LIMIT: the back-off starts over once nobody else has changed the object for this long, because the fight has then ended. */
 const quietMs = 2 * repairCapMs;
-/**
- * LIMIT: after RBAC has forbidden creating the object, the reconciler tries again in ten seconds. A newly granted permission is then used
- * soon, and one rejected request in that time is cheap.
- */
+/** LIMIT: a forbidden create is retried this often. A newly granted permission is then used soon, and the retries are cheap. */
 const createRejectedMs = 10_000;
 
 export class ObjectReconciler<T extends KubeObject> {
   readonly #options: ObjectReconcilerOptions<T>;
   readonly #repairs: Backoff;
-  /** The desired state that the reconciler last wrote or found already stored; null before its first success. */
   #applied: T | null = null;
   /** The uid of the object that this reconciler created most recently; null if it has created none. */
   #createdUid: string | null = null;
@@ -90,25 +74,20 @@ export class ObjectReconciler<T extends KubeObject> {
     return this.#applied;
   }
 
-  /**
-   * Whether this process created the stored object. The check compares uids, because somebody else may have created an object of the same
-   * name.
-   */
+  /** Whether this process created the stored object, rather than somebody else under the same name. */
   isCreator(stored: T): boolean {
     return (stored.metadata?.uid ?? '') === this.#createdUid;
   }
 
-  /** Tells the reconciler that the object may have changed in the cluster, so that the next reconciliation reads it again. */
+  /** Tells the reconciler that the object may have changed, so that the next reconciliation reads it again. */
   invalidate(): void {
     this.#mayHaveChanged = true;
   }
 
-  /**
-   * Reconciles the object once: writes `desired` if the stored object differs from it. @throws KubeError, or what `writeTimeoutMs` throws
-   */
+  /** Writes `desired` if the stored object differs from it. @throws KubeError, or what `writeTimeoutMs` throws */
   async keep(desired: T, conditions: ReconcileWriteOptions): Promise<ObjectReconcileResult> {
     const isApplied = desired === this.#applied || JSON.stringify(desired) === JSON.stringify(this.#applied);
-    // Remember the caller's instance of an unchanged desired state, so that the next call can compare by reference instead of by JSON.
+    // Keep the caller's instance of an unchanged desired state, so that the next call can compare by reference.
     if (isApplied) this.#applied = desired;
     if (isApplied && !this.#mayHaveChanged) return { kind: 'kept', changed: [], wasEdited: false };
     try {
@@ -119,9 +98,7 @@ export class ObjectReconciler<T extends KubeObject> {
     }
   }
 
-  /**
-   * Deletes the object if it exists and the predicate `isOurs` accepts it. Resolves to whether the object was deleted. @throws KubeError
-   */
+  /** Deletes the object if it exists and `isOurs` accepts it. Resolves to whether it was deleted. @throws KubeError */
   remove(isOurs: (stored: T) => boolean, signal: AbortSignal): Promise<boolean> {
     const { client, place } = this.#options;
     return retryOnConflict(async () => {
@@ -140,7 +117,7 @@ export class ObjectReconciler<T extends KubeObject> {
     conditions: ReconcileWriteOptions,
   ): Promise<ObjectReconcileResult> {
     const { drift } = this.#options;
-    // INVARIANT: the "may have changed" flag is cleared before the object is read, so that a change during the read causes another read.
+    // INVARIANT: the flag is cleared before the object is read, so that a change during the read causes another read.
     this.#mayHaveChanged = false;
     const stored = await this.read(conditions.signal);
     const wanted = stored === null ? desired : withManagerOf(stored, desired);
@@ -153,7 +130,7 @@ export class ObjectReconciler<T extends KubeObject> {
       }
       if (stored === null) {
         const missing = await this.#create(desired, conditions);
-        // If the object could not be created, the next reconciliation must read it again instead of assuming that it is up to date.
+        // If the object could not be created, the next reconciliation must not assume that it is up to date.
         this.#mayHaveChanged ||= missing !== null;
         if (missing !== null) return missing;
       } else await this.#replace(stored, wanted, conditions);
@@ -174,10 +151,7 @@ export class ObjectReconciler<T extends KubeObject> {
     }
   }
 
-  /**
-   * Updates the object to its desired state, and keeps the stored metadata apart from the desired labels. The stored resourceVersion makes
-   * the update a compare-and-swap.
-   */
+  /** Updates the object with the desired content and labels. Its other metadata stays, including the resourceVersion precondition. */
   async #replace(stored: T, desired: T, conditions: ReconcileWriteOptions): Promise<void> {
     const { client, place } = this.#options;
     const labels = { ...stored.metadata?.labels, ...desired.metadata?.labels };
@@ -247,7 +221,7 @@ function withManagerOf<T extends KubeObject>({ metadata }: T, desired: T): T {
   return { ...desired, metadata: { ...desired.metadata, labels } };
 }
 
-/** Whether an error means that somebody else changed, created or deleted the object between the reconciler's read and its write. */
+/** Whether somebody else changed, created or deleted the object between the reconciler's read and its write. */
 function isConflict(error: unknown): boolean {
   return (
     isKubeErrorOfKind(error, 'conflict') ||

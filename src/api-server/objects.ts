@@ -1,7 +1,4 @@
-/**
- * The TypeScript types of Kubernetes objects. They are type-only imports from @kubernetes/client-node, so this file loads no code at run
- * time.
- */
+/** The types of Kubernetes objects. They are type-only imports from @kubernetes/client-node, and load no code at run time. */
 import type * as k8s from '@kubernetes/client-node';
 
 /**
@@ -26,7 +23,6 @@ export type MergePatch<T> = T extends readonly unknown[]
 export type ObjectMeta = Wire<k8s.V1ObjectMeta>;
 export type DeleteOptions = Wire<k8s.V1DeleteOptions>;
 
-/** The fields that every Kubernetes object has: `apiVersion`, `kind` and `metadata`. */
 export type KubeObject = Wire<k8s.KubernetesObject>;
 
 /** The bodies of the API server's responses for `/api` and `/version`. */

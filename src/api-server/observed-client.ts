@@ -2,10 +2,7 @@
 import type { KubeClient, KubeRequest } from './client.ts';
 import { KubeError } from './errors.ts';
 
-/**
- * A callback for the outcome of a request to the API server. `error` is null after a success. A stream, such as a watch, counts as a
- * success once it is open.
- */
+/** Receives the outcome of a request; `error` is null after a success. A stream counts as a success once it is open. */
 export type RequestOutcomeListener = (request: KubeRequest, error: KubeError | null) => void;
 
 export function withRequestOutcomeListener(client: KubeClient, listener: RequestOutcomeListener): KubeClient {

@@ -20,7 +20,7 @@ export async function readOwnUserInfo(client: KubeClient, signal?: AbortSignal):
   return { name: status?.userInfo?.username ?? '', groups: status?.userInfo?.groups ?? [] };
 }
 
-/** Asks the API server for the user name that this process is authenticated as. The result is never empty. @throws KubeError */
+/** Asks the API server for this process's user name, which is never empty. @throws KubeError */
 export async function readOwnUsername(client: KubeClient, signal?: AbortSignal): Promise<string> {
   const { name } = await readOwnUserInfo(client, signal);
   if (name === '') throw new KubeError('malformed', 'the API server does not say who this is');

@@ -1,4 +1,4 @@
-/** Patches individual keys of a ConfigMap, so that several replicas can write to it without overwriting each other's keys. */
+/** Patches single keys of a ConfigMap, so that several replicas can write to it without overwriting each other's keys. */
 import type { KubeClient } from './client.ts';
 import { isKubeErrorOfKind } from './errors.ts';
 import type { ConfigMap } from './objects.ts';

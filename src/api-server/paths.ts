@@ -8,10 +8,7 @@ export interface Resource<T> {
   /** The group and version, such as `v1` or `coordination.k8s.io/v1`. */
   readonly apiVersion: string;
   readonly plural: string;
-  /**
-   * A phantom field that is never set. It only lets the compiler infer the object type `T` in the functions that read and write the
-   * resource.
-   */
+  /** A phantom field that is never set. It only lets the compiler infer the object type `T`. */
   readonly objectType?: T;
 }
 
@@ -22,14 +19,12 @@ export interface ResourceCollection<T> extends Resource<T> {
 
 export interface ObjectApiLocation<T> extends ResourceCollection<T> {
   readonly name: string;
-  /** The subresource of the object to address, such as `status` or `log`. */
   readonly subresource?: string;
 }
 
-/** The path at which the API server lists its API groups. */
 export const apiGroupsPath = '/apis';
 
-/** The URL path of a group version, such as `/apis/apps/v1`, at which the API server lists that version's resources. */
+/** The URL path of a group version, such as `/apis/apps/v1`, which lists that version's resources. */
 export function groupVersionPath(apiVersion: string): string {
   return `/${apiVersion.includes('/') ? 'apis' : 'api'}/${apiVersion}`;
 }

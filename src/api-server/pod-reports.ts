@@ -19,10 +19,7 @@ export interface PodWatch {
   close(): void;
 }
 
-/**
- * Watches the pod with the given namespace and name, starting at the resource version `version`, or at the current state if that is null.
- * @throws KubeError
- */
+/** Watches a pod by name from the resource version `version`, or from its current state if that is null. @throws KubeError */
 export async function watchPod(
   client: KubeClient,
   { namespace, name }: Pick<PodRef, 'namespace' | 'name'>,
@@ -93,7 +90,7 @@ export async function readPodWithSameUid(
   return found?.metadata?.uid === pod.uid ? found : null;
 }
 
-/** Reads the pod with the given name, whatever its uid. Null if there is none. @throws KubeError */
+/** Reads a pod by name, whatever its uid. Null if there is none. @throws KubeError */
 export function readPodByName(
   client: KubeClient,
   { namespace, name }: Pick<PodRef, 'namespace' | 'name'>,
@@ -126,8 +123,7 @@ export function summarizePodProcesses(
     reportedAt: reportedAt(metadata),
     isDeleted,
     isLast: isEnding || finalPhases.includes(status.phase ?? ''),
-    // A terminating pod with `restartPolicy: Always` reaches the phase Succeeded only because it was told to stop, so it does not count as
-    // having completed its work.
+    // A terminating pod with `restartPolicy: Always` succeeds only because it was told to stop, so it has not completed its work.
     hasCompleted:
       status.phase === 'Succeeded' &&
       (!isEnding || ['Never', 'OnFailure'].includes(spec.restartPolicy ?? '')),
@@ -149,7 +145,7 @@ function reportedAt({ managedFields }: ObjectMeta): number | null {
   return timestampToUnixMs(stamp?.time);
 }
 
-/** The pod's sidecar containers: init containers with `restartPolicy: Always`, the only init containers that keep running. */
+/** Sidecars are the only init containers that keep running. */
 function sidecarsOf({ spec }: Pod): readonly Container[] {
   return spec?.initContainers?.filter((each) => each.restartPolicy === 'Always') ?? [];
 }

@@ -1,8 +1,7 @@
 /** Opens a connection to a port of a pod through the API server, like `kubectl port-forward`. */
 import { Duplex, PassThrough, Writable } from 'node:stream';
 import type { KubeConfig } from '@kubernetes/client-node';
-// PortForward is imported from its own file in @kubernetes/client-node, so that commands without a port-forward need not load a WebSocket
-// library.
+// PortForward is imported from its own file, so that commands without a port-forward need not load a WebSocket library.
 import { PortForward } from '@kubernetes/client-node/dist/portforward.js';
 import { messageOf } from '../runtime/errors.ts';
 import { RequestDeadline } from './deadline.ts';
@@ -15,16 +14,13 @@ export interface ForwardTarget {
   readonly port: number;
 }
 
-/** The members that this file uses of the WebSocket that @kubernetes/client-node opens for a port-forward. */
+/** The members that a port-forward uses of client-node's WebSocket. */
 interface Tunnel {
   onclose: (() => void) | null;
   close(): void;
 }
 
-/**
- * LIMIT: opening a port-forward times out after ten seconds. The API server only has to reach the kubelet of the pod's node, which takes
- * milliseconds.
- */
+/** LIMIT: to open a port-forward, the API server only has to reach the pod's kubelet, which takes milliseconds. */
 const timeoutMs = 10_000;
 
 /**
@@ -35,11 +31,9 @@ const timeoutMs = 10_000;
 export async function openPortForward(config: KubeConfig, target: ForwardTarget): Promise<Duplex> {
   const [toPod, fromPod] = [new PassThrough(), new PassThrough()];
   const socket = Duplex.from({ writable: toPod, readable: fromPod });
-  // An empty error listener prevents a crash if the port-forward fails before the caller has added a listener. The caller then finds the
-  // stream destroyed.
+  // An error before the caller has added a listener must not crash the process. The caller then finds the stream destroyed.
   socket.on('error', () => undefined);
-  // The kubelet reports errors, such as a closed port, on the port-forward's error channel. The first message on that channel holds only
-  // the port number, and is no error.
+  // The kubelet reports errors, such as a closed port, on this channel. Its first message holds only the port number.
   const errors = new Writable({
     write: (chunk: Buffer, _encoding, done) => {
       const message = chunk.toString().trim();
@@ -64,10 +58,7 @@ export async function openPortForward(config: KubeConfig, target: ForwardTarget)
   }
 }
 
-/**
- * Converts a failure to open a port-forward into a KubeError. The library @kubernetes/client-node rejects with a WebSocket event whose
- * message has only the HTTP status, so a 403 gets advice on permissions.
- */
+/** Converts a failed port-forward into a KubeError. The message of client-node's error has only the HTTP status. */
 function forwardError(pod: string, cause: unknown): KubeError {
   const why = messageOf(objectAt(cause)['message'] ?? cause);
   const advice = why.includes('403') ? '; it needs `get` and `create` on `pods/portforward`' : '';

@@ -4,7 +4,6 @@
  */
 import { BlockList, isIP, isIPv6 } from 'node:net';
 
-/** Environment variables by name, as in `process.env`. */
 export type EnvironmentVariables = Readonly<Partial<Record<string, string>>>;
 
 /** The URL of the proxy that the environment variables set for a server. Null if the server is reached directly. */
@@ -23,7 +22,7 @@ export function proxyUrlForServer(server: URL, environment: EnvironmentVariables
   return exceptions.some((each) => isExcepted(each.trim().toLowerCase(), host, port)) ? null : proxy;
 }
 
-/** The proxy URL in the environment variable `name`, with `http://` added if the scheme is missing. Null if the variable is not set. */
+/** The proxy URL in the environment variable `name`, with `http://` added if the scheme is missing. Null if it is unset. */
 export function proxyUrlFromVariable(
   environment: EnvironmentVariables,
   name: 'HTTPS_PROXY' | 'HTTP_PROXY',
@@ -33,15 +32,12 @@ export function proxyUrlFromVariable(
   return proxy.includes('://') ? proxy : `http://${proxy}`;
 }
 
-/**
- * The host and port of a URL, as a socket needs them: with the scheme's default port filled in, and without brackets around an IPv6
- * address.
- */
+/** The host and port of a URL as a socket needs them: with the default port, and without brackets around an IPv6 address. */
 export function hostAndPortOfUrl({ protocol, hostname, port }: URL): { host: string; port: string } {
   return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: port || (protocol === 'http:' ? '80' : '443') };
 }
 
-/** The value of an environment variable, under its upper-case or else its lower-case name. An empty string if neither is set. */
+/** The value of an environment variable under its upper-case or else its lower-case name; empty if neither is set. */
 export function environmentVariable(environment: EnvironmentVariables, name: string): string {
   const values = [name, name.toLowerCase()].map((each) => (environment[each] ?? '').trim());
   return values.find((each) => each !== '') ?? '';

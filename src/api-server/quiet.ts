@@ -8,10 +8,7 @@ import { KubeError } from './errors.ts';
 import { listPages } from './list.ts';
 import { isOlderResourceVersion, type WatchedObject, type WatchedResource } from './resource.ts';
 
-/**
- * The state of a watch to compare with a fresh list: the watch's latest resource version, and the number of its objects that pass the
- * client-side filter.
- */
+/** A watch's latest resource version, and the number of its objects that pass the client-side filter. */
 export interface WatchProgress {
   readonly version: string;
   readonly tracked: number;

@@ -28,7 +28,7 @@ export function get<T>(
   return getOrThrow(client, place, options).catch(nullOnErrorKind('not-found'));
 }
 
-/** Gets an object from the API server, and throws a KubeError of the kind `not-found` if the object does not exist. */
+/** Reads an object. @throws KubeError, of the kind `not-found` if the object does not exist */
 export function getOrThrow<T>(
   client: Client,
   place: ObjectApiLocation<T>,

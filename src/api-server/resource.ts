@@ -3,22 +3,20 @@ import { parseVersion } from '../core/resource-version.ts';
 import { asText, fieldsOf, isObject, objectAt } from '../core/locks/json.ts';
 import type { ResourceCollection } from './paths.ts';
 
-/** An API resource, optionally in one namespace, with the selectors and filters that say which objects to list or watch. */
+/** An API collection, with the selectors and filters that say which of its objects to list or watch. */
 export type WatchedResource<T> = ResourceCollection<T> & ListWatchFilter<T>;
 
 export interface ListWatchFilter<T> {
-  /** Whether lists and watches request only `PartialObjectMetadata`, so that the rest of each object never leaves the API server. */
+  /** Whether to request only `PartialObjectMetadata`, so that the rest of each object never leaves the API server. */
   readonly metadataOnly?: boolean;
   /**
    * The field selector of the list or watch. Do not use `metadata.namespace=x` across all namespaces, because kube-apiserver 1.36 then
    * continues a paged list from the wrong place. Set `namespace` instead; `metadata.namespace!=x` is fine.
    */
   readonly fieldSelector?: string;
-  /** The label selector of the list or watch, such as `key=value`. The watch reports an object that loses the label as deleted. */
+  /** A label selector, such as `key=value`. The watch reports an object that loses the label as deleted. */
   readonly labelSelector?: string;
-  /**
-   * The page size for lists of this resource. Set a small number if the objects are large, because processing a page blocks the event loop.
-   */
+  /** The page size for lists. Make it small if the objects are large, because processing a page blocks the event loop. */
   readonly pageObjects?: number;
   /** A client-side filter for listed and watched objects, applied right after parsing. Default: all objects pass. */
   readonly passes?: (object: T) => boolean;
@@ -31,7 +29,6 @@ export function labelsOf(object: unknown): Readonly<Record<string, string>> {
   );
 }
 
-/** The `fieldSelector` and `labelSelector` query parameters for a list or a watch. */
 export function selectorQueryParams({
   fieldSelector,
   labelSelector,
@@ -42,7 +39,6 @@ export function selectorQueryParams({
   };
 }
 
-/** An object from a list or a watch, with its namespace, name, uid and resource version extracted. */
 export interface WatchedObject<T> {
   /** The object's namespace; empty for a cluster-scoped object. */
   readonly namespace: string;
@@ -58,10 +54,10 @@ export function isOlderResourceVersion(version: string, than: string): boolean {
   return (parseVersion(version) ?? 0) < (parseVersion(than) ?? 0);
 }
 
-/** Identifies an object that was deleted while no watch was connected, so that its last state is unknown. */
+/** Identifies an object whose deletion the watch has missed, so that its last state is unknown. */
 export type ObjectDeletedUnseen = Pick<WatchedObject<unknown>, 'namespace' | 'name' | 'uid'>;
 
-/** Extracts the namespace, name, uid and resource version from an object's JSON. Null if the object lacks a name or a resource version. */
+/** Extracts the identifying metadata from an object's JSON. Null if the object lacks a name or a resource version. */
 export function parseWatchedObject<T>(value: unknown): WatchedObject<T> | null {
   if (!isObject(value)) return null;
   const { namespace, name, uid, resourceVersion } = fieldsOf(value['metadata']);

@@ -1,7 +1,4 @@
-/**
- * The built-in Kubernetes resources that lockwarden uses, each with its group version, its plural name and the TypeScript type of its
- * objects.
- */
+/** The built-in Kubernetes resources that lockwarden uses. */
 import type * as objects from './objects.ts';
 import type { Resource } from './paths.ts';
 

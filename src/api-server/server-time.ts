@@ -14,10 +14,7 @@ export interface ServerTimeSample {
   readonly dateMs: number;
 }
 
-/**
- * The lower and upper bound, from one sample, of the offset between the API server's clock and the local monotonic clock (server minus
- * local).
- */
+/** The bounds that one sample puts on the API server's clock minus the local monotonic clock. */
 export function serverClockOffsetBounds({ sentAt, receivedAt, dateMs }: ServerTimeSample): Interval {
   return { min: dateMs - receivedAt, max: dateMs + serverTimestampResolutionMs - sentAt };
 }
@@ -28,14 +25,9 @@ export interface ServerTimeSamplerOptions {
   readonly sleep: Sleep;
 }
 
-/**
- * LIMIT: the API server's clock is sampled every ten seconds. Clocks that drift apart by 100 ppm move by only 1 ms in that time, and the
- * cost is six small requests a minute.
- */
+/** LIMIT: between two samples of the API server's clock, a drift of 100 ppm adds only 1 ms, and the requests are small. */
 const intervalMs = 10_000;
-/**
- * LIMIT: a request that samples the API server's clock times out early, because the request's duration adds to the sample's uncertainty.
- */
+/** LIMIT: a request that samples the API server's clock times out early, because its duration adds to the uncertainty. */
 const timeoutMs = 2_000;
 
 /**
@@ -52,10 +44,7 @@ export async function sampleServerTime(
   return dateMs === null ? null : { sentAt, receivedAt: clock.monotonicMs(), dateMs };
 }
 
-/**
- * Samples the API server's clock periodically, and passes each sample to `onSample`. Only CLI commands need this loop: a webhook replica
- * gets its samples from the requests with which it tests that API servers call the webhook.
- */
+/** Samples the API server's clock periodically, for CLI commands. A replica gets its samples from its tests of the webhook. */
 export class ServerTimeSampler extends Loop {
   constructor(client: KubeClient, { clock, onSample, sleep }: ServerTimeSamplerOptions) {
     super({
@@ -64,7 +53,7 @@ export class ServerTimeSampler extends Loop {
         if (sample !== null && !signal.aborted) onSample(sample);
         return intervalMs;
       },
-      // A failed request for the API server's time is ignored, because the earlier samples of its clock stay in use.
+      // A failed sample of the API server's clock is ignored, because the earlier samples stay in use.
       onError: () => undefined,
       retryMs: intervalMs,
       sleep,

@@ -20,7 +20,7 @@ export interface SingleObjectWatchOptions {
   readonly logger: Logger;
   /** How log messages name the watched object, such as `webhook configuration`. */
   readonly what: string;
-  /** Called after each change of the watched object, and once after the initial list has shown whether the object exists. */
+  /** Called after each change of the watched object, and once when the initial list has shown whether it exists. */
   readonly onChange: () => void;
   /** Called each time that the object's watch fails. The failure is logged in any case. */
   readonly onLost?: (reason: string, retryInMs: number, kind: KubeError['kind']) => void;
@@ -35,10 +35,7 @@ export class SingleObjectWatch<T> {
   readonly #onChange: () => void;
   #latest: WatchedObject<T> | null = null;
   #known = false;
-  /**
-   * Counts the updates of the cached object. A direct read or write compares the count before and after its request, to notice that a newer
-   * state has arrived meanwhile.
-   */
+  /** Counts the updates of the cached object, so that a direct read or write notices a state that has arrived meanwhile. */
   #changes = 0;
   /** The resource version of the last direct list of the object. Older events from a lagging watch are ignored. */
   #polledVersion = '';
@@ -64,14 +61,13 @@ export class SingleObjectWatch<T> {
       added: update,
       modified: update,
       deleted: (event) => update(event, null),
-      // The object is missing from a new list, but the change callback waits for the end of that list, which may still contain a new object
-      // of the same name.
+      // `onChange` is not called before the list ends, because the list may still contain a new object of the same name.
       deletedUnseen: () => {
         this.#latest = null;
       },
       connected: () => undefined,
       disconnected: ({ message: reason, kind }, retryInMs) => {
-        // Forget the last polled resource version when the watch breaks, because etcd may come back from a backup with lower versions.
+        // Forget the polled resource version when the watch breaks, because etcd may come back from a backup with lower versions.
         this.#polledVersion = '';
         logger.warn({ object: what, reason, retryInMs }, 'watch of an object interrupted');
         onLost?.(reason, retryInMs, kind);
@@ -80,10 +76,7 @@ export class SingleObjectWatch<T> {
     this.#watch = new Watch(client, this.#resource, sink, { clock, logger, sleep });
   }
 
-  /**
-   * Whether a list or a direct read has shown if the object exists. The value stays true when the watch fails, and the last seen state then
-   * stays in use.
-   */
+  /** Whether it is known if the object exists. It stays true when the watch fails, and the last seen state then stays in use. */
   get known(): boolean {
     return this.#known;
   }
@@ -125,7 +118,7 @@ export class SingleObjectWatch<T> {
     if ((stored?.resourceVersion ?? '') !== this.resourceVersion) this.#update(stored);
   }
 
-  /** Writes the watched object, and caches the API server's response at once instead of waiting for the watch event. @throws KubeError */
+  /** Writes the watched object, and caches the response at once instead of waiting for the watch event. @throws KubeError */
   async write(request: ObjectRequest<T>): Promise<void> {
     await this.#updateFrom(
       sendObjectRequest(this.#client, this.#place, request).then(({ object }) => object),
@@ -135,8 +128,7 @@ export class SingleObjectWatch<T> {
   async #updateFrom(response: Promise<T | null>): Promise<void> {
     const before = this.#changes;
     const stored = parseWatchedObject<T>(await response);
-    // INVARIANT: the response to a direct read or write must not overwrite a newer version, or a deletion, that the watch has delivered in
-    // the meantime.
+    // INVARIANT: a direct response must not overwrite a newer version, or a deletion, that the watch has delivered meanwhile.
     if (this.#changes !== before) return;
     this.#known = true;
     this.#update(stored);

@@ -1,10 +1,7 @@
 /** Tracks which objects a watch has delivered, and stores only their namespace, name and uid to save memory. */
 import type { ObjectDeletedUnseen, WatchedObject } from './resource.ts';
 
-/**
- * Remembers the objects that have passed a watch's client-side filter, so that the watch notices when an object stops passing the filter or
- * is missing from a new list.
- */
+/** Remembers the objects that pass a watch's filter, to notice when one stops passing it or is missing from a new list. */
 export class WatchedObjectUidTracker<T> {
   readonly #passes: (object: T) => boolean;
   /** The uid of each tracked object, by `namespace/name`. */
@@ -19,31 +16,22 @@ export class WatchedObjectUidTracker<T> {
     return this.#known.size;
   }
 
-  /**
-   * Records an object from a list or a watch event. Returns true if the watch should deliver the object: it passes the client-side filter,
-   * or has just stopped passing it.
-   */
+  /** Records a listed or watched object. Returns true if it passes the client-side filter, or has just stopped passing it. */
   note(object: WatchedObject<T>): boolean {
     const key = keyOf(object);
     this.#listed?.add(key);
     if (!this.#passes(object.object)) return this.#known.delete(key);
-    // Write to the map only if the uid is new. Storing a fresh string on every renewal of a Lease would only add work for the garbage
-    // collector.
+    // Store only a new uid, because a fresh string on every renewal of a Lease would add work for the garbage collector.
     if (this.#known.get(key) !== object.uid) this.#known.set(key, object.uid);
     return true;
   }
 
-  /**
-   * Records a watch's DELETED event. Returns true if the watch should deliver the event: the object was tracked, or passes the client-side
-   * filter.
-   */
+  /** Records a watch's DELETED event. Returns true if the object was tracked, or passes the client-side filter. */
   forget(object: WatchedObject<T>): boolean {
     return this.#known.delete(keyOf(object)) || this.#passes(object.object);
   }
 
-  /**
-   * Returns the tracked object that has the same name as `object` but another uid, and so must have been deleted. Null if there is none.
-   */
+  /** The tracked object with the same name as `object` but another uid, which must have been deleted. Null if there is none. */
   replacedBy(object: WatchedObject<T>): ObjectDeletedUnseen | null {
     const uid = this.#known.get(keyOf(object));
     return uid === undefined || uid === object.uid
@@ -56,10 +44,7 @@ export class WatchedObjectUidTracker<T> {
     this.#listed = new Set();
   }
 
-  /**
-   * Call this method after the last page of a list. It forgets and returns the tracked objects that the list did not contain, which must
-   * have been deleted.
-   */
+  /** Ends a complete list. Forgets and returns the tracked objects that the list lacked, which must have been deleted. */
   listEnds(): readonly ObjectDeletedUnseen[] {
     const listed = this.#listed ?? new Set();
     this.#listed = null;

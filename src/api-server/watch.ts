@@ -48,10 +48,7 @@ export interface WatchEventHandler<T> {
   modified(object: WatchedObject<T>): void;
   /** Called for a watch's DELETED event. `object` is the last state of the deleted object. */
   deleted(object: WatchedObject<T>): void;
-  /**
-   * Called when a new list lacks a known object, or has another object of the same name. The known object was deleted at an unknown time
-   * and in an unknown state.
-   */
+  /** Called when a new list lacks a known object, or has another of its name. The time and state of the deletion are unknown. */
   deletedUnseen(object: ObjectDeletedUnseen): void;
   /**
    * Called when the watch has connected or reconnected. After an idle timeout, the call waits for proof that the new connection works: an
@@ -62,10 +59,7 @@ export interface WatchEventHandler<T> {
   disconnected(error: KubeError, retryInMs: number): void;
 }
 
-/**
- * Builds a watch handler that calls `onChange` after every event and every complete list, for callers that only need to know that something
- * may have changed.
- */
+/** Builds a watch handler that calls `onChange` after every event and every complete list. */
 export function handlerForAnyChange(
   onChange: () => void,
   disconnected: WatchEventHandler<unknown>['disconnected'],
@@ -83,16 +77,12 @@ export function handlerForAnyChange(
   };
 }
 
-/** The options of a watch. Only `clock`, `logger` and `sleep` are required. */
 export interface WatchOptions {
   readonly clock: MonotonicClock;
   readonly logger: Logger;
   readonly sleep: Sleep;
   readonly backoff?: BackoffOptions;
-  /**
-   * The time without events or bookmarks after which the watch's connection counts as dead, unless a list shows that there was nothing to
-   * send.
-   */
+  /** The time without events or bookmarks after which a watch counts as dead, unless a list shows that it missed nothing. */
   readonly idleMs?: number;
   /**
    * Returns how often to compare the watch with a fresh list, given the number of watched objects. The comparison detects an API server
@@ -112,7 +102,6 @@ export interface WatchStatus {
   /** When the watch last received an event or a bookmark; null if it has received none. */
   readonly lastEventAt: MonotonicMs | null;
   readonly lists: number;
-  /** The number of times that the watch has reconnected. */
   readonly restarts: number;
   readonly tracked: number;
 }
@@ -123,9 +112,9 @@ export interface WatchStatus {
  */
 const watchSecondsMin = 300;
 /**
- * LIMIT: a watch that is silent for two and a half minutes counts as dead. The API server sends a bookmark every 60 to 75 seconds, so two
- * in a row were lost; a false alarm costs one reconnection. This timeout is the last resort: TCP keep-alive notices a dead peer after 40 s
- * (`connections.ts`), and a replica's self-test notices missing events sooner (`serve/canary/prober.ts`).
+ * LIMIT: a watch that is silent this long counts as dead. The API server sends a bookmark every 60 to 75 seconds, so two in a row were
+ * lost; a false alarm costs one reconnection. This timeout is the last resort: TCP keep-alive notices a dead peer after 40 s
+ * (`connections.ts`), and a replica notices missing events sooner (`replica/serve/canary/prober.ts`).
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/storage/cacher/cacher.go (defaultBookmarkFrequency)
  */
 const idleMsDefault = 150_000;
@@ -134,20 +123,11 @@ const idleMsDefault = 150_000;
  * so long, and the remaining time, 15 s by default, is enough for a list of many pages.
  */
 const quietShare = 0.9;
-/**
- * LIMIT: a watch connection that lasted ten seconds counts as healthy. A connection that ends sooner without any event points to a failing
- * API server.
- */
+/** LIMIT: a watch connection that lasts this long is healthy. One that ends sooner without events points to a failing server. */
 const stableMs = 10_000;
-/**
- * LIMIT: a watch that ends up to this much before its `timeoutSeconds` has still run its full time, because the API server starts that
- * timer before its response arrives here.
- */
+/** LIMIT: a watch may end this much before its `timeoutSeconds`, because the API server starts the timer before it responds. */
 const timeoutSlackMs = 1_000;
-/**
- * LIMIT: when a list shows a write that the watch has not delivered, wait this long before calling the watch stale, because the event may
- * still be on its way.
- */
+/** LIMIT: when a list shows a write that the watch has not delivered, the event may still be on its way for this long. */
 const eventDelayMs = 2_000;
 
 /**
@@ -173,17 +153,14 @@ export class Watch<T> {
   /** The latest resource version that the watch has seen, from which it resumes; empty before the first list. */
   #version = '';
   #mustList = true;
-  /**
-   * Whether the last watch connection ended early. Before resuming, the watch must then check that etcd has not been restored from a backup
-   * with lower resource versions.
-   */
+  /** Whether the last watch connection ended early, so that etcd may have been restored from a backup in the meantime. */
   #mustCheck = false;
   /** Whether the last watch connection hit the idle timeout, and no event has arrived since. */
   #isSilent = false;
-  /** Whether the API server has answered 410 Gone (resource version too old), and no watch connection has stayed up for long since. */
+  /** Whether the API server has answered 410 Gone, and no watch connection has stayed up for long since. */
   #hasExpired = false;
   #events = 0;
-  /** The number of ADDED, MODIFIED and DELETED events that the watch has received. */
+  /** The number of events that the watch has received, apart from bookmarks. */
   #writes = 0;
   #hasMissed = false;
   #connections = 0;
@@ -215,7 +192,7 @@ export class Watch<T> {
     this.#tracked = new WatchedObjectUidTracker(resource.passes ?? (() => true));
   }
 
-  /** Starts listing and watching in the background. The API server need not be reachable yet, because failures are retried. */
+  /** Starts listing and watching in the background. The API server need not be reachable yet. */
   start(): void {
     this.#running ??= this.#run(this.#stopping.signal);
   }
@@ -253,10 +230,7 @@ export class Watch<T> {
     }
   }
 
-  /**
-   * Lists the collection if necessary, then runs one watch request to its end. Resolves to the error that ended the attempt, or to null if
-   * the API server ended the watch normally.
-   */
+  /** Lists if necessary, then runs one watch request. Resolves to its error, or to null if the API server ended it normally. */
   async #once(signal: AbortSignal): Promise<KubeError | null> {
     try {
       if (this.#mustList || (this.#mustCheck && (await this.#isRestored(signal)))) await this.#list(signal);
@@ -340,7 +314,7 @@ export class Watch<T> {
     if (wanted.length > 0) this.#sink.listed(wanted);
   }
 
-  /** Runs one watch request from the latest seen resource version. Resolves to true if the request lasted for its full `timeoutSeconds`. */
+  /** Runs one watch request from the latest resource version. Resolves to true if it lasted for its full `timeoutSeconds`. */
   async #watchOnce(signal: AbortSignal): Promise<boolean> {
     const timeoutSeconds = Math.round(watchSecondsMin * (1 + this.#random()));
     const stream = await this.#client.stream({
@@ -357,8 +331,7 @@ export class Watch<T> {
     try {
       await this.#readEvents(stream);
     } finally {
-      // The back-off is reset only after a watch connection has stayed up for a while. Otherwise an API server that drops every watch after
-      // a few events would be retried without delay.
+      // Reset the back-off only after a lasting connection, or a server that drops each watch early would be retried without delay.
       if (livedMs() >= stableMs) {
         this.#backoff.reset();
         this.#hasExpired = false;
@@ -400,10 +373,7 @@ export class Watch<T> {
     }
   }
 
-  /**
-   * Closes the watch stream if nothing arrives on it for the idle timeout. Resolves to true in that case, and to false if the watch ends
-   * first.
-   */
+  /** Closes the watch stream if nothing arrives for the idle timeout. Resolves to whether it did. */
   async #closeWhenSilent(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     if (!(await this.#untilIdle(this.#idleMs, over))) return false;
     stream.close();
@@ -417,7 +387,7 @@ export class Watch<T> {
   async #closeWhenQuiet(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     const quietMs = this.#idleMs * quietShare;
     while (await this.#untilIdle(quietMs, over)) {
-      // If this process was paused, the full idle timeout may have passed too. That timeout then closes the watch, so no list is needed.
+      // If this process was paused, the idle timeout may have passed too. It then closes the watch, so no list is needed.
       if (this.#silentMs >= this.#idleMs) return false;
       const progress = { version: this.#version, tracked: this.#tracked.size };
       if ((await isWatchUpToDate(this.#client, this.#resource, progress, over)) === true) {
@@ -425,22 +395,18 @@ export class Watch<T> {
         stream.close();
         return true;
       }
-      // The list failed or showed a missed write. During this wait, either the missing event arrives, or the idle timeout ends the watch.
+      // The list failed or showed a missed write. During this wait, the event arrives or the idle timeout ends the watch.
       await this.#sleep(quietMs, over);
     }
     return false;
   }
 
-  /**
-   * Periodically compares the watch with a fresh list. If the list shows a write that the watch has not delivered, closes the stream and
-   * resolves to true.
-   */
+  /** Periodically compares the watch with a fresh list. If it has missed a write, closes the stream and resolves to true. */
   async #closeWhenBehind(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     const resource = { ...this.#resource, metadataOnly: true };
     const waited = (ms: number): Promise<boolean> => this.#sleep(ms, over).then(() => !over.aborted);
     let comparedAt = this.#clock.monotonicMs();
-    // The loop wakes often and recomputes the interval between comparisons with a list, because that interval depends on the current number
-    // of objects.
+    // The interval between comparisons with a list is recomputed often, because it depends on the number of objects.
     while (this.#compareEveryMs !== undefined && (await waited(eventDelayMs))) {
       const [writes, progress] = [this.#writes, { version: this.#version, tracked: this.#tracked.size }];
       if (this.#clock.monotonicMs() - comparedAt < this.#compareEveryMs(progress.tracked)) continue;
@@ -477,7 +443,7 @@ export class Watch<T> {
     if (this.#isSilent) this.#sink.connected();
     this.#isSilent = false;
     this.#apply(asText(type), payload);
-    // The event is counted only after it has been handled, so that an event which throws does not make the watch look healthy.
+    // An event is counted only after it has been handled, so that an event which throws does not make the watch look healthy.
     this.#events += 1;
   }
 
@@ -490,8 +456,7 @@ export class Watch<T> {
     if (object === null) throw new KubeError('malformed', 'a watch event has no object');
     this.#deliver(type, object);
     this.#writes += 1;
-    // INVARIANT: the watch's resource version advances only after the handler has received the event, so that resuming never skips an
-    // event.
+    // INVARIANT: the resource version advances only after the handler has received the event, so that resuming never skips one.
     this.#version = object.resourceVersion;
   }
 

@@ -7,13 +7,10 @@ import type { LockRef } from '../core/lock.ts';
 import { unenforcedLockNames } from './built-in.ts';
 
 export const addOnNamespace = 'kube-system';
-/** The CLI command that lists the locks in `kube-system`, and prints a ready-made policy that would protect those of add-ons. */
+/** The command that prints a policy to protect the locks of add-ons in `kube-system`. */
 export const listAddOnLocksCommand = `lockwarden locks -n ${addOnNamespace}`;
 
-/**
- * Name patterns of the control plane's locks in `kube-system`: the Leases of Kubernetes' own components, and those named after a
- * distribution or a cloud provider.
- */
+/** Name patterns of the control plane's locks: Kubernetes' own, and those named after a distribution or cloud provider. */
 const controlPlaneNames: readonly string[] = [
   'kube-scheduler',
   'kube-controller-manager',

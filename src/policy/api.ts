@@ -14,24 +14,20 @@ import { durationRegexSource } from './duration.ts';
 export const apiGroup = 'lockwarden.dev';
 export const apiVersion = `${apiGroup}/v1alpha1`;
 
-/** LIMIT: a name or name pattern in a policy may have 253 characters, the most that the API server accepts for an object name. */
+/** LIMIT: the API server accepts no longer object name. */
 const nameMaxLength = 253;
-/** LIMIT: a list in a policy may have this many items, so that it stays readable. For more items, use a pattern or another policy. */
+/** LIMIT: the lists in a policy should stay readable. For more items, use a pattern or another policy. */
 const listMaxItems = 64;
-/** LIMIT: a CEL expression in a policy may have this many characters, which keeps it simple and helps to bound its run time. */
+/** LIMIT: the length limit keeps a policy's CEL expressions simple, and helps to bound their run time. */
 const expressionMaxLength = 1024;
 
-/**
- * The values of a policy's `deadHolder.action`, which says what to do with a lock whose holder has died, from the least to the most
- * aggressive.
- */
+/** The values of a policy's `deadHolder.action`, from the mildest to the most aggressive. */
 export const deadHolderActions = ['Wait', 'Record', 'Release', 'ReleaseSilent'] as const;
 
 const reasonNames = Object.keys(violationReasonDescriptions) as [ViolationReason, ...ViolationReason[]];
 
 const enforcement = z.enum(enforcementActions);
 
-/** The schema of a name pattern in a policy: lower-case letters, digits, `-`, `.`, and `*` as a wildcard for any run of characters. */
 const namePattern = z
   .string()
   .min(1)
@@ -53,15 +49,12 @@ const duration = (description: string): z.ZodOptional<z.ZodString> =>
 const expression = (description: string): z.ZodString =>
   z.string().min(1).max(expressionMaxLength).describe(description);
 
-/**
- * Adds a CEL rule to the CRD's `x-kubernetes-validations`. Only the API server evaluates the rule, so lockwarden's own code also rejects
- * the invalid values, or makes them harmless.
- */
+/** Adds a CEL validation rule to the CRD. Only the API server evaluates it, so the code must also handle the invalid values. */
 function validation(rule: string, message: string): z.GlobalMeta {
   return { 'x-kubernetes-validations': [{ rule, message }] };
 }
 
-/** Marks a list in the CRD as `x-kubernetes-list-type: map`, so that its items must be unique by the field `key`. */
+/** Marks a list in the CRD as a map, so that its items must be unique by the field `key`. */
 function keyedBy(key: string): z.GlobalMeta {
   return { 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': [key] };
 }
@@ -362,7 +355,7 @@ const status = z
   })
   .describe('The state of the policy, as observed by lockwarden.');
 
-/** Describes one of lockwarden's custom resource kinds, with the names and schemas from which its CRD is generated. */
+/** The names and schemas from which the CRD of one of lockwarden's kinds is generated. */
 export interface CustomKindDefinition {
   readonly kind: string;
   readonly plural: string;
@@ -398,10 +391,7 @@ export type LockPolicySpec = z.infer<typeof localSpec>;
 export type ClusterLockPolicySpec = z.infer<typeof clusterSpec>;
 export type PolicyStatus = z.infer<typeof status>;
 
-/**
- * One of lockwarden's custom resources, such as a LockPolicy, as the API server sends it. Its `spec` must be treated as unvalidated input
- * until it is parsed.
- */
+/** One of lockwarden's custom resources, as the API server sends it. Its `spec` is unvalidated input until it is parsed. */
 export interface CustomResourceObject<Status> {
   readonly apiVersion?: string;
   readonly kind?: string;

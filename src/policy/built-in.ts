@@ -29,8 +29,8 @@ export const nodeLeaseNamespace = 'kube-node-lease';
 export const enforcementLabel = 'lockwarden.dev/enforcement';
 
 /**
- * Reads the default enforcement (Deny, Warn or Audit) from the labels of lockwarden's namespace, and returns `unlabelled` if the label is
- * missing. An unknown label value counts as `Audit`, so that a typo causes no rejections.
+ * Reads the default enforcement from the labels of lockwarden's namespace, or returns `unlabelled` without the label. An unknown value
+ * counts as `Audit`, so that a typo causes no rejections.
  */
 export function defaultEnforcementFromLabels(labels: Labels, unlabelled: Enforcement = 'Deny'): Enforcement {
   const value = labels[enforcementLabel] ?? unlabelled;
@@ -41,10 +41,7 @@ export function isNodeLease({ kind, namespace }: LockRef): boolean {
   return kind === 'Lease' && namespace === nodeLeaseNamespace;
 }
 
-/**
- * The namespaces whose locks lockwarden does not protect by default. A wrong rejection there could take down the control plane, the nodes
- * or their volumes.
- */
+/** The namespaces that are excluded by default. A wrong rejection there could take down the control plane, nodes or volumes. */
 export const excludedNamespaces: readonly string[] = [
   'kube-system',
   'kube-public',
@@ -58,10 +55,7 @@ export const excludedNamespaces: readonly string[] = [
  */
 export const openShiftNamespacePrefix = 'openshift-';
 
-/**
- * Whether a namespace, such as `kube-system`, is excluded by default. lockwarden checks writes to its locks only if a ClusterLockPolicy
- * lists the namespace by its exact name.
- */
+/** Whether a namespace, such as `kube-system`, is excluded unless a ClusterLockPolicy lists it by its exact name. */
 export function isExcludedNamespace(namespace: string): boolean {
   return excludedNamespaces.includes(namespace) || namespace.startsWith(openShiftNamespacePrefix);
 }
@@ -75,19 +69,13 @@ export const nonElectionLeases: readonly { readonly namespace: string; readonly 
     locks.map((name) => ({ namespace, name })),
   );
 
-/**
- * The name pattern of locks that Istio's candidates deliberately take from a live holder of lower priority. The pattern is recognised only
- * in Istio's usual namespace.
- */
+/** The locks that Istio's candidates deliberately take over by priority, but that are recognised only in its usual namespace. */
 export const istioPreemptibleLocks = {
   namespace: knownRuleBreakingPrograms.Istio.namespace,
   pattern: knownRuleBreakingPrograms.Istio.locksAtHome,
 };
 
-/**
- * The name patterns of locks that candidates deliberately take from a live holder of lower priority. These patterns are recognised in every
- * namespace.
- */
+/** The name patterns of locks that candidates deliberately take from a live holder of lower priority, in any namespace. */
 const priorityLocks = knownProgramsWithBehavior('TakesByPriority').flatMap(({ locks }) => locks);
 
 /**
@@ -116,17 +104,14 @@ const warnOnly: Settings = {
   },
 };
 
-/** The default settings for a lock that no policy covers. Null if the lock is excluded from protection by default. */
+/** The settings for a lock that no policy covers. Null if the lock is excluded by default. */
 export function builtInSettings(lock: LockRef, ownNamespace: string): Settings | null {
   if (isExcludedOrOwnNamespace(lock.namespace, ownNamespace)) return null;
   if (nonElectionLeases.some(({ name }) => name === lock.name)) return null;
   return isIstioLock(lock) ? warnOnly : builtInDefaults;
 }
 
-/**
- * Whether a namespace is lockwarden's own or is excluded by default, like `kube-system`. The webhook never fails closed in these
- * namespaces.
- */
+/** The webhook never fails closed in lockwarden's own namespace, or in one that is excluded by default, like `kube-system`. */
 export function isExcludedOrOwnNamespace(namespace: string, ownNamespace: string): boolean {
   return namespace === ownNamespace || isExcludedNamespace(namespace);
 }

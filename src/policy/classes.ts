@@ -20,10 +20,7 @@ export interface NamespacesWithWebhookSettings extends Pick<EffectivePolicy, 're
   readonly namespaces: readonly string[];
 }
 
-/**
- * The namespaces that need other webhook settings than the default. By default, the API server sends no renewals to the webhook, and the
- * webhook fails open.
- */
+/** The namespaces that deviate from the default webhook settings, under which renewals are not sent and the webhook fails open. */
 export interface NamespacesByWebhookSettings {
   /** The namespaces for which the API server does not call the webhook at all, including lockwarden's own namespace. */
   readonly unguarded: readonly string[];

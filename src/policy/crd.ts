@@ -10,7 +10,6 @@ export interface CustomResourceDefinition {
   readonly spec: object;
 }
 
-/** Builds an item of a CRD's `additionalPrinterColumns`, which is a column in the output of `kubectl get`. */
 export function printerColumn(name: string, jsonPath: string, description: string, type = 'string'): object {
   return { name, type, description, jsonPath };
 }

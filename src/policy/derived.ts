@@ -10,12 +10,9 @@ import type { PolicyStore } from './store.ts';
  * policies.
  */
 const timeFactor = 20;
-/**
- * LIMIT: the rate limit on recomputing allows a burst of three seconds of CPU time. That is enough for ten changes of the costliest
- * policies that a namespace may have.
- */
+/** LIMIT: the rate limit allows a burst of ten recomputations for the costliest policies that a namespace may have. */
 const burstMs = 3_000 * timeFactor;
-/** LIMIT: the rate limit may delay recomputing a value after a policy change by at most this time. */
+/** LIMIT: the rate limit may leave a computed value stale for at most this time after a policy change. */
 const restMsMax = 10_000;
 
 export class RateLimitedPolicyComputation<Value> {
@@ -23,10 +20,7 @@ export class RateLimitedPolicyComputation<Value> {
   readonly #clock: { monotonicMs(): number };
   readonly #compute: () => Value;
   #known: { readonly version: number; readonly value: Value } | null = null;
-  /**
-   * The state of the rate limiter: the time at which the CPU time spent on recomputing will have been paid back at the allowed long-term
-   * rate.
-   */
+  /** When the CPU time spent on recomputing will have been paid back at the allowed long-term rate. */
   #caughtUpAt = -Infinity;
 
   constructor(store: Pick<PolicyStore, 'version'>, clock: { monotonicMs(): number }, compute: () => Value) {
@@ -35,10 +29,7 @@ export class RateLimitedPolicyComputation<Value> {
     this.#compute = compute;
   }
 
-  /**
-   * Returns the value computed from the policies. If the rate limit has left the value stale, `dueInMs` says when to read again; otherwise
-   * `dueInMs` is Infinity.
-   */
+  /** Returns the computed value. If the rate limit has left it stale, `dueInMs` says when to read again; otherwise it is Infinity. */
   read(): { readonly value: Value; readonly dueInMs: number } {
     const { version } = this.#store;
     if (this.#known?.version === version) return { value: this.#known.value, dueInMs: Infinity };

@@ -2,10 +2,7 @@
 
 const unitsMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 
-/**
- * The regular expression for a duration such as `1m30s` in policies and policy test files. It must be valid both in JavaScript and as a CRD
- * `pattern` in the API server.
- */
+/** The syntax of a duration such as `1m30s` in policies and policy tests. It must be valid in JavaScript and as a CRD `pattern`. */
 export const durationRegexSource = String.raw`(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+`;
 
 /** Parses a duration into milliseconds. Null if the text is not a duration. */

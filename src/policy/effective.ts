@@ -67,10 +67,7 @@ export interface EffectivePolicy {
   readonly deadHolder: DeadHolderSettings;
   /** The policies that cover the lock, from the least to the most specific. */
   readonly policies: readonly PolicyRef[];
-  /**
-   * For each field of a lock's effective settings, the name of the policy or floor that supplied the value. Fields that are not in the map
-   * come from the built-in defaults.
-   */
+  /** The policy or floor that supplied each field of a lock's settings. Absent fields come from the built-in defaults. */
   readonly sources: ReadonlyMap<PolicyFieldName, string>;
   /**
    * For each rule (a reason for rejection, such as `PrematureTakeover`) that no policy lists in `rules`: the policy whose `enforcement` or
@@ -90,10 +87,7 @@ const unordered = (): number => 0;
 
 export type RuleEnforcementFieldName = `rules[${ViolationReason}]`;
 
-/**
- * Ranks the values of each policy field, to settle conflicts between equally specific policies. The value with the highest rank wins; on a
- * tie, the first policy wins.
- */
+/** Ranks the values of each field, for conflicts between equally specific policies. The highest wins, then the first policy. */
 const priorities: {
   readonly [F in SingleValuedPolicyField | RuleEnforcementFieldName]: (value: PolicyValues[F]) => number;
 } = {
@@ -110,15 +104,12 @@ const priorities: {
   exempt: unordered,
   message: unordered,
   inspectRenewals: Number,
-  // For `failurePolicy` and `deadHolder`, the milder value wins a conflict between policies, because a conflict must neither make the
-  // webhook fail closed nor release a lock early.
+  // The milder `failurePolicy` or `deadHolder` wins, because a conflict must neither fail closed nor release a lock early.
   failurePolicy: (policy) => Number(policy === 'Ignore'),
   deadHolder: ({ action }) => -deadHolderActions.indexOf(action),
 };
 
-/**
- * The policy fields that set the enforcement (Deny, Warn or Audit) of all rules at once, unlike `rules`, which sets it for single rules.
- */
+/** The policy fields that set the enforcement of all rules at once. */
 const generalFields = ['profile', 'enforcement'] as const;
 const otherFields = (Object.keys(priorities) as (keyof PolicyValues)[]).filter(
   (field) => !generalFields.some((each) => each === field),
@@ -144,9 +135,7 @@ export class EffectivePolicyBuilder {
   readonly #values: ValuesSetByOnePolicy = {};
   /** For each policy field, the inherited value that the most specific policy to set the field has replaced. */
   readonly #inherited: ValuesSetByOnePolicy = {};
-  /**
-   * The merged values of the ClusterLockPolicies, saved before the first LockPolicy is applied. Undefined if no LockPolicy covers the lock.
-   */
+  /** The merged values of the ClusterLockPolicies alone. Undefined if no LockPolicy covers the lock. */
   #ofCluster: ValuesSetByOnePolicy | undefined;
   readonly #policies: Policy[] = [];
   readonly #sources = new Map<PolicyFieldName, string>();
@@ -156,13 +145,10 @@ export class EffectivePolicyBuilder {
   readonly #conflicts: PolicyFieldConflict[] = [];
   readonly #replaced: ReplacedInheritedField[] = [];
   readonly #overruled: ValueOverruledByFloor[] = [];
-  /**
-   * The merged values of the ClusterLockPolicies and the policies that they come from, saved before the first LockPolicy is applied. Set
-   * only if a ClusterLockPolicy has a floor.
-   */
+  /** The merged values of the ClusterLockPolicies alone, and their sources. Set only if a floor and a LockPolicy cover the lock. */
   #cluster: Snapshot | undefined;
 
-  /** @param ceiling the cluster's default enforcement (Deny, Warn or Audit). No rule is enforced more strictly, unless a policy says so */
+  /** @param ceiling the cluster's default enforcement. No rule is enforced more strictly, unless a policy says so */
   constructor(base: Settings, ceiling: Enforcement) {
     this.#base = base;
     if (ceiling !== 'Deny') {
@@ -172,7 +158,7 @@ export class EffectivePolicyBuilder {
         if (enforcementSeverity[base.enforcement[reason]] > enforcementSeverity[ceiling])
           this.#changedBy.set(reason, source);
     }
-    // Carry over the rules that the built-in defaults relax for this lock, such as only warning of early takeovers of Istio's locks.
+    // Carry over the rules that the built-in defaults relax for this lock, such as for early takeovers of Istio's locks.
     for (const [reason, field] of rules)
       if (base.enforcement[reason] !== compatibleEnforcementProfile[reason])
         this.#values[field] = milderEnforcement(base.enforcement[reason], ceiling);
@@ -257,10 +243,7 @@ export class EffectivePolicyBuilder {
     ];
   }
 
-  /**
-   * Applies the `enforcement` or `profile` of a group of equally specific policies. Either field also resets the per-rule settings
-   * (`rules`) inherited from less specific policies.
-   */
+  /** Applies the `enforcement` or `profile` of equally specific policies. Either field resets the inherited `rules`. */
   #pickForAllRules(group: readonly Policy[], general: (typeof generalFields)[number]): void {
     if (group.every(({ layer }) => layer[general] === undefined)) return;
     const before = this.#enforcement();
@@ -275,10 +258,7 @@ export class EffectivePolicyBuilder {
     }
   }
 
-  /**
-   * Sets one field from a group of equally specific policies, if any of them sets the field. If they disagree, the value with the highest
-   * priority wins, and the conflict is recorded.
-   */
+  /** Sets one field from equally specific policies. If they disagree, the highest priority wins, and the conflict is recorded. */
   #pick<F extends keyof PolicyValues>(
     group: readonly Policy[],
     field: F,
@@ -367,10 +347,7 @@ export class EffectivePolicyBuilder {
     }
   }
 
-  /**
-   * The LockPolicy whose `rules`, `enforcement` or `profile` decides how a rule is enforced for the lock. Undefined if a ClusterLockPolicy
-   * or the defaults decide that.
-   */
+  /** The LockPolicy that decides how a rule is enforced. Undefined if a ClusterLockPolicy or the defaults decide that. */
   #localSetterOf(reason: ViolationReason): Policy | undefined {
     const own = this.#setters.get(`rules[${reason}]`);
     const general =
@@ -454,7 +431,7 @@ function isSame(a: unknown, b: unknown): boolean {
   return a === b || (isObject(a) && isObject(b) && textOf(a) === textOf(b));
 }
 
-/** Caches the JSON text of policy values. Values can be long lists, and are compared again for each combination of policies. */
+/** Caches the JSON of policy values, which can be long lists, and are compared again for each combination of policies. */
 const texts = new WeakMap<object, string>();
 
 /**

@@ -10,22 +10,16 @@ export interface CelStepBudget {
   steps: number;
 }
 
-/**
- * LIMIT: the CEL expressions that check one write may take this many steps together. Two nested loops over a user's 64 groups take about
- * half of the budget.
- */
+/** LIMIT: the steps of all CEL expressions for one write. Two nested loops over a user's 64 groups take about half of them. */
 export const celEvaluationStepsMax = 100_000;
 /**
  * LIMIT: a string or list in a CEL evaluation may be this long. The run time of `join` and `lastIndexOf` grows with the product of two
  * lengths, and they cannot be interrupted.
  */
 const lengthMax = 2_048;
-/** LIMIT: the string passed to CEL's `duration()` must be short, because the CEL library parses durations in cubic time. */
+/** LIMIT: the argument of CEL's `duration()` must be short, because the CEL library parses durations in cubic time. */
 const durationLengthMax = 32;
-/**
- * LIMIT: a slow operation in a CEL evaluation, such as creating an error with its stack trace or converting to a time zone, costs this many
- * steps of the budget.
- */
+/** LIMIT: the steps charged for a slow CEL operation, such as an error with its stack trace or a time zone conversion. */
 const slowSteps = 500;
 /**
  * LIMIT: a string in a CEL evaluation costs one step for every 16 characters, plus a quadratic part, because a search in a long string may
@@ -46,7 +40,6 @@ interface CelType {
   readonly kind: string;
   readonly name: string;
   readonly valueType?: CelType;
-  /** The CEL type without any `dyn()` wrapper. */
   readonly unwrappedType: CelType;
 }
 
@@ -61,7 +54,7 @@ interface Evaluator {
   run: (node: ASTNode, context: unknown) => unknown;
 }
 
-/** Hooks into the evaluator of a CEL environment to count evaluation steps, and aborts an evaluation that exceeds its budget. */
+/** Counts the evaluation steps in a CEL environment, and aborts an evaluation that exceeds its budget. */
 export class CelCostMeter {
   #budget: CelStepBudget = { steps: 0 };
 
@@ -78,15 +71,14 @@ export class CelCostMeter {
         this.#spendOn(value);
         return value;
       } catch (error) {
-        // A CEL loop such as `exists` continues after an error in one iteration, and errors are slow, so each error must be charged to the
-        // step budget.
+        // A CEL loop such as `exists` continues after an error, and errors are slow, so each error must cost steps.
         this.#spend(slowSteps);
         throw error;
       }
     };
   }
 
-  /** Runs a CEL evaluation, and charges its steps to `budget`. @throws Error if the evaluation needs more steps than the budget has left */
+  /** Runs a CEL evaluation, and charges its steps to `budget`. @throws Error if the budget runs out */
   within<T>(budget: CelStepBudget, evaluate: () => T): T {
     this.#budget = budget;
     return evaluate();
@@ -97,7 +89,7 @@ export class CelCostMeter {
     if (this.#budget.steps < 0) throw tooCostly;
   }
 
-  /** Charges the step budget for the size of an intermediate CEL value, because the next operator may read the whole value. */
+  /** Charges the budget for the size of an intermediate CEL value, because the next operator may read all of it. */
   #spendOn(value: unknown, max = lengthMax): void {
     if (typeof value === 'string' || value instanceof Uint8Array)
       this.#spend(value.length > max ? Infinity : stepsForText(value.length));

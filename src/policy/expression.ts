@@ -7,19 +7,14 @@ import type { LockWriteForCel } from '../core/view.ts';
 import { CelCostMeter, celEvaluationStepsMax, type CelStepBudget } from './expression-cost.ts';
 import { matchesPattern } from './pattern.ts';
 
-/** The result of compiling a policy's CEL expression: a function that evaluates it, or an error message in lower case. */
+/** A compiled CEL expression of a policy, or the error message in lower case. */
 export type CompiledExpression =
   | { readonly ok: true; readonly holds: (view: LockWriteForCel) => boolean | null }
   | { readonly ok: false; readonly why: string };
 
-/**
- * LIMIT: the syntax tree of a CEL expression may have this many nodes, three times as many as the longest expression that lockwarden ships.
- */
+/** LIMIT: a CEL expression may have three times as many syntax nodes as the longest expression that lockwarden ships. */
 const nodesMax = 300;
-/**
- * LIMIT: loops in a CEL expression may nest two deep. Two nested loops over lists of 64 items take about 4,000 iterations; three would take
- * 260,000.
- */
+/** LIMIT: two nested CEL loops over lists of 64 items take about 4,000 iterations; three would take 260,000. */
 const nestedLoopsMax = 2;
 
 const record = { held: 'bool', holder: 'string', leaseDurationSeconds: 'double', transitions: 'int' };
@@ -52,17 +47,14 @@ const environment = new Environment({
   );
 
 const meter = new CelCostMeter(environment);
-/**
- * The remaining CEL step budget for each write that is being checked. All expressions for one write share the budget, so a tenant gains no
- * CPU time by adding policies.
- */
+/** All CEL expressions for one write share a step budget, so that a tenant gains no CPU time by adding policies. */
 const budgets = new WeakMap<LockWriteForCel, CelStepBudget>();
 
-/** Compiles a policy's CEL expression. The expression is accepted only if it passes the type check and returns a bool. */
+/** Compiles a policy's CEL expression, which must pass the type check and return a bool. */
 export function compileExpression(expression: string): CompiledExpression {
   try {
     const parsed = environment.parse(expression);
-    // The expression's complexity is checked before its types, because type-checking a complex expression is costly too.
+    // The expression's complexity is checked first, because type-checking a complex expression is costly too.
     const rejected = rejection(parsed.ast, 0);
     if (rejected !== null) return { ok: false, why: rejected };
     const checked = parsed.check();
@@ -91,21 +83,17 @@ function evaluate(
   }
 }
 
-/**
- * Converts the lock's transition count to a bigint, because the CEL library treats a JavaScript number as a double and only a bigint as an
- * int.
- */
+/** Converts the lock's transition count to a bigint, because the CEL library treats a JavaScript number as a double. */
 function typed(view: LockWriteForCel['before']): object {
   return { ...view, transitions: BigInt(Math.trunc(view.transitions)) };
 }
 
 const loops: readonly string[] = ['all', 'exists', 'exists_one', 'map', 'filter'];
 
-/** Explains why a CEL expression is rejected as too costly: it uses `matches`, or nests loops too deeply. Null if it is acceptable. */
+/** Explains why a CEL expression could take too long to evaluate. Null if it is acceptable. */
 function rejection(node: ASTNode, loopsAround: number): string | null {
   const name = node.op === 'rcall' || node.op === 'call' ? node.args[0] : '';
-  // CEL's `matches` is rejected, because JavaScript's regular expressions backtrack, and a tenant's regular expression could block the
-  // process.
+  // CEL's `matches` is rejected, because JavaScript's regular expressions backtrack, so a tenant's could block the process.
   if (name === 'matches') return '`matches` is not offered; use startsWith, endsWith, contains or like';
   const inside = loopsAround + (node.op === 'rcall' && loops.includes(name) ? 1 : 0);
   if (inside > nestedLoopsMax) return `loops are nested deeper than ${nestedLoopsMax}`;
@@ -116,7 +104,6 @@ function rejection(node: ASTNode, loopsAround: number): string | null {
   return null;
 }
 
-/** The direct subexpressions of a node in a CEL syntax tree. */
 export function subexpressionsOf({ args }: ASTNode): readonly ASTNode[] {
   const isNode = (value: unknown): value is ASTNode =>
     typeof value === 'object' && value !== null && 'op' in value;

@@ -1,7 +1,4 @@
-/**
- * A table of the properties of each policy field that floors, `lockwarden lint` and the stand-in depend on. A new policy field does not
- * compile until it has a row in the table.
- */
+/** The properties of each policy field that floors, lint and the stand-in depend on. A new field does not compile without a row. */
 import type { ViolationReason } from '../core/reasons.ts';
 import type { SingleValuedPolicyField } from './policy.ts';
 
@@ -16,10 +13,7 @@ interface FieldTraits {
    * value as well as the LockPolicy's value.
    */
   readonly isChecked: boolean;
-  /**
-   * Whether the policy field has subfields but overrides the inherited value as a whole. `lockwarden lint` then warns of the inherited
-   * subfields that a policy drops.
-   */
+  /** Whether the field has subfields but replaces the inherited value as a whole, so that lint warns of dropped subfields. */
   readonly hasParts: boolean;
   /** Whether the policy field can reject a candidate even after the lease has expired, and so leave a lock without a leader. */
   readonly locksOut: boolean;
@@ -31,8 +25,7 @@ const fieldTraits = {
   profile: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: true },
   enforcement: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: true },
   tolerance: { configures: [], isChecked: true, hasParts: false, locksOut: false, relaxes: true },
-  // A floor either allows a LockPolicy's exemptions or replaces them with the cluster's, so writes need no second check against the
-  // cluster's `exempt`.
+  // A floor either allows a LockPolicy's exemptions or replaces them with the cluster's, so writes need no second check.
   exempt: { configures: [], isChecked: false, hasParts: true, locksOut: false, relaxes: true },
   leaseDuration: {
     configures: ['LeaseDurationOutOfBounds'],
@@ -63,10 +56,7 @@ const fieldTraits = {
 
 type Trait = Exclude<keyof FieldTraits, 'configures'>;
 
-/**
- * The names of the policy fields for which the property `T` is true in the table of field traits. A record keyed by this type does not
- * compile unless it handles all those fields.
- */
+/** The policy fields that have the trait `T`. A record keyed by this type does not compile unless it handles them all. */
 export type FieldWithTrait<T extends Trait> = {
   [F in SingleValuedPolicyField]: (typeof fieldTraits)[F][T] extends true ? F : never;
 }[SingleValuedPolicyField];
@@ -81,7 +71,7 @@ export function rulesConfiguredByField(field: SingleValuedPolicyField): readonly
   return fieldTraits[field].configures;
 }
 
-/** Maps each rule that rejects nothing by default to the policy field that activates it, such as `CandidateNotAllowed` to `candidates`. */
+/** Maps each rule that rejects nothing by default to the policy field that activates it. */
 export const configuringFieldByRule: ReadonlyMap<ViolationReason, SingleValuedPolicyField> = new Map(
   singleFields.flatMap((field) => rulesConfiguredByField(field).map((reason) => [reason, field] as const)),
 );

@@ -31,22 +31,16 @@ import {
 
 export type FloorSpec = NonNullable<ClusterLockPolicySpec['floor']>;
 
-/**
- * The policy fields whose values a floor restricts directly. `profile` and `enforcement` are not among them, because a floor instead
- * restricts the enforcement of each rule that they affect.
- */
+/** The policy fields that a floor restricts directly. It restricts `profile` and `enforcement` through the rules that they set. */
 export type FieldLimitedByFloor = Exclude<SingleValuedPolicyField, 'profile' | 'enforcement' | 'message'>;
 
-/** The values that result from merging the policies that cover a lock, with the built-in defaults for fields that no policy sets. */
+/** The merged values of the policies that cover a lock, with the built-in defaults for fields that no policy sets. */
 export interface MergedPolicyValues extends Pick<PolicyValues, FieldLimitedByFloor> {
   readonly rules: Settings['enforcement'];
   readonly conditions: Settings['conditions'];
 }
 
-/**
- * The inputs for applying a floor to a lock's settings: the floor, the merged values of the ClusterLockPolicies alone (`cluster`), and the
- * values after the namespace's LockPolicies are merged in too (`team`).
- */
+/** A floor, the merged values of the ClusterLockPolicies alone (`cluster`), and the values with the LockPolicies (`team`). */
 export interface FloorWithClusterAndTeamValues {
   readonly floor: FloorSpec;
   readonly cluster: MergedPolicyValues;
@@ -61,10 +55,7 @@ export function floorEnforcementForRule(floor: FloorSpec, reason: ViolationReaso
   return ruleOf(floor, reason) ?? floor.enforcement ?? 'Audit';
 }
 
-/**
- * The mildest enforcement (Audit, Warn or Deny) that a floor lets a LockPolicy set for a rule, regardless of how the ClusterLockPolicies
- * enforce that rule.
- */
+/** The mildest enforcement that a floor lets a LockPolicy set for a rule, however the ClusterLockPolicies enforce that rule. */
 export function mildestAllowedEnforcement(floor: FloorSpec, reason: ViolationReason): Enforcement {
   return (
     ruleOf(floor, reason) ??
@@ -72,10 +63,7 @@ export function mildestAllowedEnforcement(floor: FloorSpec, reason: ViolationRea
   );
 }
 
-/**
- * The part of the ClusterLockPolicies' enforcement of a rule that LockPolicies cannot relax: the milder of that enforcement and the
- * floor's.
- */
+/** The ClusterLockPolicies' enforcement of a rule, as far as the floor keeps LockPolicies from relaxing it. */
 export function clusterEnforcementKeptByFloor(
   { floor, cluster }: FloorWithClusterAndTeamValues,
   reason: ViolationReason,
@@ -128,8 +116,7 @@ export const floorLimiterByField: {
   },
   deletion(under) {
     const { cluster, team } = under;
-    // A floor of `Audit` does not override a LockPolicy's `deletion: Tombstone`, which allows deleting a held lock, because such a deletion
-    // is recorded anyway.
+    // A floor of `Audit` does not override `deletion: Tombstone`, which allows the deletion of a held lock but records it anyway.
     if (
       cluster.deletion !== 'Deny' ||
       team.deletion === 'Deny' ||
@@ -139,11 +126,9 @@ export const floorLimiterByField: {
     return holdsFully(under, 'LiveLockDeleted') ? 'Deny' : team.deletion;
   },
   exempt: ({ floor, cluster }) => (floor.exemptions === 'Allowed' ? undefined : cluster.exempt),
-  // Even a floor of `Audit` stops a LockPolicy from turning off `inspectRenewals`, because a renewal that never reaches the webhook cannot
-  // even be recorded.
+  // Every floor keeps `inspectRenewals` on, because a renewal that never reaches the webhook cannot even be recorded.
   inspectRenewals: ({ cluster, team }) => (cluster.inspectRenewals && !team.inspectRenewals) || undefined,
-  // A floor keeps the cluster's `failurePolicy: Fail` only if the floor demands `Deny` for some rule, because failing closed can only
-  // reject writes, not warn of them.
+  // A floor keeps `failurePolicy: Fail` only if it demands `Deny` for some rule, because failing closed cannot merely warn.
   failurePolicy({ floor, cluster, team }) {
     const isRelaxed = cluster.failurePolicy === 'Fail' && team.failurePolicy !== 'Fail';
     return isRelaxed &&

@@ -24,7 +24,7 @@ export interface StoredPolicy {
   readonly inForce: Policy | null;
   /** The validation errors of the policy's latest generation. */
   readonly faults: readonly PolicyValidationError[];
-  /** If the policy exceeds its namespace's quota for LockPolicies, a phrase that describes the exceeded limit; otherwise undefined. */
+  /** A phrase that describes the namespace's quota which the policy exceeds; undefined if the policy fits. */
   readonly overLimit?: string | undefined;
 }
 
@@ -37,7 +37,7 @@ type GroupMember = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field
 export class PoliciesOfOneScope {
   readonly #isLimited: boolean;
   readonly #byName = new Map<string, GroupMember>();
-  /** The stored policies of this namespace, or the stored ClusterLockPolicies, oldest first. */
+  /** The stored policies, oldest first. */
   readonly #entries: GroupMember[] = [];
 
   constructor(isLimited: boolean) {
@@ -146,10 +146,7 @@ export function mustReloadEvictedPolicy({ inForce, faults, overLimit }: StoredPo
   return inForce === null && faults.length === 0 && overLimit === undefined;
 }
 
-/**
- * The last valid version of a policy whose current spec is invalid: the version in memory or the one saved in `status.lastValid`, whichever
- * is newer.
- */
+/** The last valid version of an invalid policy: the newer of the version in memory and the one in `status.lastValid`. */
 function lastValidOf(
   { ref, generation, lastValid }: UnvalidatedPolicy,
   inMemory: Policy | null,

@@ -6,13 +6,10 @@ import { z } from 'zod';
 import type { JsonSchema } from '../text/input/json-schema.ts';
 import { apiVersion, type CustomKindDefinition } from './api.ts';
 
-/**
- * Converts a zod schema of the policy API, such as that of `spec`, to JSON Schema, including descriptions, defaults and `x-kubernetes-`
- * keys.
- */
+/** Converts a zod schema of the policy API to JSON Schema, including descriptions, defaults and `x-kubernetes-` keys. */
 function jsonSchemaOf(part: z.ZodType): JsonSchema {
   const schema = z.toJSONSchema(part, { io: 'input', target: 'draft-7', reused: 'inline' });
-  // The cast is safe: zod's result type covers all of JSON Schema, but the policy API uses only the subset in lockwarden's own schema type.
+  // The cast is safe: zod's type covers all of JSON Schema, but the policy API uses only the subset in `JsonSchema`.
   return without(schema as JsonSchema, ['$schema']);
 }
 
@@ -82,10 +79,7 @@ export function structuralSchemaOf({ description, spec, status }: CustomKindDefi
   };
 }
 
-/**
- * The JSON Schema with which text editors validate and complete policy files. It forbids unknown fields and omits the `x-kubernetes-`
- * keywords.
- */
+/** The JSON Schema for text editors, which forbids unknown fields and omits the `x-kubernetes-` keywords. */
 export function editorSchemaOf(policyKind: CustomKindDefinition): JsonSchema {
   const closed = rewrite(jsonSchemaOfKind(policyKind), (schema) => {
     const extensions = Object.keys(schema).filter((keyword) => keyword.startsWith('x-kubernetes-'));

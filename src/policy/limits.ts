@@ -1,7 +1,4 @@
-/**
- * Quotas on the number and size of the LockPolicies in one namespace. They are needed because all tenants share the memory and the single
- * thread of each webhook replica.
- */
+/** Quotas on the LockPolicies of one namespace, because all tenants share the memory and the single thread of each replica. */
 import { jsonValueAt, listAt, textAt } from '../core/locks/json.ts';
 
 export interface PolicyQuotaUsage {
@@ -38,7 +35,7 @@ export const zeroPolicyQuotaUsage: PolicyQuotaUsage = {
   characters: 0,
 };
 
-/** Measures how much a policy's `spec` uses of its namespace's quotas for LockPolicies. The spec need not be valid. */
+/** Measures how much a policy's `spec` uses of its namespace's quotas. The spec need not be valid. */
 export function quotaUsageOfPolicy(spec: unknown): PolicyQuotaUsage {
   const names = listAt(spec, 'match', 'names');
   const patterns = [...names, ...listAt(spec, 'match', 'excludeNames')];
@@ -46,7 +43,7 @@ export function quotaUsageOfPolicy(spec: unknown): PolicyQuotaUsage {
   return {
     policies: 1,
     wide: Number(names.length === 0 || names.some((each) => String(each).includes('*'))),
-    // A name pattern counts against the quota once for each `*`, because each wildcard costs one more search in a lock's name.
+    // A name pattern counts against the quota once for each `*`, because each wildcard costs a search in the lock's name.
     patterns: patterns.reduce(
       (sum: number, each) => sum + Math.max(1, String(each).split('*').length - 1),
       0,
@@ -71,7 +68,7 @@ export function combineQuotaUsage(
   };
 }
 
-/** Describes the first quota that a namespace's LockPolicies exceed together, as a phrase for messages. Null if they exceed none. */
+/** Describes the first quota that a namespace's LockPolicies exceed, as a phrase for messages. Null if they exceed none. */
 export function describeExceededPolicyQuota(total: PolicyQuotaUsage): string | null {
   const exceeded = limits.find(([max, , of]) => of(total) > max);
   if (exceeded === undefined) return null;

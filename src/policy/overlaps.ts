@@ -12,23 +12,14 @@ import { isPatternSubsetOf, patternsOverlap } from './pattern.ts';
 export interface PatternOverlaps {
   /** The input name patterns, plus a pattern for each overlap between them. */
   readonly patterns: readonly string[];
-  /**
-   * The input patterns that were skipped, because computing their overlaps would have exceeded the work budget. Patterns in earlier lists
-   * use the budget first.
-   */
+  /** The input patterns that were skipped, because their overlaps would exceed the budget. Earlier lists use the budget first. */
   readonly leftOut: readonly string[];
 }
 
 interface Budget {
-  /**
-   * How many more overlaps of name patterns the search may produce. The cap is needed because each further list of patterns can multiply
-   * their number.
-   */
+  /** How many more overlaps the search may produce. Each further list of patterns can multiply their number. */
   overlaps: number;
-  /**
-   * How many more steps the search for overlapping name patterns may take. The steps grow exponentially with the number of wildcards, and
-   * tenants choose the patterns.
-   */
+  /** How many more steps the search for overlaps may take. They grow exponentially with the wildcards, which tenants choose. */
   steps: number;
 }
 
@@ -54,8 +45,7 @@ export function patternsWithTheirOverlaps(
 function overlapsOf(pattern: string, others: readonly string[], budget: Budget): readonly string[] | null {
   const overlaps: string[] = [];
   for (const other of others) {
-    // No new pattern is needed if two patterns share no name, or if one is a subset of the other: the narrower pattern is then their
-    // overlap.
+    // No new pattern is needed if two patterns share no name, or if one is a subset of the other, and so is their overlap.
     if (
       !patternsOverlap(pattern, other) ||
       isPatternSubsetOf(pattern, other) ||
@@ -74,7 +64,7 @@ function overlapsOf(pattern: string, others: readonly string[], budget: Budget):
   return overlaps;
 }
 
-/** Removes each name pattern that matches only a subset of the names of another pattern in the list. */
+/** Removes each name pattern whose names are all matched by another pattern in the list. */
 export function dropSubsumedPatterns(patterns: readonly string[]): readonly string[] {
   let kept: readonly string[] = [];
   for (const pattern of patterns)
@@ -83,10 +73,7 @@ export function dropSubsumedPatterns(patterns: readonly string[]): readonly stri
   return kept;
 }
 
-/**
- * Intersects two wildcard patterns: returns patterns that together match exactly the names that match both `a` and `b`. No result has two
- * adjacent `*`.
- */
+/** Returns patterns that together match exactly the names that match both `a` and `b`. No result has two adjacent `*`. */
 function intersect(a: string, b: string, budget: Budget): readonly string[] {
   const found: string[] = [];
   const walk = (i: number, j: number, head: string): void => {
@@ -97,8 +84,7 @@ function intersect(a: string, b: string, budget: Budget): readonly string[] {
     const char = x === '*' ? y : x;
     if (char !== undefined && char !== '*' && (y === char || y === '*'))
       walk(i + Number(x !== '*'), j + Number(y !== '*'), head + char);
-    // A `*` may also stop matching at this position. If both patterns are at a `*`, their intersection gets a `*` too, because both can
-    // match any text here.
+    // A `*` may also stop matching here. If both patterns are at a `*`, their intersection gets a `*` too.
     const shared = x === '*' && y === '*' && !head.endsWith('*') ? `${head}*` : head;
     if (x === '*') walk(i + 1, j, shared);
     if (y === '*') walk(i, j + 1, shared);

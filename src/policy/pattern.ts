@@ -1,18 +1,11 @@
-/**
- * Matches names against patterns in which `*` stands for any run of characters. Matching never backtracks, so its time is linear in the
- * length of the name.
- */
+/** Matches names against patterns in which `*` stands for any run of characters, in linear time without backtracking. */
 
 export function matchesPattern(pattern: string, name: string): boolean {
-  // Compare the pattern's literal prefix and suffix with the name first, because most patterns fail that cheap test and need not be
-  // compiled.
+  // Compare the literal prefix and suffix first, because most patterns fail that cheap test and need not be compiled.
   return pattern.includes('*') ? endsAgree(pattern, name) && compilePattern(pattern)(name) : pattern === name;
 }
 
-/**
- * Whether the literal prefixes and suffixes of two wildcard patterns are compatible, so that some name could match both. The check must be
- * cheap, because it runs for millions of pairs.
- */
+/** Whether the literal prefixes and suffixes of two patterns allow a common name. This runs for millions of pairs. */
 function endsAgree(a: string, b: string): boolean {
   const tail = Math.min(a.length - a.lastIndexOf('*'), b.length - b.lastIndexOf('*')) - 1;
   if (!a.endsWith(b.slice(b.length - tail))) return false;
@@ -23,7 +16,6 @@ function endsAgree(a: string, b: string): boolean {
 const headLength = (pattern: string): number =>
   pattern.includes('*') ? pattern.indexOf('*') : pattern.length;
 
-/** Compiles a wildcard pattern into a function that matches names, so that the pattern is parsed only once. */
 export function compilePattern(pattern: string): (name: string) => boolean {
   const [first = '', ...rest] = pattern.split('*');
   if (rest.length === 0) return (name) => name === pattern;
@@ -58,19 +50,13 @@ export function placeholderNameForPattern(pattern: string): string {
   return pattern.replaceAll('*', '\u0000');
 }
 
-/**
- * Ranks a name pattern by how specific it is, which is its number of literal characters. An exact name ranks above every pattern with a
- * wildcard.
- */
+/** Ranks a name pattern by its number of literal characters. An exact name ranks above every pattern with a wildcard. */
 export function patternSpecificity(pattern: string): number {
   const literal = pattern.replaceAll('*', '').length;
   return pattern.includes('*') ? literal : nameNarrowness;
 }
 
-/**
- * LIMIT: the specificity of an exact name must exceed that of any wildcard pattern, which is its number of literal characters and at most
- * 253.
- */
+/** LIMIT: an exact name must rank above every wildcard pattern, which has at most 253 literal characters. */
 const nameNarrowness = 1_000;
 
 /** Whether at least one name matches both wildcard patterns. */
@@ -87,7 +73,6 @@ export function isPatternSubsetOf(pattern: string, other: string): boolean {
   return matchesPattern(other, pattern);
 }
 
-/** Whether a name pattern consists only of `*` wildcards, and so matches every name. */
 export function matchesEveryName(pattern: string): boolean {
   return /^\*+$/.test(pattern);
 }

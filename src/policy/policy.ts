@@ -13,25 +13,16 @@ import { compileExpression } from './expression.ts';
 import { describePolicy, type PolicyRef } from './policy-ref.ts';
 import { PolicyLockMatcher } from './scope.ts';
 
-/**
- * A policy's `deadHolder` setting, which says what to do with a lock whose holder has died. `container` names the container that runs the
- * leader election; null means that all containers of the holder's pod must have ended.
- */
+/** What to do with a lock whose holder has died. `container` runs the election; if null, all containers must have ended. */
 export interface DeadHolderSettings {
   readonly action: (typeof deadHolderActions)[number];
   readonly container: string | null;
 }
 
-/**
- * The default for a policy's `deadHolder`: the lock is not released early, and candidates wait for the lease to expire even if the holder
- * has died.
- */
+/** By default, candidates wait for the lease to expire even if the holder has died. */
 export const defaultDeadHolderSettings: DeadHolderSettings = { action: 'Wait', container: null };
 
-/**
- * The parsed values of the policy fields that a more specific policy can override. The keys are the field names that messages show, and
- * durations are in milliseconds.
- */
+/** The parsed policy fields that a more specific policy can override, by their names in messages. Durations are in milliseconds. */
 export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforcement> {
   profile: 'Compatible' | 'Strict';
   enforcement: Enforcement;
@@ -46,10 +37,7 @@ export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforc
   deadHolder: DeadHolderSettings;
 }
 
-/**
- * The fields of a policy's `spec` that a more specific policy overrides as a whole: all except `match`, `floor`, `rules` and `conditions`.
- * Tables about policy fields are keyed by this type, so that a table which omits a field does not compile.
- */
+/** The fields of a policy's `spec` that hold one value each. A table keyed by this type does not compile if it omits a field. */
 export type SingleValuedPolicyField = Exclude<
   keyof ClusterLockPolicySpec,
   'match' | 'floor' | 'rules' | 'conditions'
@@ -58,14 +46,13 @@ export type SingleValuedPolicyField = Exclude<
 /** The parsed values of the fields that one policy sets. Unset fields are inherited from less specific policies. */
 export type ValuesSetByOnePolicy = { [Field in keyof PolicyValues]?: PolicyValues[Field] | undefined };
 
-/** An unvalidated policy from the API server or a file. */
 export interface UnvalidatedPolicy {
   readonly ref: PolicyRef;
   readonly generation: number;
   readonly spec: unknown;
   /** The policy's `creationTimestamp`, in RFC 3339. If a namespace has too many policies, only the oldest are in force. */
   readonly createdAt?: string;
-  /** The last valid version of the policy, from its `status.lastValid`. That version stays in force if the current `spec` is invalid. */
+  /** The version from `status.lastValid`, which stays in force if the policy's current `spec` is invalid. */
   readonly lastValid?: { readonly generation: number; readonly spec: unknown };
 }
 
@@ -80,20 +67,17 @@ interface PolicyCondition extends CompiledPolicyCondition {
   readonly readsRequester: boolean;
 }
 
-/** Whether a policy's CEL condition uses the variable `requester`, so that its result may depend on which user writes the lock. */
+/** Whether a policy's CEL condition uses the variable `requester`, so that its result may depend on who writes the lock. */
 export function conditionDependsOnRequester(condition: CompiledPolicyCondition): boolean {
   return (condition as Partial<PolicyCondition>).readsRequester ?? true;
 }
 
-/** A validation error in a policy: the invalid field, such as `spec.conditions[0].expression`, and the reason as a phrase in lower case. */
+/** A validation error in a policy: the field, such as `spec.conditions[0].expression`, and the reason in lower case. */
 export interface PolicyValidationError {
   readonly path: readonly PropertyKey[];
   readonly field: string;
   readonly why: string;
-  /**
-   * Set if a string in the policy does not match the field's regular expression. The error message in `why` then quotes that regular
-   * expression.
-   */
+  /** Set if a string does not match its field's regular expression, which `why` then quotes. */
   readonly isMisformed?: true;
 }
 
@@ -106,15 +90,12 @@ export type ParsedPolicy =
       readonly faults: readonly PolicyValidationError[];
     };
 
-/**
- * LIMIT: a policy's `tolerance`, the time before a lease expires in which takeovers are already allowed, is at most ten seconds. More would
- * leave the shortest common leases almost unprotected.
- */
+/** LIMIT: a longer `tolerance` for early takeovers would leave the shortest common leases almost unprotected. */
 export const toleranceMsMax = 10_000;
-/** LIMIT: at most this many validation errors are reported for a policy. Many errors usually have one cause, and the first few show it. */
+/** LIMIT: many validation errors in a policy usually have one cause, and the first few show it. */
 const faultsMax = 10;
 
-/** Validates and parses a policy. The function never throws: any input gives either a policy or at least one validation error. */
+/** Validates and parses a policy, and never throws: any input gives a policy or at least one validation error. */
 export function parsePolicy({ ref, generation, spec: input }: UnvalidatedPolicy): ParsedPolicy {
   const schema: z.ZodType<ClusterLockPolicySpec> =
     ref.kind === 'LockPolicy' ? lockPolicyKindDefinition.spec : clusterLockPolicyKindDefinition.spec;

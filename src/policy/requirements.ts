@@ -1,15 +1,9 @@
-/**
- * Compares and combines the `leaseDuration` bounds and the `candidates` restrictions of two policies, so that a floor can keep the stricter
- * values.
- */
+/** Compares and combines the `leaseDuration` and `candidates` of two policies, so that a floor can keep the stricter values. */
 import type { AllowedCandidates, Settings } from '../core/settings.ts';
 
 type Bounds = Settings['leaseDurationMs'];
 
-/**
- * Returns those inherited lease duration bounds (`min`, `max`) that the overriding policy's bounds `own` widen or omit. A bound that `own`
- * keeps or tightens is null in the result.
- */
+/** The inherited lease duration bounds that the overriding bounds `own` widen or omit. The other bounds are null. */
 export function durationBoundsRelaxedByOverride({ min, max }: Bounds, own: Bounds): Bounds {
   return {
     min: min !== null && (own.min ?? 0) < min ? min : null,

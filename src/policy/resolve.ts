@@ -21,13 +21,9 @@ export interface PolicyResolutionInput {
   /** The policies from which to compute the lock's settings. Policies that do not cover the lock are ignored. */
   readonly policies: readonly Policy[];
   readonly ownNamespace: string;
-  /**
-   * The cluster's default enforcement (Deny, Warn or Audit). No rule is enforced more strictly, unless a policy says so. Default: `Deny`.
-   */
+  /** The cluster's default enforcement. No rule is enforced more strictly, unless a policy says so. Default: `Deny`. */
   readonly enforcement?: Enforcement;
-  /**
-   * Whether lockwarden runs with `--inspect-renewals`, so that renewals reach the webhook even if no policy asks for that. Default: false.
-   */
+  /** Whether lockwarden runs with `--inspect-renewals`, so that renewals reach the webhook without a policy. Default: false. */
   readonly inspectsAll?: boolean;
 }
 
@@ -60,8 +56,7 @@ export function resolveEffectivePolicy(
   // Equally specific policies are sorted by name, so that a lock's settings never depend on the order of the API server's list.
   covering.sort((a, b) => a.rank - b.rank || (a.name < b.name ? -1 : 1));
 
-  // To see whether a floor keeps `inspectRenewals` on, first test all policies without filtering them by namespace. That test is cheap and
-  // nearly always false, which saves the filtering.
+  // Test all policies before filtering them by namespace: that test is cheap and nearly always false.
   const isKeptInspected =
     floorForcesRenewalInspection(policies) &&
     floorForcesRenewalInspection(
@@ -83,8 +78,7 @@ export function resolveEffectivePolicy(
   const isInspected = merged.renewals === 'inspect' || request.inspectsAll === true;
   const exclusive = isInspected &&
     builder.deniesDuplicates() && { settings: { ...merged.settings, onePodPerIdentity: true } as const };
-  // In system namespaces like `kube-system`, no policy can send renewals to the webhook or make it fail closed, so that the control plane
-  // never depends on lockwarden.
+  // No policy can inspect renewals or fail closed in namespaces like `kube-system`: the control plane must not wait for lockwarden.
   const effective: EffectivePolicy = isSystem
     ? { ...merged, renewals: 'skip', failurePolicy: 'Ignore' }
     : { ...merged, ...exclusive };

@@ -10,10 +10,7 @@ import { selectorMatches, type Labels, type PolicyNamespaceSelector } from './se
 
 type Ranking = (name: string) => number | null;
 
-/**
- * LIMIT: this radix exceeds every partial rank of a policy (by namespace, lock name and lock kind), so that the partial ranks can be
- * combined as the digits of one number.
- */
+/** LIMIT: the radix exceeds every partial rank of a policy, so that the ranks can be the digits of one number. */
 const radix = 10_000;
 
 export class PolicyLockMatcher {

@@ -65,7 +65,7 @@ function meets({ key = '', operator = '', values = [] }: AnyRequirement, labels:
   }
 }
 
-/** Converts a label selector to a single list of `matchExpressions`. Each item of `matchLabels` becomes an `In` requirement. */
+/** Converts a label selector to a list of `matchExpressions`, in which each item of `matchLabels` is an `In` requirement. */
 export function selectorAsRequirements<R>({
   matchLabels = {},
   matchExpressions = [],

@@ -10,12 +10,9 @@ export interface PolicyStatusInputs {
   readonly rejections: number;
   /** The fields in which the policy disagrees with another, equally specific policy. */
   readonly conflicts: readonly PolicyFieldConflict[];
-  /**
-   * Counts the policy's locks by the mechanism, such as the stand-in, that protects them while lockwarden is down. Unprotected locks are
-   * under the key `Nothing`.
-   */
+  /** Counts the policy's locks by what protects them while lockwarden is down, such as the stand-in or `Nothing`. */
   readonly whileDown: Readonly<Partial<Record<string, number>>>;
-  /** Whether the policy's lists of names, users and groups are too long to be included in the stand-in. */
+  /** Whether the stand-in leaves out the policy's namespace, because the policies for it are too long together. */
   readonly isTooLarge: boolean;
   /** A phrase for each reason why an early takeover of the policy's locks would be allowed while lockwarden is down. */
   readonly gapsWhileDown?: readonly string[];
@@ -29,31 +26,19 @@ export interface PolicyStatusInputs {
     readonly states: readonly string[];
     readonly counts: string;
     readonly gaps: readonly string[];
-    /**
-     * Why lockwarden cannot be sure how well the policy's locks are protected, such as a failure in a replica. Null or absent if it is
-     * sure.
-     */
+    /** Why the reported protection may be wrong, such as outdated policies in a replica. Null or absent if there is no doubt. */
     readonly doubt?: string | null;
   };
   readonly isSuspended?: boolean;
-  /**
-   * The results of checking whether the current holders of the policy's locks would be allowed to acquire them again. Absent if the policy
-   * does not restrict candidates.
-   */
+  /** Whether the holders of the policy's locks could acquire them again. Absent if the policy does not restrict candidates. */
   readonly reelections?: HolderReelectionProblems | undefined;
   /** The messages of the lint errors in the policy, for the status condition `Mistaken`. */
   readonly mistakes?: readonly string[] | undefined;
-  /**
-   * The messages for the status condition `HasWarnings`, about values of the policy that a floor overrules, that drop inherited values, or
-   * that have no effect.
-   */
+  /** The messages for the condition `HasWarnings`: values that a floor overrules, that drop inherited ones, or have no effect. */
   readonly warnings?: readonly string[] | undefined;
 }
 
-/**
- * Counts the locks of a policy for which lockwarden would take the same `deadHolder` action, for the same reason, if their holders died at
- * this moment.
- */
+/** Counts the locks of a policy that would get the same `deadHolder` action, for the same reason, if their holders died now. */
 export interface LockCountPerDeadHolderAction {
   readonly action: (typeof deadHolderActions)[number];
   readonly why: string;
@@ -63,10 +48,7 @@ export interface LockCountPerDeadHolderAction {
 export interface HolderReelectionProblems {
   /** A message for each lock whose current holder would be rejected if it tried to acquire the lock again. */
   readonly refused: readonly string[];
-  /**
-   * The number of locks for which lockwarden cannot tell whether the holder could acquire the lock again, because it does not know the
-   * holder's user.
-   */
+  /** The number of locks whose holder may or may not be able to acquire them again, because its user is not known. */
   readonly unknown: number;
   /** A message for each ServiceAccount in the policy's `candidates.serviceAccounts` that does not exist. */
   readonly missingAccounts: readonly string[];
@@ -74,10 +56,7 @@ export interface HolderReelectionProblems {
 
 type Condition = readonly [status: 'True' | 'False' | 'Unknown', reason: string, message: string];
 
-/**
- * LIMIT: the message of a policy's status condition lists at most this many conflicts or reasons. The first few show where to look, and a
- * status should stay short.
- */
+/** LIMIT: a status condition lists only the first few conflicts or reasons, which show where to look and keep it short. */
 const shownMax = 5;
 
 /**
@@ -112,10 +91,7 @@ export function policyStatusOf(facts: PolicyStatusInputs, before: PolicyStatus, 
   return { observedGeneration, locksMatched, rejections, conditions, ...denied };
 }
 
-/**
- * Explains why the latest version of a policy is not in force, and which earlier version applies instead, if any. Null if the latest
- * version is in force.
- */
+/** Explains why the latest version of a policy is not in force, and which version applies instead. Null if it is in force. */
 export function whyNotInForce(policy: StoredPolicy): string | null {
   const [status, , message] = ready(policy);
   if (status === 'True') return null;

@@ -1,7 +1,4 @@
-/**
- * Keeps the policies in force, and a cache of each lock's effective settings, in memory, so that an admission decision never has to read a
- * policy from the API server.
- */
+/** Keeps the policies in force and the effective settings of locks in memory, so that no admission request waits for a read. */
 import type { LockRef } from '../core/lock.ts';
 import type { Enforcement } from '../core/reasons.ts';
 import { defaultEnforcementFromLabels } from './built-in.ts';
@@ -45,24 +42,17 @@ export class PolicyStore {
   readonly #unlabelled: Enforcement;
   readonly #inspectsAll: boolean;
   readonly #namespaces = new Map<string, Labels>();
-  /**
-   * A separate cache of effective settings for each namespace, so that one tenant's policy change does not invalidate the caches of ten
-   * thousand other namespaces.
-   */
+  /** A cache of effective settings for each namespace, so that one tenant's policy change does not invalidate all others. */
   readonly #caches = new Map<string, NamespaceCache>();
   #resolvedCount = 0;
-  /**
-   * The effective settings shared by all namespaces that have no LockPolicies, keyed by the set of ClusterLockPolicies that cover a lock.
-   */
+  /** The effective settings shared by the namespaces without LockPolicies, keyed by the set of policies that cover a lock. */
   readonly #shared = new Map<string, EffectivePolicy>();
-  /**
-   * The stored policies, grouped by namespace so that a change need not scan all policies. ClusterLockPolicies are under the empty string.
-   */
+  /** The policies by namespace, so that a change need not scan them all. ClusterLockPolicies are under the empty string. */
   readonly #groups = new Map<string, PoliciesOfOneScope>();
   #version = 0;
 
   /**
-   * @param unlabelled the default enforcement (Deny, Warn or Audit) while lockwarden's namespace has no label `lockwarden.dev/enforcement`
+   * @param unlabelled the default enforcement while lockwarden's namespace has no label `lockwarden.dev/enforcement`
    * @param inspectsAll the value of the flag `--inspect-renewals`
    */
   constructor(ownNamespace: string, unlabelled: Enforcement = 'Deny', inspectsAll = false) {
@@ -71,7 +61,7 @@ export class PolicyStore {
     this.#ownNamespace = ownNamespace;
   }
 
-  /** A counter that grows with every change of a policy or a namespace, so that callers can tell when their cached results are stale. */
+  /** A counter that grows with every change of a policy or a namespace, so that callers can detect stale results. */
   get version(): number {
     return this.#version;
   }
@@ -81,15 +71,12 @@ export class PolicyStore {
     return [...this.#groups.values()].flatMap(({ all }) => all);
   }
 
-  /**
-   * The cluster's default enforcement (Deny, Warn or Audit), from the label on lockwarden's namespace or from `--enforcement`. No rule is
-   * enforced more strictly, unless a policy says so.
-   */
+  /** The cluster's default enforcement. No rule is enforced more strictly, unless a policy says so. */
   get enforcement(): Enforcement {
     return defaultEnforcementFromLabels(this.labelsOf(this.#ownNamespace), this.#unlabelled);
   }
 
-  /** The names of all namespaces that the store knows, either from a Namespace object or because they contain a LockPolicy. */
+  /** The names of all namespaces that the store knows, from a Namespace object or from a LockPolicy in them. */
   get namespaces(): Iterable<string> {
     const withPolicies = [...this.#groups.keys()].filter((name) => name !== '');
     return new Set([...this.#namespaces.keys(), ...withPolicies]);
@@ -99,12 +86,12 @@ export class PolicyStore {
     return this.#groups.get(ref.namespace)?.get(ref.name);
   }
 
-  /** The LockPolicies that are in force in a namespace. If `namespace` is the empty string, the ClusterLockPolicies that are in force. */
+  /** The LockPolicies that are in force in a namespace; for the empty string, the ClusterLockPolicies. */
   inForceIn(namespace: string): readonly Policy[] {
     return this.#groups.get(namespace)?.inForce ?? [];
   }
 
-  /** Adds a policy to the store, or updates it. In the result, `ok` is true if this version of the policy is valid and in force. */
+  /** Adds or updates a policy. In the result, `ok` is true if this version is valid and in force. */
   put(
     object: UnvalidatedPolicy,
   ): StoredPolicy & ({ readonly ok: true; readonly policy: Policy } | { readonly ok: false }) {
@@ -126,16 +113,13 @@ export class PolicyStore {
     this.#changed(namespace);
   }
 
-  /** Describes the quota for LockPolicies that the policy's namespace would exceed if the policy were stored. Null if the policy fits. */
+  /** Describes the quota that the policy's namespace would exceed if the policy were stored. Null if the policy fits. */
   exceededWith(object: UnvalidatedPolicy): string | null {
     const { namespace } = object.ref;
     return (this.#groups.get(namespace) ?? new PoliciesOfOneScope(namespace !== '')).exceededWith(object);
   }
 
-  /**
-   * Removes all LockPolicies or all ClusterLockPolicies from the store, and returns their references. Call this method when the CRD of that
-   * kind has been deleted.
-   */
+  /** Removes all policies of a kind whose CRD has been deleted, and returns their references. */
   deleteAll(kind: PolicyRef['kind']): readonly PolicyRef[] {
     const refs = [...this.policies].map(({ ref }) => ref).filter((ref) => ref.kind === kind);
     for (const ref of refs) this.delete(ref);
@@ -156,9 +140,7 @@ export class PolicyStore {
     if (this.#namespaces.delete(name)) this.#changed(name);
   }
 
-  /**
-   * The effective settings of a lock, merged from its policies and cached by the lock's name. Null if the lock is excluded from protection.
-   */
+  /** The effective settings of a lock, cached by the lock's name. Null if the lock is excluded. */
   effectiveFor(lock: LockRef): EffectivePolicy | null {
     const key = `${lock.kind}/${lock.name}`;
     const known = this.#cacheOf(lock.namespace).resolved.get(key);
@@ -170,10 +152,7 @@ export class PolicyStore {
     return effective;
   }
 
-  /**
-   * Computes the effective settings of a lock without caching them by the lock's name. Use it for made-up lock names, which should not push
-   * real locks out of the cache.
-   */
+  /** Computes a lock's effective settings without caching them by name, so that made-up names do not displace real locks. */
   resolve(lock: LockRef): EffectivePolicy | null {
     const cache = this.#cacheOf(lock.namespace);
     if (cache.ownWeight > ownWeightMax) this.#forgetResults([cache]);
@@ -183,10 +162,7 @@ export class PolicyStore {
     return effective;
   }
 
-  /**
-   * Computes the effective settings that a lock would have if the cluster's default enforcement were `Deny` rather than `Warn` or `Audit`.
-   * The result is not cached.
-   */
+  /** Computes the settings that a lock would have if the cluster's default enforcement were `Deny`. The result is not cached. */
   resolveEnforcing(lock: LockRef): EffectivePolicy | null {
     const [namespaceLabels, policies] = [this.labelsOf(lock.namespace), this.policiesFor(lock.namespace)];
     const [ownNamespace, inspectsAll] = [this.#ownNamespace, this.#inspectsAll];
@@ -281,14 +257,10 @@ export class PolicyStore {
     }
   }
 
-  /**
-   * Invalidates the cached effective settings after a change of a policy or of labels in `namespace`. The empty string means that a
-   * ClusterLockPolicy has changed.
-   */
+  /** Invalidates the cached settings after a change in `namespace`. The empty string stands for a ClusterLockPolicy. */
   #changed(namespace: string): void {
     this.#version += 1;
-    // A change in lockwarden's own namespace clears all caches, because a label of that namespace sets the default enforcement for the
-    // whole cluster.
+    // A change in lockwarden's own namespace clears all caches, because its label sets the cluster's default enforcement.
     if (namespace === '' || namespace === this.#ownNamespace) this.#clearCaches();
     else {
       this.#resolvedCount -= this.#caches.get(namespace)?.resolved.size ?? 0;

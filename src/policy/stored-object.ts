@@ -9,7 +9,7 @@ import type { PolicyRef } from './policy-ref.ts';
 
 export function unvalidatedPolicyFromApiObject(ref: PolicyRef, object: LockPolicyObject): UnvalidatedPolicy {
   const [generation, saved] = [generationOf(object), lastValidGenerationOf(object)];
-  // Parse `status.lastValid` only if it is older than the policy's current generation. Usually it merely repeats the current `spec`.
+  // Parse `status.lastValid` only if it is older than the current generation. Usually it repeats the current `spec`.
   const spec = saved < generation ? parseJson(object.status?.lastValid?.spec ?? '') : null;
   return {
     ref,
@@ -24,7 +24,7 @@ export function generationOf({ metadata }: LockPolicyObject): number {
   return metadata?.generation ?? 0;
 }
 
-/** The generation in a policy's `status.lastValid`, which records the last valid version of its spec; 0 if the status has none. */
+/** The generation in a policy's `status.lastValid`; 0 if the status has none. */
 export function lastValidGenerationOf({ status }: LockPolicyObject): number {
   return status?.lastValid?.generation ?? 0;
 }

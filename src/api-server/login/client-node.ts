@@ -1,7 +1,4 @@
-/**
- * Makes the KubeConfig of @kubernetes/client-node behave like kubectl. All workarounds for the differences between that library and kubectl
- * are in this file.
- */
+/** Makes the KubeConfig of @kubernetes/client-node behave like kubectl. All workarounds for their differences are in this file. */
 import { readFileSync } from 'node:fs';
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { RequestOptions } from 'node:https';
@@ -29,13 +26,13 @@ import {
   type UserEntry,
 } from './kubeconfig-fields.ts';
 
-/** The selected kubeconfig context with its cluster and user entries, as written in the kubeconfig except that file paths are absolute. */
+/** The selected kubeconfig context with its cluster and user, as written except that file paths are absolute. */
 export interface SelectedKubeconfigContext {
   readonly name: string;
   readonly context: ContextEntry;
   readonly cluster: ClusterEntry;
   readonly user: UserEntry;
-  /** The path of the kubeconfig file that defines the context's user. Refreshed OIDC tokens are written back to that file. */
+  /** The kubeconfig file that defines the context's user. Refreshed OIDC tokens are written back to it. */
   readonly userFile: string;
   readonly environment: EnvironmentVariables;
   /** Whether a person may be present for an interactive login: true for CLI commands, false for the webhook server. */
@@ -51,7 +48,7 @@ export class KubectlCompatibleConfig extends KubeConfig {
   constructor(chosen: SelectedKubeconfigContext) {
     super();
     const { name, context, cluster, user, isAttended } = chosen;
-    // A context without a user gets a dummy user, because @kubernetes/client-node otherwise ignores the cluster's certificate authority.
+    // A context without a user gets a dummy user, because client-node otherwise ignores the cluster's certificate authority.
     const names = { cluster: asText(context.cluster), user: asText(context.user) || 'nobody' };
     const { exec, ...others } = user;
     this.#oidc = oidcLoginOf(chosen);
@@ -75,10 +72,7 @@ export class KubectlCompatibleConfig extends KubeConfig {
     this.#impersonation = impersonationOf(user);
   }
 
-  /**
-   * Adds the credentials, TLS settings, proxy agent and impersonation headers to the options of a request. Port-forwards use this method
-   * too.
-   */
+  /** Adds credentials, TLS settings, the proxy agent and impersonation headers to a request, or to a port-forward. */
   override async applyToHTTPSOptions(options: RequestOptions): Promise<void> {
     const user = this.getCurrentUser();
     if (this.#plugin !== null && user !== null) {
@@ -88,17 +82,14 @@ export class KubectlCompatibleConfig extends KubeConfig {
     }
     if (this.#oidc !== null && user !== null)
       this.users = [{ ...user, token: await getOrRefreshIdToken(this.#oidc) }];
-    // Clear the HTTP agent that @kubernetes/client-node caches, because the agent's old certificates would override rotated certificates.
+    // Clear client-node's cached HTTP agent, because its old certificates would override rotated certificates.
     (Reflect.get(this, 'agentCache') as Map<string, unknown>).clear();
     await super.applyToHTTPSOptions(options);
     adjustProxyAgent(options, this.getCurrentCluster()?.proxyUrl ?? '');
     options.headers = { ...trimHeaderValues(options.headers), ...this.#impersonation };
   }
 
-  /**
-   * Discards the exec plugin's cached credential after the API server has answered 401. Returns false if the user has no exec plugin, so
-   * that a retry would not help.
-   */
+  /** Discards the exec plugin's cached credential after a 401. Returns false without a plugin, because a retry would not help. */
   renewCredentials(sentMs: number): boolean {
     if (this.#plugin !== null) discardCachedCredential(this.#plugin, sentMs);
     return this.#plugin !== null;
@@ -113,10 +104,7 @@ export function loadInClusterConfig(server?: string): KubeConfig {
   return config;
 }
 
-/**
- * Makes the proxy agent of @kubernetes/client-node treat SOCKS and HTTPS proxies as kubectl does. The agent is patched directly, because
- * the library has no settings for it.
- */
+/** Patches client-node's proxy agent to treat SOCKS and HTTPS proxies as kubectl does. The library has no settings for that. */
 function adjustProxyAgent({ agent, ca, rejectUnauthorized }: RequestOptions, proxyUrl: string): void {
   if (typeof agent !== 'object') return;
   // Like kubectl, let a SOCKS proxy resolve the API server's host name, which often only the cluster's network knows.
@@ -140,10 +128,7 @@ function isOidc(user: UserEntry): boolean {
   return user['auth-provider']?.name === 'oidc';
 }
 
-/**
- * The OIDC login settings of the kubeconfig's user. Null if the user has no `oidc` auth provider, or also has a static token, which kubectl
- * prefers.
- */
+/** The user's OIDC login settings. Null if the user has no `oidc` auth provider, or has a static token, which kubectl prefers. */
 function oidcLoginOf({ context, user, userFile, environment }: SelectedKubeconfigContext): OidcLogin | null {
   const hasToken = asText(user.token) !== '' || asText(user.tokenFile) !== '';
   if (!isOidc(user) || hasToken) return null;
@@ -174,8 +159,7 @@ function forClientNode(cluster: ClusterEntry): ClusterEntry {
   const { 'certificate-authority': file, ...others } = cluster;
   return {
     ...others,
-    // If a cluster has both `certificate-authority` and `certificate-authority-data`, drop the file: kubectl prefers the data, but
-    // @kubernetes/client-node would prefer the file.
+    // kubectl prefers `certificate-authority-data` to the file, but client-node prefers the file. So drop the file if both are set.
     ...(asText(cluster['certificate-authority-data']) === '' && { 'certificate-authority': file }),
     // The library @kubernetes/client-node rejects an `http:` server unless `insecure-skip-tls-verify` is set.
     ...(asText(cluster.server).startsWith('http:') && { 'insecure-skip-tls-verify': true }),

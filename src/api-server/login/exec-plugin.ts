@@ -11,16 +11,11 @@ import { systemErrorCodeOf } from '../../runtime/errors.ts';
 import { isObject, parseJson, stringFieldsOf, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
 import type { ExecConfig } from './kubeconfig-fields.ts';
 
-/**
- * An exec credential plugin: the `exec` fields of a kubeconfig user, and the cluster information to pass to the plugin's command, if any.
- */
+/** The `exec` fields of a kubeconfig user, and the cluster information to pass to the plugin's command, if any. */
 export interface ExecPlugin {
   readonly exec: ExecConfig;
   readonly cluster: JsonObject | null;
-  /**
-   * Whether a person may be present for an interactive login. Such a login needs no terminal, because many plugins open a browser or print
-   * a device code.
-   */
+  /** Whether a person may be present to log in. That needs no terminal: many exec plugins open a browser or print a code. */
   readonly isAttended: boolean;
 }
 
@@ -37,36 +32,20 @@ interface Run {
   readonly credential: Promise<PluginCredential>;
 }
 
-/**
- * LIMIT: an interactive login may take 15 minutes. kubectl waits forever, but the codes of a browser login usually expire within this time.
- */
+/** LIMIT: kubectl waits forever for an interactive login, but the codes of a browser login usually expire within this time. */
 export const interactiveLoginTimeoutMs = 15 * 60_000;
-/**
- * LIMIT: without a person present, an exec plugin that runs longer than this is killed, because all requests of the process wait for it.
- */
+/** LIMIT: an unattended exec plugin that runs longer is killed, because all requests of the process wait for it. */
 const unattendedMs = 60_000;
-/**
- * LIMIT: a failed interactive login is cached for this long, so that the command's next requests do not prompt a person who has just
- * cancelled it.
- */
+/** LIMIT: a failed login is cached this long, so that the next requests do not prompt a person who has just cancelled it. */
 const rejectionMs = 5_000;
-/**
- * LIMIT: wait this long for the stderr output of a failed exec plugin, because its error message may arrive just after the process has
- * exited.
- */
+/** LIMIT: the error message of a failed exec plugin may arrive on stderr just after its process has exited. */
 const lastWordsMs = 1_000;
 
 const clock = systemClock();
-/**
- * The credentials from exec plugins, cached for the whole process. A plugin may prompt the user, and must not do so each time that a
- * command loads the kubeconfig.
- */
+/** The credentials from exec plugins, cached per process so that a plugin does not prompt each time the kubeconfig is loaded. */
 const runs = new Map<string, Run>();
 
-/**
- * Runs an exec plugin to get a credential, and caches the credential until it expires. @throws Error whose message is one sentence for the
- * user
- */
+/** Gets a credential from an exec plugin, and caches it until it expires. @throws Error with one sentence for the user */
 export async function getExecPluginCredential(plugin: ExecPlugin): Promise<PluginCredential> {
   const key = JSON.stringify(plugin);
   const cached = runs.get(key);
@@ -90,9 +69,7 @@ export async function getExecPluginCredential(plugin: ExecPlugin): Promise<Plugi
   }
 }
 
-/**
- * Discards an exec plugin's cached credential after a 401, unless the plugin has run again since the rejected request was sent at `sentMs`.
- */
+/** Discards an exec plugin's cached credential after a 401, unless the plugin has run since the request was sent at `sentMs`. */
 export function discardCachedCredential(plugin: ExecPlugin, sentMs: number): void {
   const key = JSON.stringify(plugin);
   if ((runs.get(key)?.startedMs ?? 0) < sentMs) runs.delete(key);
@@ -128,7 +105,7 @@ async function outputOf(plugin: ExecPlugin, interactive: boolean, information: s
   if (isAttended || process.stderr.isTTY) child.stderr.pipe(process.stderr, { end: false });
   let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (chunk: string) => (stderr += chunk));
-  // A browser that the exec plugin opens inherits the stderr pipe and keeps it open, so the pipe must not keep this process alive.
+  // A browser that the exec plugin opens inherits the stderr pipe and keeps it open, which must not keep this process alive.
   if (child.stderr instanceof Socket) child.stderr.unref();
   const { promise: ended, resolve, reject } = Promise.withResolvers<number | null>();
   child.once('error', reject).once('exit', resolve);

@@ -32,15 +32,12 @@ export type RbacSubject =
   | { readonly kind: 'ServiceAccount'; readonly namespace: string; readonly name: string }
   | { readonly kind: 'User'; readonly apiGroup: 'rbac.authorization.k8s.io'; readonly name: string };
 
-/** A pod to which ServiceAccount tokens can be bound. A bound token carries the pod's name and uid. */
+/** A pod to which ServiceAccount tokens can be bound. */
 export interface TokenBoundPod extends NamespacedName {
   readonly uid: string;
 }
 
-/**
- * LIMIT: wait this long for the API server to accept a new pod-bound token. The API server looks the pod up in a cache, which catches up
- * within moments.
- */
+/** LIMIT: the API server accepts a new pod-bound token once the pod is in its cache, which catches up within moments. */
 const authenticatedMs = 10_000;
 
 export async function createServiceAccount(
@@ -119,7 +116,6 @@ export async function requestToken(
   return request.status?.token ?? '';
 }
 
-/** Builds a kubeconfig for the same cluster as `config`, but authenticating with the bearer token `token`. */
 export function kubeConfigWithToken(config: KubeConfig, token: string): KubeConfig {
   const cluster = config.getCurrentCluster();
   const other = new KubeConfig();
@@ -127,7 +123,7 @@ export function kubeConfigWithToken(config: KubeConfig, token: string): KubeConf
   return other;
 }
 
-/** Polls until the API server accepts the credentials of `client`. `who` names the client's user in the timeout message. */
+/** Polls until the API server accepts the credentials of `client`. `who` names its user in the timeout message. */
 export async function untilAuthenticated(
   client: KubeClient,
   who: string,
@@ -154,10 +150,7 @@ export async function isAllowedByRbac(client: KubeClient, access: ResourceAccess
   return review.status?.allowed === true;
 }
 
-/**
- * Polls until the API server accepts the credentials of `client` and RBAC grants it `access`. `who` names the client's user in the timeout
- * message.
- */
+/** Polls until `client` is authenticated and RBAC grants it `access`. `who` names its user in the timeout message. */
 export async function waitUntilRbacAllows(
   client: KubeClient,
   access: ResourceAccess,

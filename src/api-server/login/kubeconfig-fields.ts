@@ -1,7 +1,6 @@
 /**
- * Types for the kubeconfig fields that lockwarden reads. Contexts, clusters and users are passed on unchanged, because
- * @kubernetes/client-node and exec plugins read their other fields. Only the `exec` and OIDC settings, which lockwarden handles itself, are
- * validated here.
+ * Types for the kubeconfig fields that lockwarden reads. Contexts, clusters and users are passed on unchanged, because client-node and exec
+ * plugins read their other fields. Only the `exec` and OIDC settings, which lockwarden handles itself, are validated here.
  * SOURCE: https://kubernetes.io/docs/reference/config-api/kubeconfig.v1/
  */
 import { asList, stringFieldsOf, type Unchecked } from '../../core/locks/json.ts';

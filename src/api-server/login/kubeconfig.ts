@@ -23,10 +23,7 @@ import {
   type UserEntry,
 } from './kubeconfig-fields.ts';
 
-/**
- * The options that say where to look for a kubeconfig. `environment` and `home` default to the process's environment variables and home
- * directory.
- */
+/** Where to look for a kubeconfig. `environment` and `home` default to those of the process. */
 export interface KubeconfigSource {
   /** The value of `--kubeconfig`. If it is set, no other kubeconfig file is read. */
   readonly file?: string | undefined;
@@ -34,10 +31,7 @@ export interface KubeconfigSource {
   readonly context?: string | undefined;
   /** An API server URL that overrides the `server` of the context's cluster. */
   readonly server?: string;
-  /**
-   * Whether a person may be present for an interactive login. False for the webhook server, which must never wait for a login. Default:
-   * true.
-   */
+  /** Whether a person may be present to log in. False for the webhook server, which must not wait for a login. Default: true. */
   readonly isAttended?: boolean;
   readonly environment?: EnvironmentVariables;
   readonly home?: string;
@@ -79,7 +73,7 @@ function kubeconfigFiles(source: KubeconfigSource, environment: EnvironmentVaria
   return existsSync(inHome) ? [inHome] : [];
 }
 
-/** The path of a kubeconfig file and its parsed content. An empty file gives an empty object. */
+/** A kubeconfig file and its parsed content, which is an empty object if the file is empty. */
 interface Kubeconfig {
   readonly file: string;
   readonly content: KubeconfigFile;
@@ -130,8 +124,7 @@ function chooseContext(
     throw missing(`the context \`${name}\` names the user \`${userName}\`, which the kubeconfig lacks`);
   const url = serverUrl(server, clusterName);
   checkUser(user, userName);
-  // Credentials are sent over plain HTTP only if the cluster sets `insecure-skip-tls-verify`. kubectl never sends credentials over plain
-  // HTTP.
+  // Credentials go over plain HTTP only if the cluster sets `insecure-skip-tls-verify`. kubectl never sends them that way.
   const isSafe = url.protocol === 'https:' || cluster['insecure-skip-tls-verify'] === true;
   const ownProxy = asText(cluster['proxy-url']);
   const proxy = ownProxy === '' ? proxyUrlForServer(url, environment) : ownProxy;
@@ -179,10 +172,7 @@ function withAbsolutePaths(value: JsonObject, folder: string): JsonObject {
   return Object.fromEntries(absolute) as JsonObject;
 }
 
-/**
- * The API server URL of a kubeconfig cluster. If `server` has no scheme, the URL uses https only if the cluster has TLS settings, as in
- * kubectl.
- */
+/** The URL of a kubeconfig cluster. As in kubectl, a `server` without a scheme gets https only if the cluster has TLS settings. */
 function serverOf(cluster: ClusterEntry): string {
   const server = asText(cluster.server);
   if (server === '' || server.includes('://')) return server;
@@ -211,8 +201,7 @@ function checkProxy(proxy: string | null, origin: string): void {
  */
 function checkUser(user: UserEntry, userName: string): void {
   const impersonated = [asList(user['as-groups']), Object.keys(fieldsOf(user['as-user-extra']))].flat();
-  // Like kubectl, reject `as-groups` or `as-user-extra` without `as`. Otherwise the command would impersonate nobody, and run with the
-  // user's full permissions.
+  // Like kubectl, reject `as-groups` or `as-user-extra` without `as`: the command would run with the user's full permissions.
   if (impersonated.length > 0 && asText(user.as) === '')
     throw unsupported(
       `the user \`${userName}\` has groups or extra fields to impersonate, but no \`as\`; name a user there`,

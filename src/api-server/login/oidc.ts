@@ -23,7 +23,7 @@ export interface OidcLogin {
   readonly place: KubeconfigUserLocation;
   /** The `config` of the `oidc` auth provider, as it was when the kubeconfig was loaded. */
   readonly settings: OidcSettings;
-  /** Returns the HTTPS options, with the certificate authority and the proxy, for a request to a URL of the OIDC provider. */
+  /** Returns the certificate authority and the proxy for a request to the OIDC provider. */
   readonly routeTo: (url: URL, settings: OidcSettings) => Promise<https.RequestOptions>;
 }
 
@@ -37,12 +37,9 @@ interface Answer {
 
 type Ask = (url: URL, post?: { form: Record<string, string>; auth?: string }) => Promise<Answer>;
 
-/** LIMIT: an ID token is refreshed this long before it expires, as in kubectl, so that it does not expire while a request is in flight. */
+/** LIMIT: as in kubectl, an ID token is refreshed this long before it expires, so that it does not expire in flight. */
 const marginMs = 10_000;
-/**
- * LIMIT: requests to the OIDC provider have a long timeout. After a timeout, the provider may still have replaced the refresh token, and
- * the new token would be lost.
- */
+/** LIMIT: the OIDC provider gets a long timeout, because it may have replaced the refresh token even if its answer is lost. */
 const answerMs = 60_000;
 /** LIMIT: the request for the OIDC discovery document follows as many redirects as kubectl does. */
 const redirectsMax = 10;
@@ -54,7 +51,7 @@ const clock = systemClock();
  */
 const tokens = new Map<string, Promise<string>>();
 
-/** Returns the user's OIDC ID token, after refreshing it if it has expired. @throws Error whose message is one sentence for the user */
+/** Returns the user's OIDC ID token, refreshed if it has expired. @throws Error with one sentence for the user */
 export async function getOrRefreshIdToken(login: OidcLogin): Promise<string> {
   const key = JSON.stringify(login.place);
   const cached = tokens.get(key);
@@ -80,7 +77,7 @@ function isFresh(token: string): boolean {
 }
 
 async function refresh({ place, routeTo }: OidcLogin): Promise<string> {
-  // Read the tokens from the kubeconfig file again, because kubectl may have used up the refresh token since this process loaded the file.
+  // Read the tokens from the kubeconfig again, because kubectl may have used up the refresh token since the file was loaded.
   const settings = readStoredOidcSettings(place);
   if (isFresh(settings['id-token'])) return settings['id-token'];
   for (const key of ['refresh-token', 'idp-issuer-url', 'client-id'] as const)
@@ -88,7 +85,7 @@ async function refresh({ place, routeTo }: OidcLogin): Promise<string> {
       throw new Error(`its OIDC token has expired, and it has no \`${key}\`; log in again`);
   const ask: Ask = async (url, post) => send(url, await routeTo(url, settings), post);
   const fresh = await exchange(await tokenEndpoint(settings['idp-issuer-url'], ask), settings, ask);
-  // Store a new refresh token even if the OIDC provider sent no ID token, because the old refresh token may have become invalid.
+  // Store a new refresh token even if the OIDC provider sent no ID token, because the old refresh token may be invalid.
   await storeTokens(place, fresh);
   if (fresh['id-token'] === '')
     throw new Error('the OIDC provider sent no ID token; log in again with the scope `openid`');

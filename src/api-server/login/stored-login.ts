@@ -21,10 +21,7 @@ export interface KubeconfigUserLocation {
 /** The OIDC tokens to write to a kubeconfig. An empty string leaves the stored token unchanged. */
 export type OidcTokens = Readonly<Record<'id-token' | 'refresh-token', string>>;
 
-/**
- * LIMIT: wait about two seconds for the kubeconfig's lock file. kubectl holds that file for a single write, so a file that lasts longer was
- * left by a crash.
- */
+/** LIMIT: kubectl holds the kubeconfig's lock file for a single write, so a file that outlasts these attempts was left by a crash. */
 const lockAttempts = 40;
 const lockPauseMs = 50;
 

@@ -17,10 +17,7 @@ import {
 import { lintRemarksPerPolicyMax, type LintRemark } from './finding.ts';
 import { lintValuesOverruledByFloor } from './floors.ts';
 
-/**
- * Lints a policy against the effective settings of one lock: reports the policy's values that a floor overrules, and the inherited values
- * that the policy drops.
- */
+/** Reports, for one lock, the values of a policy that a floor overrules, and the inherited values that the policy drops. */
 export function lintOverriddenValuesForLock(
   policy: Policy,
   effective: EffectivePolicy,
@@ -57,7 +54,7 @@ export function* lintAgainstOtherPolicies(
         { ...example, policies, ownNamespace: context.ownNamespace },
         shared,
       );
-      // Skip an example lock that the same policies cover as an earlier example, because linting it would report the same problems.
+      // Skip an example lock that is covered by the same policies as an earlier one, because it has the same problems.
       const remarks = (
         effective === null || shared.size === known ? [] : lintOverriddenValuesForLock(policy, effective)
       ).filter(({ message }) => !reported.has(message));
@@ -111,10 +108,7 @@ export function lintAgainstPoliciesInFiles(
   return [...remarks.values()];
 }
 
-/**
- * Lints a policy in combination with the other policies in the cluster. `added` is a new or updated ClusterLockPolicy that is not stored
- * yet, and is treated as if it were.
- */
+/** Lints a policy together with the other policies in the cluster. `added` is a ClusterLockPolicy that is about to be stored. */
 export function lintAgainstPoliciesInCluster(
   policy: Policy,
   store: PolicyStore,

@@ -1,4 +1,4 @@
-/** Lints a policy's CEL expressions for comparisons of a variable with a value that it can never have, such as a misspelled `operation`. */
+/** Lints a policy's CEL expressions for comparisons of a variable with a value that it can never have. */
 import { parse, type ASTNode } from '@marcbachmann/cel-js';
 import type { Expiry } from '../../core/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
@@ -8,16 +8,10 @@ import { subexpressionsOf } from '../expression.ts';
 import type { Policy } from '../policy.ts';
 import { didYouMean, quotedList, type LintRemark } from './finding.ts';
 
-/**
- * The values that the CEL variable `transition` can have in a policy's `candidates.holderExpression`, which is evaluated only when a lock
- * is acquired (docs/semantics.md, P3).
- */
+/** The values of the CEL variable `transition` in a `holderExpression`, which checks only acquisitions (docs/semantics.md, P3). */
 const acquisitions: readonly LockWriteKind[] = ['create-held', 'acquire', 'takeover'];
 const endings: readonly LockWriteKind[] = ['release', 'shorten', 'strip-timing', 'strip-record', 'delete'];
-/**
- * The values that the CEL variable `transition` can have in a policy's `conditions`, which are not evaluated for renewals
- * (docs/semantics.md, P4).
- */
+/** The values of the CEL variable `transition` in a policy's `conditions`, which skip renewals (docs/semantics.md, P4). */
 const changes: readonly LockWriteKind[] = ['create-free', ...acquisitions, ...endings];
 
 const enumVariables = new Map<string, readonly string[]>([
@@ -56,10 +50,7 @@ function* remarksOn(
   }
 }
 
-/**
- * Yields each pair of values that a CEL expression compares: the operands of `==` and `!=` in both orders, and the left operand of `in`
- * with each element of its list.
- */
+/** Yields the values that a CEL expression compares with `==` or `!=`, in both orders, and with each element of an `in` list. */
 function* comparedPairs(node: ASTNode): Generator<readonly [ASTNode, ASTNode]> {
   if (node.op === '==' || node.op === '!=') {
     yield node.args;
@@ -70,9 +61,7 @@ function* comparedPairs(node: ASTNode): Generator<readonly [ASTNode, ASTNode]> {
   for (const child of subexpressionsOf(node)) yield* comparedPairs(child);
 }
 
-/**
- * The dotted name of the variable at a node of a CEL syntax tree, such as `transition` or `lease.state`. Null if the node is no variable.
- */
+/** The dotted name of a CEL variable, such as `transition` or `lease.state`. Null if the node is no variable. */
 function nameOf(node: ASTNode): string | null {
   if (node.op === 'id') return node.args;
   if (node.op !== '.') return null;

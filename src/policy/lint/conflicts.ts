@@ -1,4 +1,4 @@
-/** Lints for conflicting policies: two policies that cover a lock equally specifically, but set different values for a field. */
+/** Lints for policies that cover a lock equally specifically, but set different values for a field. */
 import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { PolicyFieldConflict, PolicyFieldName } from '../effective.ts';
@@ -13,10 +13,7 @@ import {
 import { lintFindingAtPosition, lintRemarksPerPolicyMax, type LintFinding } from './finding.ts';
 import type { PolicyFromFile } from './read-policy.ts';
 
-/**
- * Finds conflicts between equally specific policies, among the LockPolicies of one namespace or among the ClusterLockPolicies. The number
- * of findings for each policy is capped.
- */
+/** Finds the first few conflicts of each policy, among the LockPolicies of one namespace or among the ClusterLockPolicies. */
 export function* lintConflictingPolicies(
   policies: readonly PolicyFromFile[],
   context: LintContext,
@@ -33,13 +30,13 @@ export function* lintConflictingPolicies(
   }
 }
 
-/** The value of each field that a policy sets, as a JSON string, so that millions of pairs of policies can be compared cheaply. */
+/** The fields that a policy sets, as JSON strings, so that millions of pairs of policies can be compared cheaply. */
 function valuesOf({ layer }: PolicyFromFile): Readonly<Record<string, string>> {
   const fields = Object.entries(layer).filter(([, value]) => value !== undefined);
   return Object.fromEntries(fields.map(([field, value]) => [field, JSON.stringify(value)]));
 }
 
-/** Yields each field for which two equally specific policies set different values, with an example of a lock that both policies cover. */
+/** Yields each field in which two equally specific policies disagree, with an example of a lock that both cover. */
 export function* conflictsBetween(
   a: Policy,
   b: Policy,

@@ -22,7 +22,7 @@ export function* lintDroppedInheritedValues(
 ): Generator<LintRemark> {
   for (const { field, from, by } of replaced) {
     if (by !== policy) continue;
-    // Do not report an inherited value as dropped if a floor has restored it. The lint rule `BelowFloor` reports that case.
+    // An inherited value that a floor has restored is not reported as dropped; the lint rule `BelowFloor` covers that case.
     const isKept =
       by.ref.kind === 'LockPolicy' &&
       (field === 'exempt' || from.ref.kind !== 'LockPolicy') &&

@@ -1,7 +1,4 @@
-/**
- * Makes up example locks that several policies cover at once. Lint computes the effective settings of these locks to see how the policies
- * affect each other.
- */
+/** Makes up example locks that several policies cover at once, so that lint can see how the policies affect each other. */
 import type { LockRef } from '../../core/lock.ts';
 import type { EffectivePolicy } from '../effective.ts';
 import { patternsWithTheirOverlaps } from '../overlaps.ts';
@@ -26,21 +23,12 @@ export interface LintContext {
 
 type Example = EffectivePolicy & { readonly lock: LockRef };
 
-/**
- * LIMIT: lint checks at most this many example locks for a set of policies. Each policy may have 64 patterns for lock names and 64 for
- * namespaces, which gives too many combinations to check all.
- */
+/** LIMIT: a policy may have 64 patterns for lock names and 64 for namespaces, too many to check all their combinations. */
 const examplesMax = 256;
-/**
- * LIMIT: the search for overlaps between the name patterns of two policies may take only a few milliseconds, because lint checks every pair
- * of policies.
- */
+/** LIMIT: the search for overlapping name patterns may take only milliseconds, because lint checks every pair of policies. */
 const overlapLimits = { overlaps: examplesMax, steps: 20_000 };
 
-/**
- * Makes up an example lock for each pair of overlapping name patterns of two policies, and yields the effective settings of those locks
- * that both policies cover.
- */
+/** Yields the effective settings of made-up locks that two policies both cover, for each pair of overlapping name patterns. */
 export function* resolveExampleLocksOfPolicyPair(
   a: Policy,
   b: Policy,
@@ -101,7 +89,6 @@ function mayOverlap(a: readonly string[], b: readonly string[]): boolean {
   return a.some((one) => b.some((other) => patternsOverlap(one, other)));
 }
 
-/** Whether two maps, such as two sets of labels, have a common key with different values. */
 export function mapsDisagreeOnSomeKey(a: Labels = {}, b: Labels = {}): boolean {
   for (const key in a) if (Object.hasOwn(b, key) && b[key] !== a[key]) return true;
   return false;
@@ -127,10 +114,7 @@ function sharedPatterns(a: readonly string[], b: readonly string[]): readonly st
 
 const namesOf = ({ spec }: Policy): readonly string[] => spec.match?.names ?? ['*'];
 
-/**
- * The name patterns of the namespaces that a policy covers. If the policy's `namespaceSelector` lists values of
- * `kubernetes.io/metadata.name`, those names are returned instead.
- */
+/** The name patterns of a policy's namespaces. Names that its selector lists for `kubernetes.io/metadata.name` take precedence. */
 function namespacesOf({ ref, spec: { match = {} } }: Policy): readonly string[] {
   if (ref.kind === 'LockPolicy') return [ref.namespace];
   const { namespaces = ['*'], namespaceSelector } = match;
@@ -153,10 +137,10 @@ function labelsOf(namespace: string, policies: readonly Policy[], context: LintC
   return exists ? { ...known, ...name } : labelsSatisfyingSelectors([{ matchLabels: name }, ...selectors]);
 }
 
-/** Makes up a set of labels that satisfies all the given label selectors. Null if the selectors contradict each other. */
+/** Makes up labels that satisfy all the given selectors. Null if the selectors contradict each other. */
 export function labelsSatisfyingSelectors(selectors: readonly PolicyNamespaceSelector[]): Labels | null {
   const labels = {};
-  // A selector's requirements on different label keys are independent, so a value is chosen for each key separately.
+  // Requirements on different label keys are independent, so a value is chosen for each key separately.
   for (const [key, matchExpressions] of Map.groupBy(
     selectors.flatMap(selectorAsRequirements),
     (each) => each.key,

@@ -75,10 +75,7 @@ function typeOf(value: unknown): string {
   return Number.isInteger(value) ? 'integer' : typeof value;
 }
 
-/**
- * Matches field names such as `selector` or `matchLabels`, with which people try to select locks by label. Policies cannot do that, so lint
- * explains why.
- */
+/** Matches the field names with which people try to select locks by label, which policies cannot do. */
 const labelSelection = /^((lock|object|label)?selector|(match)?labels|matchexpressions)$/i;
 
 function unknownField(path: YamlFieldPath, kind: Kind): LintRemark {
@@ -164,10 +161,7 @@ function oneOf(found: unknown, values: readonly string[]): string {
   return didYouMean(found, values) ?? `it takes ${quotedList(completions.length > 0 ? completions : values)}`;
 }
 
-/**
- * The description of a policy field in the API schema, or else that of its nearest parent with a description. The search ends at `spec` at
- * the latest.
- */
+/** The schema's description of a policy field, or else of its nearest parent that has one, at the latest `spec`. */
 function descriptionAt(path: YamlFieldPath, kind: Kind): string {
   const description = schemaAt(schemas[kind], path)?.description;
   if (description === undefined) return descriptionAt(path.slice(0, -1), kind);
@@ -181,9 +175,7 @@ function schemaAt(schema: JsonSchema, path: YamlFieldPath): JsonSchema | undefin
   );
 }
 
-/**
- * Searches a schema for a field with the given name at any depth, and returns the dotted path of the first match. Null if there is none.
- */
+/** The dotted path of the first field with the given name, at any depth of a schema. Null if there is none. */
 function findField({ properties = {}, items }: JsonSchema, name: string): string | null {
   if (name in properties) return name;
   for (const [key, property] of Object.entries(properties)) {

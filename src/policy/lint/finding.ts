@@ -6,46 +6,34 @@ import type { YamlFieldPath, LineAndColumn } from '../../text/input/yaml.ts';
 /** How serious a lint finding is. With an error, the policy does not do what it says. A warning may be intentional. */
 export type Severity = 'error' | 'warning';
 
-/** The rules of `lockwarden lint` and their severities. Do not rename a rule: its name appears in the output, and people search for it. */
+/** The rules of `lockwarden lint` and their severities. Do not rename a rule: people search for the name in the output. */
 export const lintRules = {
-  /** A linted file is not valid YAML. */
   InvalidYaml: 'error',
   /** A policy manifest has an invalid `apiVersion`, kind, name or namespace, or no `spec`. */
   InvalidObject: 'error',
   /** A manifest has a field that the API does not define, and that the API server would drop. */
   UnknownField: 'error',
-  /**
-   * A policy tries to select locks by their labels. That is not supported, because many clients drop a lock's labels when they renew it.
-   */
+  /** A policy tries to select locks by their labels, which many clients drop when they renew a lock. */
   LabelSelection: 'error',
-  /** A field of a policy has a value that the API does not accept. */
   InvalidValue: 'error',
   /** A list in a policy has the same item twice, although its items must be unique. */
   DuplicateEntry: 'error',
   /** The linted files define the same policy twice, so the later definition would replace the earlier one. */
   DuplicatePolicy: 'error',
-  /**
-   * A policy's name pattern or namespace selector can match nothing, or the policy's exclusions remove everything that a pattern matches.
-   */
+  /** A name pattern or namespace selector can match nothing, or the policy's exclusions remove everything that it matches. */
   MatchesNothing: 'error',
-  /** A policy selects a namespace that it can never cover, such as lockwarden's own namespace, or `kube-system` in a LockPolicy. */
+  /** A policy selects a namespace that it can never cover, such as lockwarden's own, or `kube-system` in a LockPolicy. */
   NeverCovered: 'error',
   /** A policy's `leaseDuration` bounds allow no whole number of seconds, so nobody could take the lock. */
   NoLeasePossible: 'error',
-  /**
-   * A policy's `tolerance` for early takeovers is at least as long as the longest lease that the policy allows, so no lease is protected.
-   */
+  /** A policy's `tolerance` for early takeovers is at least as long as its `leaseDuration.max`, so no lease is protected. */
   NeverProtected: 'error',
-  /**
-   * A policy sets `failurePolicy: Fail` for a system namespace or lockwarden's own. The setting is ignored there, because the cluster and
-   * lockwarden must be able to start while the webhook is down.
-   */
+  /** A policy sets `failurePolicy: Fail` for a system namespace or lockwarden's own, which must work while the webhook is down. */
   FailWhereNeeded: 'error',
   /** A CEL expression in a policy compares a variable with a value that the variable can never have. */
   ImpossibleComparison: 'error',
   /** Two policies cover a lock equally specifically, but set different values for the same field. */
   ConflictingPolicies: 'error',
-  /** A LockFence has an invalid value. */
   InvalidFence: 'error',
   /**
    * Two fences protect the same resources from the same pods, but by different locks. If different pods hold those locks, the writes of
@@ -54,14 +42,11 @@ export const lintRules = {
   RivalFences: 'error',
   /** A fence lists an API resource that does not exist, or that no fence can protect. */
   UnknownResource: 'error',
-  /**
-   * Judging by the manifests, a fence would miss some or all writes of a former leader, for example because a resource name is not a
-   * plural.
-   */
+  /** According to the manifests, a fence would miss some or all writes of a former leader. */
   FenceGap: 'warning',
   /** A namespace has more LockFences than lockwarden accepts from one namespace. */
   OverLimit: 'warning',
-  /** A policy's `exempt` covers every candidate, for example through the group `system:authenticated`, so no takeover is ever rejected. */
+  /** A policy exempts every candidate, for example through the group `system:authenticated`, so no takeover is ever rejected. */
   ExemptsEverybody: 'warning',
   /** So many fences cover the same resources that the API server's writes to those resources become slow. */
   CostlyFences: 'warning',
@@ -69,39 +54,33 @@ export const lintRules = {
   NoPolicy: 'warning',
   /** A LockPolicy sets a value that the floor of a ClusterLockPolicy overrules. */
   BelowFloor: 'warning',
-  /** A policy sets `exempt`, `leaseDuration` or `candidates`, and so drops a part of the inherited value that it does not repeat. */
+  /** A policy sets `exempt`, `leaseDuration` or `candidates`, and so drops the inherited parts that it does not repeat. */
   DropsInherited: 'warning',
   /** A user or group name in a policy's `exempt` matches nobody, because it contains a wildcard or has the wrong form. */
   MatchesNobody: 'warning',
   /** A pattern in a policy's `excludeNames` or `excludeNamespaces` matches none of the names that the policy selects. */
   ExcludesNothing: 'warning',
-  /** A policy's pattern seems to include locks that only an explicit name can select, such as those in `kube-system` or Istio's locks. */
+  /** A policy's pattern seems to include locks that only an explicit name can select, such as those in `kube-system`. */
   CoversLess: 'warning',
   /** A policy's `leaseDuration.max` allows only leases that are too short for client-go to renew reliably. */
   ShortLease: 'warning',
-  /**
-   * A policy's `tolerance` for early takeovers is at least as long as its `leaseDuration.min`, so the shortest allowed leases are not
-   * protected.
-   */
+  /** A policy's `tolerance` for early takeovers is at least as long as its `leaseDuration.min`, so some leases are unprotected. */
   LongTolerance: 'warning',
   /** A policy sets `failurePolicy: Fail` for certain lock names, but the setting applies to all locks in their namespace. */
   FailBeyondNames: 'warning',
   /** A policy sets a `deadHolder` action but covers no Leases, and only Leases can be released early. */
   NeverReleased: 'warning',
-  /**
-   * A policy lists a rule in `rules` that has little or no effect without another setting, such as `CandidateNotAllowed` without
-   * `candidates`.
-   */
+  /** A rule in a policy has little or no effect without another setting, such as `CandidateNotAllowed` without `candidates`. */
   NeedsSetting: 'warning',
   /** A policy sets a value that has no effect, such as `deadHolder.container` with the action `Wait`. */
   NoEffect: 'warning',
-  /** A ClusterLockPolicy sets `failurePolicy: Fail` for every namespace, so no lock could change its holder while lockwarden is down. */
+  /** A ClusterLockPolicy sets `failurePolicy: Fail` everywhere, so no lock could change its holder while lockwarden is down. */
   FailEverywhere: 'warning',
 } as const satisfies Record<string, Severity>;
 
 export type LintRule = keyof typeof lintRules;
 
-/** A problem that a lint rule has found in a policy, located by its field path. `message` and `suggestion` are phrases in lower case. */
+/** A problem that lint has found at a field of a policy. `message` and `suggestion` are phrases in lower case. */
 export interface LintRemark {
   readonly rule: LintRule;
   readonly path: YamlFieldPath;
@@ -109,21 +88,15 @@ export interface LintRemark {
   readonly suggestion: string;
 }
 
-/** A problem that lint has found, with its severity and its file, line and column. */
 export interface LintFinding extends Omit<LintRemark, 'path'>, LineAndColumn {
   readonly file: string;
   readonly severity: Severity;
 }
 
-/**
- * LIMIT: lint reports at most this many problems of one kind for a policy. Many problems usually have one cause, and the first few show it.
- */
+/** LIMIT: many lint problems of one kind in a policy usually have one cause, and the first few show it. */
 export const lintRemarksPerPolicyMax = 20;
 
-/**
- * Turns the lint problems of one manifest into findings with a file, line and column. Problems beyond the first
- * `lintRemarksPerPolicyMax` are dropped.
- */
+/** Gives the lint problems of one manifest a file, line and column. Those beyond `lintRemarksPerPolicyMax` are dropped. */
 export function locateLintRemarksInFile(
   { file, placeOf }: Manifest,
   remarks: Iterable<LintRemark>,
@@ -145,7 +118,7 @@ export function lintFindingAtPosition(
   return { file, line, column, severity: lintRules[rule], rule, message, suggestion };
 }
 
-/** Builds the hint "did you mean ...?" for a misspelled name. Null if no known name is similar. */
+/** A hint for a misspelled name. Null if no known name is similar. */
 export function didYouMean(name: unknown, known: readonly string[]): string | null {
   const meant = typeof name === 'string' ? nearestName(name, known) : null;
   return meant === null ? null : `did you mean \`${meant}\`?`;

@@ -29,19 +29,14 @@ export interface LintResult {
   readonly policies: number;
 }
 
-/** The policies from a set of files, loaded into the same kind of store that the webhook uses in a cluster. */
 export interface PoliciesLoadedFromFiles {
   readonly store: PolicyStore;
-  /**
-   * The loaded policies that have a `namespaceSelector`. Their effect offline may differ from a cluster's, because labels are known only
-   * for the Namespaces that the files define.
-   */
+  /** The loaded policies that have a `namespaceSelector`. Labels are known only for the Namespaces that the files define. */
   readonly byLabels: readonly PolicyRef[];
   /** The lint findings of severity `error` in the policy files, which may keep the policies from being used. */
   readonly errors: readonly LintFinding[];
 }
 
-/** The policies, namespace labels and lint findings that have been collected from the files read so far. */
 interface Contents {
   readonly findings: LintFinding[];
   /** The valid policies in the linted files, by their kind, namespace and name. */
@@ -77,7 +72,7 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
   };
 }
 
-/** Loads the policies and the labels of the Namespaces in the given files into a policy store, for commands that work without a cluster. */
+/** Loads the policies and namespace labels in the given files into a store, for commands that work without a cluster. */
 export function loadPoliciesFromFiles(
   files: readonly SourceFile[],
   ownNamespace: string,
@@ -91,10 +86,7 @@ export function loadPoliciesFromFiles(
   return { store, byLabels: withSelector.map(({ ref }) => ref), errors };
 }
 
-/**
- * Prefixes a lint message with the name of its policy. Lint often runs on an export of all policies in a cluster, where a line number says
- * little.
- */
+/** Prefixes a lint message with its policy's name, because a line number says little in an export of all of a cluster's policies. */
 function named({ ref }: PolicyFromFile, remark: LintRemark): LintRemark {
   return { ...remark, message: `${describePolicy(ref)}: ${remark.message}` };
 }

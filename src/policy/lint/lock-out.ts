@@ -1,7 +1,4 @@
-/**
- * Checks whether the policies would let a lock's current holder acquire the lock again. If they would not, the lock may have no leader
- * after the next failover.
- */
+/** Checks whether the policies would let a lock's holder acquire it again. If not, the next failover may leave no leader. */
 import { ruleContextOf } from '../../core/context.ts';
 import { emptyDecisionFacts } from '../../core/facts.ts';
 import type { RuleFinding } from '../../core/finding.ts';
@@ -34,10 +31,7 @@ export interface LockRecordWithHolderUser {
   readonly requester: Requester | null;
 }
 
-/**
- * Whether the policies would let a lock's holder acquire the lock again. `unknown` means that the answer depends on the holder's user or
- * pod, which lockwarden does not know.
- */
+/** Whether a lock's holder could acquire it again. `unknown` means that this depends on the holder's unknown user or pod. */
 export type HolderReelectionVerdict =
   | { readonly kind: 'allowed' | 'unknown' }
   | {
@@ -48,7 +42,7 @@ export type HolderReelectionVerdict =
 
 const restrictingFields = fieldsWithTrait('locksOut');
 
-/** The rules that can reject a candidate even after the lease has expired, so that waiting does not help the candidate. */
+/** The rules that can reject a candidate even after the lease has expired. */
 const lasting: readonly ViolationReason[] = [
   ...restrictingFields.flatMap(rulesConfiguredByField),
   'ConditionNotMet',
@@ -59,7 +53,7 @@ export function restrictsCandidates({ spec }: Policy): boolean {
   return spec.conditions !== undefined || restrictingFields.some((field) => spec[field] !== undefined);
 }
 
-/** Whether a lock's settings could reject a candidate even after the lease has expired, and so leave the lock without a leader. */
+/** Whether a lock's settings could reject a candidate after the lease has expired, and so leave the lock without a leader. */
 export function mayRejectTakeoverOfExpiredLock(settings: Settings): boolean {
   return floorAndOwnSettings(settings).some(hasLastingRule);
 }
@@ -76,10 +70,7 @@ function hasLastingRule(settings: Settings): boolean {
   );
 }
 
-/**
- * LIMIT: a holder counts as locked out only if its takeover would still be rejected an hour after the lease has expired. A policy's CEL
- * condition may make candidates wait for a while, but hardly for that long.
- */
+/** LIMIT: a policy's condition may make candidates wait after the lease has expired, but a longer wait counts as a lock-out. */
 const patienceMs = 3_600_000;
 
 export function checkHolderCanBeReelected(
@@ -140,16 +131,10 @@ function withoutRequester(settings: Settings): Settings {
   };
 }
 
-/**
- * The renew time of the lock in a simulated takeover. The value is arbitrary, because the policies' CEL expressions see only how much time
- * has passed.
- */
+/** An arbitrary renew time for the simulated takeover: CEL expressions see only how much time has passed. */
 const renewedAtMs = Date.UTC(2026, 0);
 
-/**
- * Simulates the current holder taking the lock from a predecessor whose lease expired `waitedMs` ago, and returns the rule violation that
- * would reject that takeover, if any.
- */
+/** Simulates the holder's takeover of a lease that expired `waitedMs` ago, and returns the violation that rejects it, if any. */
 function rejectionOf(
   lock: LockRef,
   record: LockRecord,

@@ -1,6 +1,6 @@
 /** Validates Kubernetes names, and makes up a valid name that matches a wildcard pattern. */
 
-/** Selects the rules for a valid name: a lock's name is a DNS subdomain, like most object names, and a namespace's name is a DNS label. */
+/** Selects the rules for a valid name: a lock's name is a DNS subdomain, and a namespace's name is a DNS label. */
 export type LockOrNamespace = 'lock' | 'namespace';
 
 /**
@@ -12,7 +12,6 @@ const forms: Readonly<Record<LockOrNamespace, { readonly form: RegExp; readonly 
   namespace: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/, lengthMax: 63 },
 };
 
-/** Whether Kubernetes accepts a string as the name of an object or of a namespace, depending on `kind`. */
 export function isValidName(name: string, kind: LockOrNamespace): boolean {
   const { form, lengthMax } = forms[kind];
   return name.length <= lengthMax && form.test(name);
@@ -28,7 +27,7 @@ export function exampleNameForPattern(pattern: string, kind: LockOrNamespace): s
   return isValidName(shortest, kind) ? shortest : null;
 }
 
-/** Whether two characters may be adjacent in a Kubernetes object name. An empty string stands for the start or the end of the name. */
+/** Whether two characters may be adjacent in an object name. An empty string stands for the start or the end of the name. */
 function mayBeAdjacent(before: string, after: string): boolean {
   return before === '' || after === '' ? /[a-z0-9]/.test(before + after) : !/[-.]\.|\.-/.test(before + after);
 }

@@ -17,20 +17,14 @@ import { toleranceMsMax, type Policy } from '../policy.ts';
 import { policiesMayCoverSameLock } from './example-locks.ts';
 import type { LintRemark } from './finding.ts';
 
-/** The values in which to look for a setting that a rule requires: either the fields of one policy, or the effective settings of a lock. */
+/** The values in which to look for a setting that a rule requires: those of one policy, or a lock's effective settings. */
 type Given = Pick<Policy, 'layer' | 'conditions'> & { readonly kinds: readonly LockKind[] };
 
 export interface SettingRequiredByRule {
-  /**
-   * Checks whether the given policy values include the setting that a rule needs to take effect. Returns undefined if the values do not set
-   * that field, so that another policy may supply it.
-   */
+  /** Whether the values include the setting that the rule needs. Undefined if they leave that field to other policies. */
   readonly isMet: (given: Given, wanted: Enforcement) => boolean | undefined;
   readonly isMetByDefault?: true;
-  /**
-   * Set if the rule does its main job even without the required setting. `lockwarden lint` then does not warn, and only `lockwarden
-   * explain` mentions the setting.
-   */
+  /** Set if the rule does its main job even without the required setting, so that only `lockwarden explain` mentions it. */
   readonly isMinor?: true;
   /** The setting that the rule requires, as messages name it, such as `inspectRenewals: true`. */
   readonly setting: string;
@@ -197,10 +191,7 @@ export function describeRequiredSetting(
   return `\`${reason}\` ${without} without ${setting}`;
 }
 
-/**
- * The enforcement (Deny, Warn or Audit) that a rule really has for a lock, and the missing setting, if any, that keeps the rule from taking
- * full effect.
- */
+/** The enforcement that a rule really has for a lock, and the missing setting, if any, that keeps it from taking full effect. */
 export function actualEnforcementOfRule(
   reason: ViolationReason,
   { settings, renewals }: EffectivePolicy,

@@ -1,4 +1,4 @@
-/** Lints the name and namespace patterns of a policy, for patterns that match nothing and exclusions that remove everything or nothing. */
+/** Lints a policy for name and namespace patterns that match nothing, and for exclusions that remove everything or nothing. */
 import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import { openShiftNamespacePrefix, istioPreemptibleLocks, excludedNamespaces } from '../built-in.ts';
 import { matchesEveryName, isPatternSubsetOf, matchesPattern, patternsOverlap } from '../pattern.ts';

@@ -1,7 +1,4 @@
-/**
- * Runs the lint checks that need only one valid policy. `lockwarden lint`, the warnings of `kubectl apply` and the policy's status all use
- * these checks.
- */
+/** The lint checks for a single valid policy. `lockwarden lint`, the warnings of `kubectl apply` and the status all use them. */
 import { formatFieldPath, type Policy } from '../policy.ts';
 import { lintImpossibleCelComparisons } from './comparisons.ts';
 import { lintRules, lintRemarksPerPolicyMax, type LintRule, type LintRemark } from './finding.ts';
@@ -15,10 +12,7 @@ import {
 } from './settings.ts';
 import { lintExemptUserAndGroupNames } from './subjects.ts';
 
-/**
- * Runs the lint checks on one policy, and returns a separate, capped list of problems for each check, so that many problems of one kind do
- * not hide the other kinds.
- */
+/** Lints one policy, and returns a capped list of problems for each check, so that many of one kind do not hide the others. */
 export function lintSinglePolicy(policy: Policy, ownNamespace: string): readonly (readonly LintRemark[])[] {
   return [
     lintNamePatterns(policy, ownNamespace),
@@ -44,12 +38,12 @@ const surprising: readonly LintRule[] = [
   'FailBeyondNames',
 ];
 
-/** Whether a lint warning is about a policy value that does not do what it seems to, such as an exemption that matches nobody. */
+/** Whether a lint warning is about a value that does not do what it seems to, such as an exemption that matches nobody. */
 export function warnsOfMisleadingValue({ rule }: LintRemark): boolean {
   return surprising.includes(rule);
 }
 
-/** Formats a lint problem as one line with its field path, message, suggestion and rule name, for output that has no file position. */
+/** Formats a lint problem as one line with its field path, for output that has no file position. */
 export function describeLintRemark({ path, message, suggestion, rule }: LintRemark): string {
   return `${formatFieldPath(path)}: ${message} (${suggestion}) [${rule}]`;
 }

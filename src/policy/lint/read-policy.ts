@@ -8,17 +8,13 @@ import { lintUnknownAndInvalidFields } from './fields.ts';
 import { didYouMean, type LintRemark } from './finding.ts';
 import { isValidName } from './names.ts';
 
-/** A valid, parsed policy together with the manifest that it was read from. */
 export interface PolicyFromFile extends Policy {
   readonly manifest: Manifest;
 }
 
 const kinds = ['LockPolicy', 'ClusterLockPolicy'];
 
-/**
- * Whether a manifest is meant to be a LockPolicy or ClusterLockPolicy, even with a misspelled kind. LockTests and LockFences share the API
- * group, but are not policies.
- */
+/** Whether a manifest is meant to be a LockPolicy or ClusterLockPolicy, even with a misspelled kind. */
 export function isPolicy({ value: { apiVersion: version, kind } }: Manifest): boolean {
   if (kind === 'LockTest' || kind === 'LockFence') return false;
   return isKind(kind) || (typeof version === 'string' && version.startsWith(`${apiGroup}/`));
@@ -54,10 +50,7 @@ function isKind(kind: unknown): kind is PolicyRef['kind'] {
   return typeof kind === 'string' && kinds.includes(kind);
 }
 
-/**
- * Reads the kind, namespace and name of a policy from its manifest. Returns a lint error instead if one of them or the `apiVersion` is
- * invalid, or `spec` is missing.
- */
+/** Reads the kind, namespace and name of a policy. Returns a lint error if they or `apiVersion` are invalid, or `spec` is missing. */
 function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | LintRemark {
   const { apiVersion: version, kind, spec } = value;
   const name = valueAtFieldPath(value, ['metadata', 'name']);
@@ -82,7 +75,7 @@ function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | 
   }
   if (spec === undefined || spec === null)
     return invalid(['spec'], 'the policy has no `spec`', 'give one, if only `spec: {}`');
-  // A namespace on a ClusterLockPolicy is no error: the API server ignores it, and some tools add a namespace to every manifest.
+  // A namespace on a ClusterLockPolicy is no error: the API server ignores it, and some tools add one to every manifest.
   if (kind === 'ClusterLockPolicy') return { kind, name, namespace: '' };
   if (namespace === '') return { kind, name, namespace: defaultNamespace };
   if (typeof namespace === 'string' && isValidName(namespace, 'namespace')) return { kind, name, namespace };

@@ -1,7 +1,4 @@
-/**
- * Lints a policy's `exempt` for user and group names that probably match nobody. These findings are only warnings, because an external
- * authenticator may issue any name.
- */
+/** Lints a policy's `exempt` for names that probably match nobody. It only warns, because authenticators may issue any name. */
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { Policy } from '../policy.ts';
 import type { LintRemark } from './finding.ts';
@@ -62,10 +59,7 @@ function mistakeInUser(name: string): Mistake | null {
   ];
 }
 
-/**
- * Finds the mistake in a group name in a policy's `exempt.groups`, or returns null. Unlike in a user name, a slash is not taken for a
- * misspelled ServiceAccount, because groups such as `team/ci` are common with OIDC.
- */
+/** Finds the mistake in an exempt group's name, if any. A slash is no mistake, because groups like `team/ci` are common with OIDC. */
 function mistakeInGroup(name: string): Mistake | null {
   if (isBuiltInGroup(name) || !likeAccountPrefix.test(name)) return null;
   const meant = accountMeantBy(name);

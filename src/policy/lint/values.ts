@@ -32,7 +32,7 @@ export function describeDeadHolderSettings({ action, container }: DeadHolderSett
   return container === null ? action : `${action}, container ${container}`;
 }
 
-/** LIMIT: a lint message lists at most this many items. A policy may name 128 users and groups, and a warning has room for only a few. */
+/** LIMIT: a policy may name 128 users and groups, and a lint message has room for only a few. */
 const shownMax = 8;
 
 export function joinFirstFewItems(items: readonly string[]): string {
