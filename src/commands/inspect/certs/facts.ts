@@ -1,7 +1,4 @@
-/**
- * Extracts what `lockwarden certs status` needs from lockwarden's own Kubernetes objects: the registered webhooks, the CAs, and
- * lockwarden's replicas with their leader. Pure.
- */
+/** Extracts the webhooks, CAs, replicas and leader from lockwarden's own objects, for `lockwarden certs status`. Pure. */
 import type { KubeObject, Lease, ObjectMeta, Secret, Webhook } from '../../../api-server/objects.ts';
 import { timestampToUnixMs } from '../../../api-server/unix-ms.ts';
 import { objectAt } from '../../../core/locks/json.ts';
@@ -27,7 +24,7 @@ import {
   type ObjectReadResult,
 } from '../cluster/installation.ts';
 
-/** One webhook of lockwarden's ValidatingWebhookConfiguration, with its CA bundle (PEM) and the host name that the API server calls. */
+/** One webhook of lockwarden's webhook configuration, with its CA bundle (PEM) and the host name that the API server calls. */
 export type WebhookEntry = Readonly<Record<'name' | 'bundle' | 'host', string>>;
 
 /**
@@ -41,10 +38,7 @@ export interface InstallationCertsInfo extends Pick<
   /** One error message for each object of the installation that RBAC did not let the user read. */
   readonly rejections: readonly string[];
   readonly entries: readonly WebhookEntry[] | null;
-  /**
-   * Where the serving certificate comes from if lockwarden does not issue it itself; otherwise null. With such a certificate, the fields
-   * about lockwarden's own CA (`authority`, `state` and `phase`) are null.
-   */
+  /** Where an externally issued serving certificate comes from, or null. If set, `authority`, `state` and `phase` are null. */
   readonly external: string | null;
   readonly authority: CaSecretReadResult | null;
   readonly state: CaSecretState | null;
@@ -126,12 +120,12 @@ function entryOf(entry: Webhook): WebhookEntry {
 }
 
 /**
- * LIMIT: lockwarden's leader still counts as leading for this long after its lease has expired, because the API server reports its time in
- * whole seconds, and a renewal takes a moment to be written.
+ * LIMIT: the leader counts as leading for this long after its lease has expired, because the API server's time has only whole seconds, and
+ * a renewal takes a moment to be written.
  */
 const lateMs = 2_000;
 
-/** The holder of the Lease by which lockwarden's replicas elect their leader. `leads` is true if the holder has renewed in time. */
+/** The holder of the Lease by which lockwarden's replicas elect their leader. `leads` is true if it has renewed in time. */
 function leaderOf(lease: Lease | null, nowMs: number) {
   const { holder, renewTime, durationSeconds } = leaseRecordFromSpec(lease?.spec);
   const identity = holder || null;
@@ -149,10 +143,7 @@ function writtenAtMs(secret: Secret | null): number | null {
 
 type Stamp = NonNullable<ObjectMeta['managedFields']>[number];
 
-/**
- * The newest timestamp among the object's `managedFields` entries for which `matches` is true. The API server sets these timestamps, not
- * the client.
- */
+/** The newest timestamp among the matching `managedFields` entries. The API server sets these timestamps, not the client. */
 function stampedAtMs(object: KubeObject | null, matches: (entry: Stamp) => boolean): number | null {
   const entries = (object?.metadata?.managedFields ?? []).filter(matches);
   const stamps = entries.flatMap((entry) => timestampToUnixMs(entry.time) ?? []);

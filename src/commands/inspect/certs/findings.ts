@@ -1,4 +1,4 @@
-/** Finds problems with lockwarden's webhook certificates, for `lockwarden certs status`. Each problem is a sentence with advice. Pure. */
+/** Finds problems with lockwarden's webhook certificates, and describes each in a sentence with advice. Pure. */
 import { caBundleOfSecretState, type CaSecretState } from '../../../certificates/authority-state.ts';
 import { authoritiesMissingFrom, replicasNotServingLeaf, splitBundle } from '../../../certificates/bundle.ts';
 import { commonNameOf } from '../../../certificates/certificate.ts';
@@ -19,8 +19,8 @@ import { formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/wor
  */
 const catchUpMs = 60_000;
 /**
- * LIMIT: a step of a certificate rotation is reported once it is this late. The leader retries within five seconds, so a step that is a
- * minute late is failing repeatedly.
+ * LIMIT: a step of a certificate rotation is reported once it is this late. The leader retries within five seconds, so such a step is
+ * failing repeatedly.
  */
 const overdueMs = 60_000;
 /**
@@ -225,10 +225,7 @@ function* aboutRotation({ leading, state, phase, alive, nowMs }: InstallationCer
     yield `the rotation has waited for ${formatTimeSpan(waitedMs)} for ${quotedList(names)} to serve the new leaf: see their logs, or restart them`;
 }
 
-/**
- * Merges the webhooks that have the same host and CA bundle, so that a problem is reported once. The `name` of each result describes the
- * merged webhooks.
- */
+/** Merges webhooks with the same host and CA bundle, so that a problem is reported once. Each `name` describes the group. */
 function grouped(entries: readonly WebhookEntry[]): readonly WebhookEntry[] {
   const groups = Map.groupBy(entries, ({ host, bundle }) => `${host}\n${bundle}`);
   return [...groups.values()].flatMap((group) => {

@@ -1,7 +1,4 @@
-/**
- * Tracks the progress of a certificate rotation that the user has requested. The tracker remembers earlier polls, so that it does not
- * mistake a later rotation for the requested one.
- */
+/** Tracks a certificate rotation that the user has requested, across polls, so that a later rotation is not mistaken for it. */
 import type { CaSecretState } from '../../../certificates/authority-state.ts';
 import { replicasNotServingLeaf, bundleContainsAllCas } from '../../../certificates/bundle.ts';
 import { commonNameOf, type Certificate } from '../../../certificates/certificate.ts';
@@ -14,10 +11,7 @@ import { quotedList, shortFingerprint } from './words.ts';
 export interface RotationProgress {
   /** One line of output for each completed step of the certificate rotation, even if no poll saw the step happen. */
   readonly done: readonly string[];
-  /**
-   * What the certificate rotation still waits for, as text to print after "waiting for". Null once every replica serves the new
-   * certificate.
-   */
+  /** What the rotation still needs, as text to print after "waiting for". Null once every replica serves the new certificate. */
   readonly waitsFor: string | null;
 }
 
@@ -90,10 +84,7 @@ function pendingReplicas({ alive }: InstallationCertsInfo, { leaf }: CaSecretSta
   return names.length === 0 ? null : `${quotedList(names)} to serve the new leaf`;
 }
 
-/**
- * The progress of a rotation whose next step only lockwarden's leader can take. If no replica leads, the result says that it waits for a
- * leader instead.
- */
+/** The progress of a rotation whose next step needs lockwarden's leader. If no replica leads, it waits for a leader instead. */
 function waitForLeader(
   { leader }: InstallationCertsInfo,
   done: readonly string[],

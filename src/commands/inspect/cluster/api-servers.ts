@@ -28,8 +28,8 @@ export interface ApiServerFault {
 }
 
 /**
- * LIMIT: the command opens this many connections to reach every API server. A load balancer that chooses at random then misses one of two
- * servers once in 256 times. lockwarden's replicas search for longer.
+ * LIMIT: the command opens this many connections to reach every API server. A load balancer that chooses at random then misses a given one
+ * of two servers once in 256 times. lockwarden's replicas search for longer.
  */
 const connections = 8;
 
@@ -41,10 +41,7 @@ const connections = 8;
  */
 export type ApiServerWebhookCallResult = ApiServerHealthReport | 'uncalled' | 'intermittent' | null;
 
-/**
- * Sends dry-run thefts of lockwarden's test Lease on several new connections, to see which API servers call the webhook. Never rejects with
- * a KubeError.
- */
+/** Sends dry-run thefts of a test Lease on new connections, to see which API servers call the webhook. Throws no KubeError. */
 export async function checkApiServersCallWebhook(
   client: KubeClient,
   namespace: string,
@@ -100,10 +97,7 @@ async function ask(connection: ApiServerProbeConnection, attempt: CanaryLeaseThe
   return [{ connection, name, offsetMs, outcome }];
 }
 
-/**
- * The worst fault in a report about the API servers. Null if all were seen to call the webhook and nothing else is wrong, or if there is no
- * report. Pure.
- */
+/** The worst fault in a report about the API servers. Null if it shows none, or if there is no report. Pure. */
 export function worstApiServerFaultOf(report: ApiServerHealthReport | null): ApiServerFault | null {
   if (report === null) return null;
   const { count, proven, uncalled, clockSkewMs, isViewStale } = report;

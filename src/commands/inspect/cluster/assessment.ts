@@ -43,10 +43,7 @@ export interface ClusterAssessment {
   /** The problems of the cluster, the worst first. */
   readonly causes: readonly ClusterProblem[];
   readonly verdict: ProtectionVerdict;
-  /**
-   * The first line that `lockwarden status` prints: whether the cluster is protected, followed by the worst problem that is not about
-   * theft.
-   */
+  /** The first line of `lockwarden status`: whether the cluster is protected, then the worst problem that is not about theft. */
   readonly headline: string;
   readonly tone: 'good' | 'doubtful' | 'bad';
   readonly next: string;
@@ -86,7 +83,7 @@ export function assessCluster(
     lockedOut: evidence.lockedOut,
     causes,
     verdict,
-    // If lockwarden's rejections leave a lock without a leader, the headline says only that, and omits whether the cluster is protected.
+    // If lockwarden's rejections leave a lock without a leader, the headline says only that, so that nothing distracts from it.
     headline: [notable?.kind === 'LockedOut' ? null : answer, notable?.headline]
       .filter((each) => each != null)
       .join(' '),
@@ -120,10 +117,7 @@ function protectedSentence(
     .join(' ');
 }
 
-/**
- * A caveat to print after the number of protected locks, if a problem of the cluster puts the protection of all locks in doubt. Otherwise
- * the empty string.
- */
+/** A caveat to print after the number of protected locks if a problem puts the protection of all locks in doubt, or else ''. */
 export function protectedLockCountCaveat(
   causes: readonly ClusterProblem[],
   counts: ProtectionCounts,
@@ -148,7 +142,6 @@ export function worstProblemForAllLocks(causes: readonly ClusterProblem[]): Clus
   );
 }
 
-/** Whether `lockwarden status` exits with code 1 because of these problems. */
 export function shouldStatusCommandFail(
   causes: readonly ClusterProblem[],
   isEnforcingWanted: boolean,

@@ -45,9 +45,9 @@ export const protectionAnswerLabels: Readonly<Record<IsProtectedAnswer, string>>
 
 export interface ClusterProblem {
   readonly kind: keyof typeof ranking;
-  /** Whether the cluster is protected against theft if this problem is its worst one. Null if the problem lets no theft pass. */
+  /** Whether the cluster is protected against theft if this is its worst problem. Null if the problem lets no theft pass. */
   readonly answer: Exclude<IsProtectedAnswer, 'yes'> | null;
-  /** The sentence about this problem in the first line of a command's output. Null if the problem is too minor for that line. */
+  /** The sentence about this problem in the first line of a command's output. Null if the problem is too minor for that. */
   readonly headline: string | null;
   /** The details of the problem, as a clause for use in a sentence. */
   readonly why: string;
@@ -55,10 +55,7 @@ export interface ClusterProblem {
   readonly remedy: string;
   /** When `lockwarden status` exits with code 1 because of this problem: always, only with --enforcing, or never. */
   readonly fails: 'always' | 'enforcing' | 'never';
-  /**
-   * The words that `lockwarden status --wait` prints after "waiting for" while this problem lasts. Absent if the command does not wait for
-   * the problem to end.
-   */
+  /** What `lockwarden status --wait` prints after "waiting for" while this problem lasts. Absent if it does not wait for it. */
   readonly awaited?: string;
 }
 
@@ -67,7 +64,7 @@ export interface ClusterProblemInputs {
   readonly rows: readonly LockRow[];
   readonly survey: LockCountsByProtection;
   readonly lockedOut: readonly LockWithRejectedCandidates[];
-  /** Whether lockwarden's certificates have problems. Always false for commands other than `status`, which do not read the certificates. */
+  /** Always false for commands other than `lockwarden status`, because they do not read lockwarden's certificates. */
   readonly hasCertificateFindings: boolean;
 }
 
@@ -308,10 +305,7 @@ function unread({ snapshot }: ClusterProblemInputs): Found {
   return { ...words, why: `an API server asks lockwarden, but ${doubt.why}`, fails: 'enforcing' };
 }
 
-/**
- * Reports that the command could not read which pods hold the locks. This does not fail `status --enforcing`, because the enforcement
- * settings are known.
- */
+/** Reports that the pods of holders could not be read. `status --enforcing` still passes, because the settings are known. */
 function holdersUnread({ snapshot, rows }: ClusterProblemInputs): Found {
   if (!isEnforcementStateKnown(snapshot) || rows.every(({ protection }) => protection !== null)) return null;
   const error = snapshot.context.limits.find(
@@ -343,10 +337,7 @@ function mildDefault({ snapshot, survey }: ClusterProblemInputs): Found {
   };
 }
 
-/**
- * Says how to make lockwarden reject thefts by default. Null unless lockwarden runs, and its default is known to be milder than
- * `Enforcing`.
- */
+/** Says how to make lockwarden reject thefts by default. Null unless it runs, and its default is known to be milder. */
 export function howToEnforceByDefault(
   { own, context, ownNamespace }: ClusterSnapshot,
   { byDefault }: LockCountsByProtection,
@@ -398,8 +389,8 @@ function serverInDoubt({ snapshot }: ClusterProblemInputs, kind: 'StaleView' | '
 }
 
 /**
- * Reports that the webhook answers, but no replica renews the heartbeat Lease. The stand-in takes that for an outage, and keeps rejecting
- * writes until the Lease is renewed.
+ * Reports that the webhook answers, but no replica renews the heartbeat Lease. The stand-in takes that for an outage, and stays active
+ * until the Lease is renewed.
  */
 function noHeartbeat({ snapshot }: ClusterProblemInputs): Found {
   const { obstacle, standIn, servers, failures, lastProof } = snapshot.own;
@@ -450,10 +441,7 @@ function exposed({ survey }: ClusterProblemInputs): Found {
  */
 const distrustMs = 600_000;
 
-/**
- * The writes of the past hour that ended an unexpired lease without having been allowed by a lockwarden replica, and so must have bypassed
- * the webhook. Newest first.
- */
+/** The past hour's writes that ended an unexpired lease although no lockwarden replica had allowed them. Newest first. */
 export function recentWebhookBypassesIn({
   objects: { bypasses, nowMs },
 }: ClusterSnapshot): readonly WriteThatBypassedWebhook[] {

@@ -8,10 +8,7 @@ import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/ti
 import { readApiServerReportAnnotation } from '../../../enforcement/stand-in/server-report.ts';
 import type { LockHistoryStore } from '../../history/lock-store.ts';
 
-/**
- * The range of times that the cluster's API servers may show while one of them shows `own`. Null unless replicas have noted in the
- * heartbeat Lease that the clocks differ. Pure.
- */
+/** The range of times on all API servers while one shows `own`. Null unless replicas have reported that clocks differ. Pure. */
 function allClocks(heartbeat: Lease | null, own: Interval): Interval | null {
   const report = readApiServerReportAnnotation(heartbeat, own.min);
   if (report?.clockSkewMs == null) return null;
@@ -20,15 +17,12 @@ function allClocks(heartbeat: Lease | null, own: Interval): Interval | null {
   return { min: Math.min(own.min, Math.max(own.min - skewMs, report.atMs)), max: own.max + skewMs };
 }
 
-/**
- * The time on the slowest API server's clock while the command's API server shows `ownMs`. Replicas date their status reports by the
- * slowest clock.
- */
+/** The slowest API server's time, by which replicas date their reports, while the command's API server shows `ownMs`. */
 export function slowestApiServerTimeMs(heartbeat: Lease | null, ownMs: number): number {
   return allClocks(heartbeat, { min: ownMs, max: ownMs })?.min ?? ownMs;
 }
 
-/** Tells the lock store how far the API servers' clocks differ. Otherwise a clock that is ahead would make healthy locks look expired. */
+/** Tells the lock store how far the API servers' clocks differ, because a fast clock would make healthy locks look expired. */
 export function recordApiServerClockSkew(
   locks: LockHistoryStore,
   heartbeat: Lease | null,

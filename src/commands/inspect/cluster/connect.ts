@@ -13,7 +13,6 @@ export function kubeconfigOf({ kubeconfig, context }: KubeconfigFlags): KubeConf
   return loadKubeconfig({ file: kubeconfig, context });
 }
 
-/** Runs `use` with a new Kubernetes client, and closes the client's connections afterwards. */
 export async function withKubeClient<T>(
   config: KubeConfig,
   use: (client: KubeClient) => Promise<T>,

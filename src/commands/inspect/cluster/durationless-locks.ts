@@ -24,7 +24,7 @@ import { countWithNoun } from '../../../text/print/words.ts';
 import { forEachListedObject, type ClientAndNamespaces } from './read.ts';
 import type { BestEffortClusterReader } from './reading.ts';
 
-/** The information, besides the lock object, that is needed to check whether the holder of a lock without a lease duration still runs. */
+/** What is needed, besides the lock object, to check whether the holder of a lock without a lease duration still runs. */
 export interface DurationlessLockInputs {
   /** The pod that lockwarden's replicas saw acquire this Lease, or null. */
   holderPodOf(lock: LockRef): PodRef | null;
@@ -54,17 +54,11 @@ const quietMs = 30_000;
 
 export class DurationlessLockCollector {
   readonly #candidates = new Map<string, Candidate>();
-  /**
-   * The keys of the possible locks that were seen since the last complete list of their kind. After the next list, locks that are not in
-   * this set count as deleted.
-   */
+  /** The possible locks seen since the last complete list of their kind. After the next list, all others count as deleted. */
   readonly #seen = new Set<string>();
   #found: ReadonlyMap<string, DurationlessLock> = new Map();
 
-  /**
-   * Remembers an object from a list or a watch if it may be a lock without a lease duration. Lists and watches show only the metadata of
-   * ConfigMaps.
-   */
+  /** Remembers a listed or watched object if it may be a lock without a lease duration. ConfigMaps arrive as metadata only. */
   saw(lock: LockRef, object: LockObject, isWhole = !hasRecordInAnnotation(lock.kind)): void {
     if (mayBeDurationlessLock(lock.kind, object)) {
       this.#candidates.set(describeLock(lock), { lock, object, isWhole });
@@ -77,7 +71,7 @@ export class DurationlessLockCollector {
     this.#seen.delete(describeLock(lock));
   }
 
-  /** Call this when a list of one kind of object is complete. It forgets the known locks of that kind that the list did not contain. */
+  /** Call this when a list of one kind is complete. It forgets the known locks of that kind that the list did not contain. */
   listed(kind: LockKind): void {
     for (const [key, { lock }] of this.#candidates)
       if (lock.kind === kind && !this.#seen.delete(key)) this.gone(lock);
@@ -121,10 +115,7 @@ export class DurationlessLockCollector {
     if (beyond > 0) reading.note(tooMany);
   }
 
-  /**
-   * Fetches a lock's whole object, not just its metadata. It uses a list filtered by name, because the user is known to have the permission
-   * `list`, but may lack `get`.
-   */
+  /** Fetches a lock's whole object by a list filtered by name, because the user has the permission `list`, but may lack `get`. */
   async #whole({ client }: ClientAndNamespaces, candidate: Candidate): Promise<LockObject | null> {
     const { lock, object, isWhole } = candidate;
     if (isWhole) return object;
@@ -140,7 +131,7 @@ export class DurationlessLockCollector {
 }
 
 interface Unread extends HolderWithPodState {
-  /** The uid of the holder's pod. Null if the lock names its holder by pod name, so that any pod of that name counts as the holder. */
+  /** The uid of the holder's pod. Null if the lock names the pod, so that any pod of that name counts as the holder. */
   readonly uid: string | null;
 }
 

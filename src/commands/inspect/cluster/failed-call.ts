@@ -8,10 +8,7 @@ import { canaryFailureAdviceFor } from '../../../stored/canary-outcome.ts';
  */
 const detailMax = 600;
 
-/**
- * Advice for a failed call of the webhook, followed by the API server's error message (`detail`). The message is absent if replicas stored
- * only the kind of failure.
- */
+/** Advice for a failed webhook call, with the API server's message. `detail` is absent if replicas stored only the cause. */
 export function describeFailedWebhookCall({
   cause,
   detail,

@@ -71,23 +71,14 @@ export interface LockwardenHealthObjects {
   readonly canary: 'proven' | CanaryCheckFailure | null;
   readonly canaryWarnings: readonly string[];
   readonly ownFindings: ApiServerWebhookCallResult;
-  /**
-   * Whether the stand-in was tested and did not show that it sees the current heartbeat Lease, by which it detects an outage of lockwarden.
-   * Only `lockwarden status` makes this test.
-   */
+  /** Whether the stand-in has failed a test of whether it sees the current heartbeat Lease. Only `lockwarden status` tests it. */
   readonly isStandInUnproven?: boolean;
-  /**
-   * Failures of lockwarden's replicas that the command has detected itself, such as lost permissions, as opposed to those that replicas
-   * report.
-   */
+  /** Failures of lockwarden's replicas that the command has detected itself, such as lost permissions. */
   readonly foundFailures: readonly ReplicaTaskFailure[];
   readonly limits: readonly UnreadData[];
 }
 
-/**
- * Reads the objects that show whether lockwarden works. Call this after all other reads, because one of the objects is the heartbeat Lease,
- * which expires ten seconds after its last renewal.
- */
+/** Call this after all other reads, because it reads lockwarden's heartbeat Lease, which expires within seconds. */
 export async function readLockwardenHealthObjects(
   reading: BestEffortClusterReader,
   ownFindings: ApiServerWebhookCallResult = null,
@@ -125,7 +116,7 @@ export async function readLockwardenHealthObjects(
   return { ...objects, ...found, namespace, nowMs: reading.time().dateMs, limits: reading.takeLimits() };
 }
 
-/** Like `Promise.all`, but awaits the values of an object instead of an array. */
+/** Like `Promise.all`, but for the values of an object. */
 async function allValues<T extends object>(reads: T): Promise<{ [Key in keyof T]: Awaited<T[Key]> }> {
   const entries = Object.entries(reads).map(async ([key, read]) => [key, (await read) as unknown] as const);
   return Object.fromEntries(await Promise.all(entries)) as { [Key in keyof T]: Awaited<T[Key]> };
@@ -133,10 +124,7 @@ async function allValues<T extends object>(reads: T): Promise<{ [Key in keyof T]
 
 const secondInstallation = 'whether there is a second installation is not known';
 
-/**
- * Marks all of lockwarden's own objects as unreadable, for use while the API server does not answer. The last known state must not be shown
- * as the present one.
- */
+/** Marks lockwarden's objects as unreadable while the API server does not answer, so that no old state is shown as current. */
 export function markHealthObjectsUnread(
   last: LockwardenHealthObjects,
   error: KubeError,

@@ -97,13 +97,10 @@ export interface ProtectionUnknownReason {
 export interface LockwardenHealth {
   readonly state: WebhookNotCalledReason['kind'] | 'Suspended' | 'Running';
   readonly installation: InstallationState;
-  /** Why no API server is known to call lockwarden's webhook; null if at least one does. */
+  /** Null if at least one API server is known to call lockwarden's webhook. */
   readonly obstacle: WebhookNotCalledReason | null;
   readonly lastProof: WebhookCallProof | null;
-  /**
-   * The report on which API servers call the webhook, and whether their clocks agree. Null if there is no report, or if no API server is
-   * known to call the webhook.
-   */
+  /** Which API servers call the webhook, and whether their clocks agree. Null without a report, or if none is known to call. */
   readonly servers: ApiServerHealthReport | null;
   readonly suspension: Suspension | null;
   readonly standIn: StandInState;
@@ -155,7 +152,7 @@ function guardFactsOf(objects: LockwardenHealthObjects, store: PolicyStore): Ins
     // reached the server that does not.
     isProven:
       canary === 'proven' || ownReport !== null || hasUncalled ? true : failedCallIn(objects) && false,
-    // If one particular API server is known not to call the webhook, report that server instead of the vaguer "calls fail intermittently".
+    // If a particular API server is known not to call the webhook, report it instead of the vaguer "calls fail intermittently".
     isIntermittent:
       !hasUncalled && (ownFindings === 'intermittent' || hasIntermittentCallFailures(heartbeat, nowMs)),
     isUncalledEverywhere: ownFindings === 'uncalled',
@@ -176,10 +173,7 @@ function installedIn({ configuration, namespace }: LockwardenHealthObjects): str
   return ownNamespaceInWebhookSelector(foundObjectOrNull(configuration)) ?? namespace;
 }
 
-/**
- * Why the webhook did not answer the command's dry-run theft of lockwarden's test Lease. Null if the webhook answered, or if the failure
- * says nothing about the webhook.
- */
+/** Why the webhook did not answer the command's dry-run theft. Null if it did, or if the failure says nothing about it. */
 function failedCallIn({ canary }: LockwardenHealthObjects): CanaryCheckFailure | null {
   return canary !== null && canary !== 'proven' && provesWebhookIsNotWorking(canary) ? canary : null;
 }
@@ -189,7 +183,7 @@ export function reportsOfLiveReplicas({
   heartbeat,
   nowMs,
 }: LockwardenHealthObjects): readonly ReplicaReport[] {
-  // Subtract the known skew between the API servers' clocks, because replicas date their status reports by the slowest clock.
+  // Subtract the skew between the API servers' clocks, because replicas date their status reports by the slowest clock.
   return recentlyReportingReplicas(
     readReplicaReports(foundObjectOrNull(roster)),
     nowMs - annotatedClockSkewMs(foundObjectOrNull(heartbeat)),
@@ -283,8 +277,7 @@ function doubtOfReplicas(
   const why = whySettingsMayBeStale(failures);
   if (why !== null) return { kind: 'ReplicaFails', why };
   if (canary === 'proven' || reportsOfLiveReplicas(objects).length > 0) return null;
-  // An empty ConfigMap of replica reports is no cause for doubt, because a single lockwarden process without leader election writes no
-  // report.
+  // It is no cause for doubt if no replica has ever reported: a lockwarden process without leader election writes no report.
   if (readReplicaReports(foundObjectOrNull(roster)).length === 0)
     return doubtIfUnread('whether the replicas work', roster);
   return {

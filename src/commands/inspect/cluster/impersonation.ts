@@ -1,7 +1,4 @@
-/**
- * Finds out whether the ServiceAccount that a fence restricts may impersonate other users, which would let it evade the fence. Uses
- * whichever sources the command's user may read.
- */
+/** Finds out whether the ServiceAccount that a fence restricts may impersonate other users, and so evade the fence. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import { KubeError, nullOnErrorKind } from '../../../api-server/errors.ts';

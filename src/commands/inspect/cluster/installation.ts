@@ -1,7 +1,4 @@
-/**
- * Reads the Kubernetes objects that hold the state of a lockwarden installation. If RBAC denies a read, the reason is returned instead of
- * the object.
- */
+/** Reads the objects that hold the state of a lockwarden installation. If RBAC denies a read, returns the reason instead. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
 import type { ConfigMap, Lease, Secret, WebhookConfiguration } from '../../../api-server/objects.ts';
@@ -16,10 +13,7 @@ import { replicasConfigMapName } from '../../../stored/presence.ts';
 import { slowestApiServerTimeMs } from './clocks.ts';
 import { resultOrKubeError } from './read.ts';
 
-/**
- * The result of reading one Kubernetes object: found, missing, or unreadable with the reason. `failure` is the error of a request that
- * failed for a reason other than RBAC.
- */
+/** The result of reading one Kubernetes object. `failure` is set if the request failed for a reason other than RBAC. */
 export type ObjectReadResult<T> =
   | { readonly kind: 'found'; readonly object: T }
   | { readonly kind: 'missing' }
@@ -27,10 +21,7 @@ export type ObjectReadResult<T> =
 
 export interface InstallationCertObjects {
   readonly namespace: string;
-  /**
-   * The API server's time, in Unix milliseconds. If the API servers' clocks differ, this is the slowest one, which lockwarden's replicas
-   * use too.
-   */
+  /** The API server's time, in Unix milliseconds. If the API servers' clocks differ, the slowest counts, as for the replicas. */
   readonly nowMs: number;
   readonly namespaceExists: boolean;
   readonly configuration: ObjectReadResult<WebhookConfiguration>;

@@ -5,7 +5,7 @@ import { joinAsEnglishList } from '../../../text/print/words.ts';
 export interface UnreadData {
   /** What the command does not know because it could not read the data, as a clause such as "fences are not known". */
   readonly consequence: string;
-  /** The error of the request that was denied or has failed. Null if no request failed, and `consequence` gives the reason itself. */
+  /** The error of the denied or failed request. Null if no request failed, and `consequence` gives the reason itself. */
   readonly error: KubeError | null;
 }
 
@@ -14,15 +14,12 @@ export function describeUnreadData({ consequence, error }: UnreadData): string {
   return error === null ? consequence : `${consequence}: ${error.message}`;
 }
 
-/**
- * Removes duplicate warnings about unreadable data, and keeps the first of each. Many requests can fail with the same consequence, as when
- * the user may read no pod.
- */
+/** Removes duplicate warnings. Many requests can fail with the same consequence, as when the user may read no pod. */
 export function distinctUnreadData(limits: readonly UnreadData[]): readonly UnreadData[] {
   return firstOfEach(limits, ({ consequence, error }) => `${consequence} ${error?.missing?.resource ?? ''}`);
 }
 
-/** Formats the warnings about unreadable data for text output: one line for all missing permissions, and one line for each other error. */
+/** Formats warnings about unreadable data as text: one line for all missing permissions, and one for each other error. */
 export function unreadDataWarningLines(limits: readonly UnreadData[]): readonly string[] {
   const byReason = firstOfEach(limits, ({ consequence, error }) => error?.message ?? consequence);
   const permissions = byReason.flatMap(({ error }) => error?.missing ?? []);

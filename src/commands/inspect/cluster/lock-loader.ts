@@ -35,7 +35,6 @@ export class LockLoader {
    * INVARIANT: expiry is evaluated as of that moment, so that no lock seems to expire during slow reads or a lost connection.
    */
   readonly seenAt: Record<LockKind, MonotonicMs>;
-  /** The kinds of lock (Lease, ConfigMap, Endpoints) that could not be listed. */
   unlisted: readonly LockKind[] = [];
 
   constructor(reading: BestEffortClusterReader, locks = new LockHistoryStore()) {
@@ -45,7 +44,7 @@ export class LockLoader {
     locks.addClockSample(reading.time());
   }
 
-  /** Lower and upper bounds on the API server's time at the last moment when the loaded Leases were known to be current. */
+  /** Bounds on the API server's time at the last moment when the loaded Leases were known to be current. */
   now(): Interval {
     const now = this.locks.serverTimeAt(this.seenAt.Lease);
     if (now === null) throw missingDateHeaderError();
@@ -65,7 +64,7 @@ export class LockLoader {
     return this.unlisted.length === lockKinds.length ? (results[0] ?? null) : null;
   }
 
-  /** Lists the locks of one kind into the loader's store. @throws KubeError */
+  /** @throws KubeError */
   async listKind(
     { client, clock, namespace: scope }: ClientAndNamespaces,
     kind: LockKind,
@@ -85,37 +84,28 @@ export class LockLoader {
   /** Loads one object by name, even if it is not a lock, so that the user needs no permission to list. @throws KubeError */
   async get({ client, clock }: ClientAndNamespaces, lock: LockRef): Promise<void> {
     const object = await get(client, lockApiLocation(lock));
-    // Add the lock's name to the store even if the object does not exist, because replicas may still remember the holder of a deleted lock.
+    // Add the lock to the store even if it does not exist, because replicas may still remember the holder of a deleted lock.
     this.locks.open(lock);
     if (object === null) return;
     this.locks.found(lock, object, clock.monotonicMs());
     this.leaseless.saw(lock, object, true);
   }
 
-  /**
-   * Adds what lockwarden's replicas have recorded about the locks in their shared ConfigMaps, such as which pod acquired which lock.
-   * @throws KubeError
-   */
+  /** Adds what lockwarden's replicas have recorded about the locks, such as which pod acquired which lock. @throws KubeError */
   async addFacts(scope: ClientAndNamespaces, only?: LockRef): Promise<void> {
     const at = scope.clock.monotonicMs();
     for (const { lock, facts } of await readLockFactsFromConfigMaps(scope, only))
       this.locks.applyFacts(lock, facts, at);
   }
 
-  /**
-   * Finds the pods that hold the locks. Call this after loading the locks, so that the list of pods already contains the pod of a new
-   * holder.
-   */
+  /** Finds the pods that hold the locks. Call this after loading the locks, so that the pod of a new holder is listed too. */
   async findPods(reading: BestEffortClusterReader, holders = this.holders()): Promise<void> {
-    // While pods are being watched, do not list them again: a list of more namespaces would replace the one that the watch updates.
+    // Do not list pods again while they are watched: a list of more namespaces would replace the one that the watch updates.
     await (this.pods.isWatched ? this.pods.readNodes(reading, holders) : this.pods.find(reading, holders));
     if (this.pods.error !== null) reading.note('whether pods run is not known', this.pods.error);
   }
 
-  /**
-   * Adds the locks that have no lease duration. Call this after `addFacts`, because for some of these locks only the replicas' records say
-   * which pod is the holder.
-   */
+  /** Adds the locks without a lease duration. Call this after `addFacts`: for some, only the replicas know the holder's pod. */
   async addLeaseless(reading: BestEffortClusterReader): Promise<void> {
     const holderPodOf = (lock: LockRef) => this.locks.holderPod(lock);
     await this.leaseless.read(reading, { nowMs: this.now().min, holderPodOf });

@@ -27,9 +27,7 @@ export interface LockWatchEventReceiver {
   readonly locks: LockHistoryStore;
   /** The collector for locks that have no lease duration. Absent if the caller does not need those locks. */
   readonly leaseless?: DurationlessLockCollector;
-  /**
-   * Called for each write to a lock that the watch shows. The receiver must apply the write to its lock store, because the watch does not.
-   */
+  /** Called for each write that the watch shows. The receiver must apply it to its lock store, because the watch does not. */
   wrote(seen: ObservedLockWrite): void;
 }
 
@@ -83,9 +81,7 @@ export class LockStoreWatches {
     });
   }
 
-  /**
-   * The kinds of lock whose watches have delivered all writes up to the time `at`, provided that the API server was reachable at that time.
-   */
+  /** The kinds of lock whose watches have delivered all writes up to `at`, provided that the API server was reachable then. */
   currentAt(at: MonotonicMs): readonly LockKind[] {
     return this.#watches
       .filter(({ watch, error }) => {
@@ -136,7 +132,7 @@ class KindWatch {
     receiver: LockWatchEventReceiver,
   ): WatchEventHandler<LockObject> {
     const { locks, leaseless } = receiver;
-    /** Whether the lock store must be told of this object. That includes a known lock whose leader annotation has just been removed. */
+    /** The lock store must also be told of a known lock whose leader annotation has just been removed. */
     const isForStore = (lock: LockRef, object: LockObject): boolean =>
       mayBeLock(kind, object) || locks.get(lock) !== null;
     const wrote = (

@@ -58,7 +58,7 @@ export function locksWithRejectedCandidates(
   return [...rejected, ...closed];
 }
 
-/** The locks that have no leader because lockwarden rejects their candidates, in one namespace, or in all if `namespace` is null. */
+/** The locks whose candidates lockwarden rejects, in one namespace, or in all if `namespace` is null. */
 export function locksWithRejectedCandidatesIn(
   snapshot: ClusterSnapshot,
   rows: readonly LockRow[],
@@ -69,7 +69,7 @@ export function locksWithRejectedCandidatesIn(
   );
 }
 
-/** LIMIT: the margin for comparing the time of a lock's last renewal with that of a rejection. Each is known only to a second or two. */
+/** LIMIT: the margin for comparing the times of a renewal and a rejection, which are each known only to a second or two. */
 const impreciseMs = 3_000;
 
 /**

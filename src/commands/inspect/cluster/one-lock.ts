@@ -35,14 +35,13 @@ import { readLockFactsFromConfigMaps } from './lock-loader.ts';
 import { warningIfForbidden, type ClientAndNamespaces } from './read.ts';
 
 export interface FetchedLockWithHolder {
-  /** The lock's Kubernetes object as the API server sent it; null if it does not exist. */
+  /** The lock's object as the API server sent it; null if it does not exist. */
   readonly object: LockObject | null;
   readonly state: LockState | null;
   /** The lock's state as a lockwarden replica would know it right after starting, without having watched any renewal. */
   readonly memory: LockMemory;
   /** The pod that lockwarden saw acquire the lock, even if the lock was deleted since. Null if unknown. */
   readonly holderPod: PodRef | null;
-  /** Whether the process that holds the lock still runs, according to the status of its pod. */
   readonly holderProcess: HolderProcessState;
   /** The status of the holder's pod. Null if it is not known. */
   readonly holderReport?: PodProcessStatus | null;
@@ -51,23 +50,20 @@ export interface FetchedLockWithHolder {
    * remembers nothing.
    */
   readonly tombstone: LeaseTombstone | null;
-  /** Lower and upper bounds on the API server's time when the lock was read, in Unix milliseconds. */
+  /** Bounds on the API server's time when the lock was read, in Unix milliseconds. */
   readonly now: Interval;
   /** A warning if the user may not read what lockwarden's replicas have recorded about the lock; otherwise null. */
   readonly caveat: string | null;
 }
 
-/**
- * Reads one lock and finds out whether its holder's process still runs, for a command that is about to write the lock. @throws KubeError
- */
+/** Reads one lock, and whether its holder's process runs, for a command that is about to write the lock. @throws KubeError */
 export async function fetchLockWithHolder(
   scope: ClientAndNamespaces,
   lock: LockRef,
 ): Promise<FetchedLockWithHolder> {
   const { client, clock } = scope;
   const locks = new LockHistoryStore();
-  // Send all reads at once. Each extra round trip gives the holder more time to renew, which would make the command's release fail with a
-  // conflict.
+  // Send all reads at once: each round trip gives the holder more time for a renewal that would conflict with the release.
   const readingFacts = readLockFactsFromConfigMaps(scope, lock);
   const [object, [caveat = null], sample, heartbeat] = await Promise.all([
     get(client, lockApiLocation(lock)),

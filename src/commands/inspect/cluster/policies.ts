@@ -20,26 +20,18 @@ import { forEachListedObject, resultOrKubeError, type ClientAndNamespaces } from
 export interface LoadedPolicies {
   readonly store: PolicyStore;
   readonly statuses: readonly ReportedPolicyStatus[];
-  /**
-   * The errors of the requests for policies and namespace labels that were denied or have failed. If there are any, the loaded policies may
-   * be incomplete.
-   */
+  /** The errors of denied or failed requests for policies and namespace labels. If there are any, `store` may be incomplete. */
   readonly errors: readonly KubeError[];
 }
 
 export const policiesUnreadMessage = 'what policies say is not complete';
 
-/**
- * Reads the policies and namespace labels, and returns the errors of failed requests instead of throwing them.
- *
- * @param isOfOneNamespace whether only the labels of the command's namespace matter. Then no permission to list namespaces is needed.
- */
+/** @param isOfOneNamespace whether only the labels of the command's namespace matter. Then no permission to list namespaces is needed. */
 export async function readPoliciesCollectingErrors(
   { client, namespace, ownNamespace }: Omit<ClientAndNamespaces, 'clock'>,
   isOfOneNamespace = false,
 ): Promise<LoadedPolicies> {
-  // Read lockwarden's webhook configuration too, because it records the `--enforcement` flag of the replicas, which is the default for all
-  // policies.
+  // The webhook configuration records the `--enforcement` flag of lockwarden's replicas, which is the default of policies.
   const configuration = toObjectReadResult(await resultOrKubeError(get(client, webhookConfigurationPlace)));
   const store = new PolicyStore(ownNamespace, enforcementFlagOf(foundObjectOrNull(configuration)));
   const statuses: ReportedPolicyStatus[] = [];
@@ -92,10 +84,7 @@ export async function readPolicies(
   };
 }
 
-/**
- * A policy that would reject a lock's present holder if that holder had to acquire the lock again, according to the policy's status
- * condition `LocksOut`.
- */
+/** A policy whose status condition `LocksOut` says that a lock's present holder could not acquire its lock again. */
 export interface PolicyRejectingCurrentHolder {
   readonly policy: string;
   readonly message: string;
@@ -133,7 +122,6 @@ export function lacksPermissionToReleaseLocks({ statuses }: LoadedPolicies, name
   return statuses.some(({ releaseDeniedIn }) => releaseDeniedIn.includes(namespace));
 }
 
-/** The status that lockwarden's replicas have written for a policy, and the policy's creation time. */
 export interface ReportedPolicyStatus {
   readonly policy: string;
   readonly createdMs: number | null;

@@ -46,7 +46,7 @@ const releaseStopsMax = 100;
 
 export interface SnapshotWithLockLoader {
   readonly snapshot: ClusterSnapshot;
-  /** The loader that has read the snapshot's locks. A watch can keep updating it. */
+  /** A watch can keep updating this loader of the snapshot's locks. */
   readonly loader: LockLoader;
 }
 
@@ -67,10 +67,7 @@ export async function readClusterSnapshot(scope: ClientAndNamespaces): Promise<S
   return { snapshot: await completeSnapshotWithHealth(reading, loader, parts), loader };
 }
 
-/**
- * Reads the policies, fences, holders and evidence of problems for the locks that `loader` has loaded. Set `only` if the command is about a
- * single lock.
- */
+/** Reads the policies, fences, holders and evidence for the loaded locks. Set `only` if the command is about one lock. */
 export async function readSnapshotLockDetails(
   reading: BestEffortClusterReader,
   loader: LockLoader,
@@ -86,10 +83,7 @@ export async function readSnapshotLockDetails(
   };
 }
 
-/**
- * Completes a snapshot of the cluster with the objects that show lockwarden's health. They are read last, because the heartbeat Lease
- * expires ten seconds after its last renewal.
- */
+/** Completes a snapshot with lockwarden's own objects. They are read last, because the heartbeat Lease expires in seconds. */
 export async function completeSnapshotWithHealth(
   reading: BestEffortClusterReader,
   loader: LockLoader,
@@ -190,10 +184,7 @@ async function readAccounts(
   return accounts;
 }
 
-/**
- * Reads, for each namespace where a policy releases dead holders' locks early, whether and why those releases have been stopped. @throws
- * KubeError
- */
+/** Reads whether and why early releases were stopped, in each namespace where a policy asks for them. @throws KubeError */
 async function readReleaseStops(
   { client, ownNamespace }: BestEffortClusterReader,
   loader: LockLoader,

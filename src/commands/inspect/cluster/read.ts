@@ -18,7 +18,6 @@ export interface ClientAndNamespaces {
   readonly ownNamespace: string;
 }
 
-/** Resolves to the result of a request, or to its KubeError instead of rejecting, for callers that handle the failure as a value. */
 export function resultOrKubeError<T>(read: Promise<T>): Promise<T | KubeError> {
   return read.catch((error: unknown) => {
     if (error instanceof KubeError) return error;
@@ -26,18 +25,13 @@ export function resultOrKubeError<T>(read: Promise<T>): Promise<T | KubeError> {
   });
 }
 
-/**
- * Resolves to the result of a request, or to null if it is denied or fails. Meant for optional data that only adds a hint to the output.
- */
+/** Resolves to null if the request is denied or fails. Meant for optional data that only adds a hint to the output. */
 export async function nullOnKubeError<T>(read: Promise<T>): Promise<T | null> {
   const result = await resultOrKubeError(read);
   return result instanceof KubeError ? null : result;
 }
 
-/**
- * Lists a resource page by page, and calls `visit` for each object. A resource that the API server does not serve counts as empty. @throws
- * KubeError
- */
+/** Lists a resource page by page. A resource that the API server does not serve counts as empty. @throws KubeError */
 export async function forEachListedObject<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
@@ -50,10 +44,7 @@ export async function forEachListedObject<T>(
   }
 }
 
-/**
- * Awaits a request. Resolves to a list with one warning, which starts with `consequence`, if RBAC denies the request, and to an empty list
- * if it succeeds.
- */
+/** Resolves to one warning, which starts with `consequence`, if RBAC denies the request, and to none if it succeeds. */
 export async function warningIfForbidden(
   consequence: string,
   read: Promise<unknown>,
@@ -67,23 +58,20 @@ export async function warningIfForbidden(
   }
 }
 
-/**
- * Whether the API server says that the namespace does not exist. A denied or failed request gives false, because the result is only used
- * for a hint.
- */
+/** Whether the API server says that the namespace does not exist. A failed request gives false, as this only feeds a hint. */
 export async function isNamespaceMissing(client: KubeClient, namespace: string): Promise<boolean> {
   return isObjectNotFoundError(
     await resultOrKubeError(getOrThrow(client, { ...namespaces, name: namespace })),
   );
 }
 
-/** Reads the Lease that the kubelet of a pod's node renews. Null if the pod has no node, or the Lease does not exist. @throws KubeError */
+/** Reads the Lease of a pod's node. Null if the pod has no node, or the Lease does not exist. @throws KubeError */
 export async function readNodeLease(client: KubeClient, pod: Pod | null | undefined): Promise<Lease | null> {
   const name = pod?.spec?.nodeName;
   return name ? get(client, { ...leases, namespace: nodeLeaseNamespace, name }) : null;
 }
 
-/** Lists the pods of lockwarden's replicas. @throws KubeError */
+/** @throws KubeError */
 export async function listReplicaPods(client: KubeClient, ownNamespace: string): Promise<readonly Pod[]> {
   const replicas: Pod[] = [];
   const resource = { ...pods, namespace: ownNamespace, labelSelector: replicaSelector };

@@ -16,17 +16,11 @@ import { resultOrKubeError, type ClientAndNamespaces } from './read.ts';
 export class BestEffortClusterReader implements ClientAndNamespaces {
   readonly client: KubeClient;
   readonly clock: Clock;
-  /**
-   * The namespace whose locks are read; null means all. `lockwarden status` narrows it for a user who may not list the locks of all
-   * namespaces.
-   */
+  /** The namespace whose locks are read; null means all. `status` narrows it for a user who may not list all locks. */
   namespace: string | null;
   readonly ownNamespace: string;
   readonly #time: ServerTimeSample;
-  /**
-   * One slot per request, which gets a warning if the request fails. Slots are in the order of sending, not of the responses, so that two
-   * runs print their warnings in the same order.
-   */
+  /** One slot per request for its warning, in the order of sending, so that two runs print their warnings in the same order. */
   readonly #attempts: { limit?: UnreadData }[] = [];
 
   /**
@@ -93,10 +87,7 @@ export class BestEffortClusterReader implements ClientAndNamespaces {
   }
 }
 
-/**
- * Wraps a client so that repeated GETs of one path reuse the first response. Requests with a query, such as pages of lists, are not cached,
- * because they may be large.
- */
+/** Makes repeated GETs of one path reuse the first response, except those with a query, whose lists may be large. */
 function askingOnce(client: KubeClient): KubeClient {
   const answers = new Map<string, Promise<KubeResponse>>();
   return {

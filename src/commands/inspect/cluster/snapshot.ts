@@ -23,15 +23,14 @@ export interface ClusterSnapshot {
   readonly locks: LockHistoryStore;
   /** For each kind of lock, the moment up to which the snapshot has seen all writes. Expiry is evaluated as of that moment. */
   readonly seenAt: Readonly<Record<LockKind, MonotonicMs>>;
-  /** Whether the command could list all kinds of lock (Leases, ConfigMaps and Endpoints), in all namespaces that it was asked about. */
+  /** Whether the command could list all kinds of lock, in all namespaces that it was asked about. */
   readonly hasAllLocks: boolean;
   readonly pods: PodIndex;
-  /** Whether the snapshot's pods are up to date. False while the watch of pods is interrupted. */
+  /** False while the watch of pods is interrupted. */
   readonly arePodsCurrent: boolean;
   readonly context: PoliciesFencesAndHolders;
   readonly findings: EvidenceForLockFindings;
   readonly objects: LockwardenHealthObjects;
-  /** lockwarden's health, such as whether its webhook is called, as derived from lockwarden's own Kubernetes objects. */
   readonly own: LockwardenHealth;
   /** Warnings about locks that could not be listed or watched. `unreadDataOfSnapshot` adds those of the snapshot's other parts. */
   readonly lockLimits: readonly UnreadData[];
@@ -51,19 +50,14 @@ export interface PoliciesFencesAndHolders {
   /** The names of the fences of each lock. Null if fences could not be read. */
   readonly fences: ReadonlyMap<string, readonly string[]> | null;
   readonly leaseless: ReadonlyMap<string, DurationlessLock>;
-  /**
-   * For each lock, the Kubernetes user that its holder writes as. Read only for locks where it matters, as when a policy exempts a
-   * ServiceAccount.
-   */
+  /** For each lock, the Kubernetes user that its holder writes as. Read only where it matters, as for a policy's exemption. */
   readonly accounts: ReadonlyMap<string, Requester>;
   /**
    * For each namespace, why the early release of dead holders' locks has been stopped, or null if it has not. A namespace is absent if that
    * was not read.
    */
   readonly releaseStops: ReadonlyMap<string, string | null>;
-  /**
-   * For each lock, whether its holder's process still runs. Only `lockwarden explain` reads this, because each lock takes several requests.
-   */
+  /** For each lock, whether its holder's process runs. Only `explain` reads this, because each lock takes several requests. */
   readonly holderDetails?: ReadonlyMap<string, HolderProcessDetails>;
   readonly limits: readonly UnreadData[];
 }
@@ -75,20 +69,14 @@ export interface HolderProcessDetails extends Pick<
   readonly process: HolderProcessState;
 }
 
-/**
- * The problems of locks that were found in Events, pods and other programs' webhooks. The maps are keyed by the lock's
- * `KIND/NAMESPACE/NAME`.
- */
+/** The problems of locks that were found in Events, pods and other webhooks. The maps are keyed by `KIND/NAMESPACE/NAME`. */
 export interface EvidenceForLockFindings {
   readonly diagnosed: ReadonlyMap<string, LockDiagnosis>;
   /** For each lock that seems abandoned, the reason, such as a deleted workload. */
   readonly abandoned: ReadonlyMap<string, string>;
   readonly hazards: ReadonlyMap<string, ElectionRiskMessages>;
   readonly sharedIdentities: ReadonlyMap<string, string>;
-  /**
-   * The risks to elections that the command cannot check through the API, such as webhooks that are loaded from files. Each is a clause for
-   * use in a sentence.
-   */
+  /** The risks to elections that the API does not reveal, such as webhooks loaded from files, each as a clause of a sentence. */
   readonly blindSpots: readonly string[];
   readonly limits: readonly UnreadData[];
 }
@@ -123,9 +111,7 @@ export function unreadDataOfSnapshot({
   return distinctUnreadData([...lockLimits, ...context.limits, ...findings.limits, ...objects.limits]);
 }
 
-/**
- * Sets lockwarden's own Kubernetes objects in a snapshot, and derives lockwarden's health from them again, so that the two always agree.
- */
+/** Sets lockwarden's own objects in a snapshot, and derives its health from them again, so that the two always agree. */
 export function snapshotWithHealthObjects(
   snapshot: Omit<ClusterSnapshot, 'objects' | 'own'>,
   objects: LockwardenHealthObjects,
@@ -133,7 +119,7 @@ export function snapshotWithHealthObjects(
   return { ...snapshot, objects, own: lockwardenHealthOf(objects, snapshot.context.policies) };
 }
 
-/** The first error, other than an RBAC denial, from reading the policies or lockwarden's own objects. Null if there was none. */
+/** The first error other than an RBAC denial from reading the policies or lockwarden's own objects, or null. */
 export function firstNonRbacReadError({ objects, context }: ClusterSnapshot): KubeError | null {
   const errors = [...objects.limits.map(({ error }) => error), ...context.policies.errors];
   return errors.find((error) => error !== null && error.kind !== 'forbidden') ?? null;

@@ -1,4 +1,4 @@
-/** Counts a cluster's locks by how well they are protected against theft. Locks whose protection is not known are not counted. Pure. */
+/** Counts a cluster's locks by their protection against theft. Locks whose protection is not known are not counted. Pure. */
 import { emptyLockMemory } from '../../../core/lock-memory.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { builtInDefaults } from '../../../core/settings.ts';
@@ -18,7 +18,7 @@ import { builtInSettings } from '../../../policy/built-in.ts';
 import type { LockRow } from './rows/lock-rows.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
-/** A group of locks that can all be stolen for the same reason. The explanatory text is worded for the first lock of the group. */
+/** A group of locks that can all be stolen for the same reason. Its text is worded for the first lock of the group. */
 export interface StealableLockGroup extends ProtectionGapDescription {
   readonly cause: ProtectionGap['cause'];
   readonly locks: readonly string[];
@@ -28,14 +28,11 @@ export interface LockCountsByProtection {
   /** The cluster's default protection: that of a Lease that no policy selects by name or namespace. */
   readonly byDefault: ProtectionState;
   readonly locks: ProtectionCounts;
-  /** The number of locks that the built-in defaults exclude on purpose, by protection state. These locks are in the total (`locks`) too. */
+  /** How many of the locks in the total (`locks`) the built-in defaults exclude on purpose, by protection state. */
   readonly leftOut: ProtectionCounts;
   /** The names of the excluded locks that belong to add-ons in `kube-system`, and that a policy could protect. */
   readonly addOns: readonly string[];
-  /**
-   * The number of locks that have no lease duration or renew time, so that there is nothing to enforce. These locks are in the total
-   * (`locks`) too.
-   */
+  /** How many of the locks in the total (`locks`) have no lease duration or renew time, so that there is nothing to enforce. */
   readonly leaseless: ProtectionCounts;
   /**
    * The locks that can be stolen, grouped by the reason. Empty while lockwarden is suspended or its webhook is not called, because that one

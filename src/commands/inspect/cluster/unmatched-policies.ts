@@ -12,11 +12,7 @@ export interface UnmatchedPolicy {
   readonly nearest: string | null;
 }
 
-/**
- * Finds the policies that match none of `locks`.
- *
- * @param namespace the only namespace whose locks were listed, or null if those of all namespaces were
- */
+/** @param namespace the only namespace whose locks were listed, or null if those of all namespaces were */
 export function unmatchedPoliciesIn(
   { context, hasAllLocks, locks: listed }: ClusterSnapshot,
   locks: readonly LockRef[],

@@ -28,21 +28,15 @@ import {
   type ClusterSnapshot,
 } from './snapshot.ts';
 
-/**
- * LIMIT: how often the policies, fences and the replicas' records about locks are read again. That takes a few small requests, and they
- * rarely change.
- */
+/** LIMIT: how often policies, fences and the replicas' records are read again. That takes few requests, and they rarely change. */
 const contextEveryMs = 10_000;
 /** LIMIT: how often the search for problems of locks is repeated. It lists Events, which is too costly for every redraw. */
 const findingsEveryMs = 30_000;
 
 export interface ClusterWatchOptions {
-  /** How often to read again the objects that show lockwarden's health, such as its webhook configuration. */
+  /** How often to read again the objects that show lockwarden's health. */
   readonly objectsEveryMs: number;
-  /**
-   * Called for each write to a lock that the watch shows. The callback must apply the write to the snapshot's lock store, because the watch
-   * does not.
-   */
+  /** Called for each write to a lock. It must apply the write to the snapshot's lock store, because the watch does not. */
   readonly wrote: (seen: ObservedLockWrite) => void;
 }
 
@@ -84,10 +78,7 @@ export class WatchedCluster {
     return this.#watches.failed;
   }
 
-  /**
-   * Whether the last snapshot is current. False while the connection to the API server is lost, and the locks are shown as they were last
-   * seen.
-   */
+  /** False while the connection to the API server is lost, and the last snapshot shows the locks as they were before that. */
   get isLive(): boolean {
     return this.#isAnswered && !this.#watches.isInterrupted;
   }
@@ -138,8 +129,8 @@ export class WatchedCluster {
   }
 
   /**
-   * Reads the policies, fences and holders again. After a transient error, it keeps the previous policies and marks them as uncertain,
-   * because a lock without its policies would be reported with false problems.
+   * After a transient error, the previous policies are kept and marked as uncertain, because a lock without its policies would be reported
+   * with false problems.
    */
   async #readContext(reading: BestEffortClusterReader): Promise<PoliciesFencesAndHolders> {
     const context = await readPoliciesFencesAndHolders(reading, this.#loader);
@@ -165,7 +156,7 @@ export class WatchedCluster {
       pods.remove(pod);
       workloads?.remove(pod);
     };
-    // Collect the pods of the watch's first list, to replace the pods that were listed earlier: some of those may be gone by now.
+    // The watch's first list replaces the pods that were listed earlier, because some of those may be gone by now.
     let firstList: PodRef[] | null = [];
     return {
       listed: (page) => {

@@ -1,7 +1,4 @@
-/**
- * Reads the evidence for `lockwarden diagnose` from a cluster: locks, Events, pods, nodes and logs. Each read that RBAC denies becomes a
- * warning in the report.
- */
+/** Reads the evidence for `diagnose` from a cluster: locks, Events, pods, nodes and logs. RBAC denials become warnings. */
 import type { Pod } from '../../../api-server/objects.ts';
 import { get } from '../../../api-server/requests.ts';
 import { configMaps } from '../../../api-server/resources.ts';
@@ -75,7 +72,7 @@ export interface ClusterDiagnosisOptions extends ClientAndNamespaces {
   readonly sinceAgoMs: number;
 }
 
-/** LIMIT: the node and the workload are read for at most this many pods that have lost a lock, because each pod costs two requests. */
+/** LIMIT: the node and workload are read for at most this many pods that have lost a lock, because each costs two requests. */
 const podsMax = 100;
 /**
  * LIMIT: a ConfigMap or Endpoints lock counts as left behind if the Lease of the same name was renewed this much later. A client that still
@@ -86,19 +83,16 @@ const movedMs = 5_000;
 export class ClusterEvidenceReader {
   readonly caveats: string[] = [];
   readonly logs: PodLogSearch;
-  /** The periods for which lockwarden's logs and stored records would show every loss of a leader. Null until they have been read. */
+  /** The periods in which lockwarden's logs and stored records would show every loss of a leader. Null until they are read. */
   coverage: ReportTimeCoverage | null = null;
   /** The API server's time when the locks were listed, in Unix milliseconds. */
   nowMs = 0;
   /** The identity of the present holder of each lock that is being diagnosed; null for a free lock. */
   readonly holders = new Map<string, string | null>();
   readonly leasesMs = new Map<string, number | null>();
-  /**
-   * The outages that the present state of a lock shows without any log, such as a broken leader annotation, or a never-expiring lock whose
-   * holder is gone.
-   */
+  /** The outages that a lock's present state shows without any log, such as a broken leader annotation. */
   readonly stuck: LockLossIncident[] = [];
-  /** All loaded locks, with what lockwarden's replicas have recorded about them. The store may have more locks than are being diagnosed. */
+  /** All loaded locks, with what lockwarden's replicas have recorded about them. This may be more than the diagnosed locks. */
   readonly locks: LockHistoryStore;
   /** All pods of each namespace that has a diagnosed lock or one of its candidates, keyed by `NAMESPACE/NAME`. */
   readonly pods: ReadonlyMap<string, Pod>;
@@ -131,7 +125,7 @@ export class ClusterEvidenceReader {
     this.logs = new PodLogSearch(question, evidence);
   }
 
-  /** Reads all evidence for the diagnosis from the cluster. @throws KubeError if no kind of lock can be listed */
+  /** @throws KubeError if no kind of lock can be listed */
   async read(): Promise<void> {
     await this.#readLocks();
     this.#evidence.findPod = this.#loader.pods.finder(this.locks, this.#loader.now());
@@ -174,9 +168,7 @@ export class ClusterEvidenceReader {
     return this.#namespaces.hasListed(namespace);
   }
 
-  /**
-   * Whether the diagnosis includes a lock: the user asked about it, or it is in another namespace but used by pods of the diagnosed one.
-   */
+  /** Whether the user asked about a lock, or it is in another namespace but used by pods of the diagnosed one. */
   covers(lock: string): boolean {
     return this.#question.isWanted(lock) || this.#elsewhere.has(lock);
   }
@@ -273,10 +265,7 @@ export class ClusterEvidenceReader {
     await this.logs.readReplicas(replicas.map(summarizePodForLogSearch), this.nowMs);
   }
 
-  /**
-   * Reads the replicas' reports of candidates that lockwarden keeps rejecting. A failure is ignored, because the logs of the user's own
-   * pods show the same rejections.
-   */
+  /** Reads which candidates lockwarden keeps rejecting. A failure is ignored, because the candidates' logs show that too. */
   async #readLockouts(): Promise<void> {
     const { client, ownNamespace } = this.#question;
     const read = await nullOnKubeError(
@@ -398,10 +387,7 @@ export class ClusterEvidenceReader {
     return this.losses().flatMap(({ pod }) => pod ?? []);
   }
 
-  /**
-   * Searches the logs of pods for leader elections. In the diagnosed namespace any pod may be a candidate; elsewhere, only workloads that
-   * hold or have lost a diagnosed lock are searched.
-   */
+  /** In the diagnosed namespace, any pod may be a candidate. Elsewhere, only the workloads of diagnosed locks are searched. */
   async #searchLogs(): Promise<void> {
     const { namespace } = this.#question;
     const { sketches, caveats } = await this.#namespaces.sketchPods(namespace === null);
@@ -418,7 +404,7 @@ export class ClusterEvidenceReader {
     await this.#readPods([...this.logs.electingNamespaces]);
   }
 
-  /** Lists the pods in the namespaces of former holders, to see whether their workloads still have pods, or hold a lock there instead. */
+  /** Lists the pods in former holders' namespaces, to see whether their workloads still have pods, or hold a lock there. */
   async #readFormerHolders(): Promise<void> {
     const namespaces = new Set(this.#losers().flatMap((pod) => (pod.includes('/') ? pod.split('/', 1) : [])));
     const unread = [...namespaces].filter((each) => !this.hasListed(each));

@@ -37,16 +37,11 @@ export interface LogFileReadResult {
   readonly seen: TimePeriod[];
   readonly writers: ConsecutiveLockWritesByClient[];
   readonly caveats: string[];
-  /** The periods in which two pods of one workload were writing at once, according to the audit log. Null if no audit log was given. */
+  /** The periods in which the audit log shows two pods of one workload writing at once. Null if no audit log was given. */
   overlaps: ConcurrentPodWritesDetector | null;
-  /**
-   * Whether the diagnosis includes a lock: the user asked about it, or it is in another namespace but used by pods of the diagnosed one.
-   */
+  /** Whether the user asked about a lock, or it is in another namespace but used by pods of the diagnosed one. */
   readonly covers: (lock: string) => boolean;
-  /**
-   * Warnings for an audit log that shows none of the locks that the user asked about. The report drops them if other evidence confirms the
-   * lock's name.
-   */
+  /** Warnings that the audit log has none of the requested locks. They are dropped if other evidence confirms the lock's name. */
   readonly doubts: string[];
 }
 

@@ -1,7 +1,4 @@
-/**
- * Adds the problems that `lockwarden locks` finds to the report of `lockwarden diagnose`, so that a user need not know which of the two
- * commands to run.
- */
+/** Adds the problems that `lockwarden locks` finds to `lockwarden diagnose`, so that a user need not run both commands. */
 import { KubeError } from '../../../api-server/errors.ts';
 import { parseLockRef } from '../../../core/lock.ts';
 import { isLockwardensOwnLock } from '../../../core/neighbours.ts';
@@ -76,9 +73,7 @@ async function readLocks(
   return { problems: problemsOfAllLocks(seen), limits: [...lockLimits, ...ofPolicies, ...findings.limits] };
 }
 
-/**
- * Finds the locks that two different workloads compete for. The logs of waiting candidates show cases that `lockwarden locks` cannot see.
- */
+/** Finds the locks that two workloads compete for. The logs of waiting candidates show cases that `locks` cannot see. */
 export function findWorkloadsSharingOneLock(
   evidence: DiagnosisEvidence,
   cluster: ClusterEvidenceReader | null,
@@ -98,7 +93,7 @@ export function findWorkloadsSharingOneLock(
 
 const isVacancy = ({ ongoing, abandoned }: LockLossIncident): boolean => ongoing || abandoned !== undefined;
 
-/** For each kind of lock problem, a test whether a diagnosed loss of the leader already reports the same thing, together with its cause. */
+/** For each kind of lock problem, whether a diagnosed loss of the leader already reports the same thing, with its cause. */
 const repeatedBy: Readonly<Partial<Record<FindingCode, (incident: LockLossIncident) => boolean>>> = {
   expired: isVacancy,
   'no-candidate': isVacancy,

@@ -14,7 +14,7 @@ export interface ContainerRun {
   readonly runsSinceMs: number | null;
 }
 
-/** The few fields of a pod that decide whether its log is searched. Whole Pods are not kept, because a cluster may have very many. */
+/** The few fields of a pod that decide whether its log is searched. Whole Pods of a large cluster would be too much to keep. */
 export interface PodSummaryForLogSearch {
   /** The pod's `NAMESPACE/NAME`. */
   readonly key: string;
@@ -43,7 +43,7 @@ export interface LikelyCandidatePod extends PodSummaryForLogSearch {
   readonly isOfElection: boolean;
 }
 
-/** Matches the flags and environment variables that are about leader election, but not `selector`, which contains `elect` too. */
+/** Matches flags and environment variables about leader election, but not `selector`, which contains `elect` too. */
 const electionWord = /leader|(?<!s)elect/i;
 const controllerWord =
   /operator|controller|manager|provisioner|scheduler|autoscaler|ingress|injector|\bcsi\b/;
@@ -76,10 +76,7 @@ function workloadOfPod(key: string): string {
   return workloadKeyFromPodName(key) ?? key;
 }
 
-/**
- * The container runs of a pod that have a log. A container that waits for its restart has only a previous run, because its current log is
- * the same as the previous one.
- */
+/** The container runs that have a log. While a container waits for its restart, its current log is only the previous one. */
 function runsOf({ status }: Pod): readonly ContainerRun[] {
   return (status?.containerStatuses ?? []).flatMap(({ name: container = '', state, lastState }) => {
     const runsSinceMs =

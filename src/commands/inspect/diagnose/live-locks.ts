@@ -1,6 +1,4 @@
-/**
- * Reads the policies, fences and permissions that the advice of `lockwarden diagnose` depends on, for the locks that have lost a leader.
- */
+/** Reads the policies, fences and permissions of locks that have lost a leader, on which the advice of `diagnose` depends. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import type { ObjectApiLocation } from '../../../api-server/paths.ts';
 import { summarizePodProcesses } from '../../../api-server/pod-reports.ts';

@@ -10,7 +10,7 @@ import type { HolderPodClues } from '../cluster/pods/holder.ts';
 import { forEachListedObject, nullOnKubeError, type ClientAndNamespaces } from '../cluster/read.ts';
 import type { BestEffortClusterReader } from '../cluster/reading.ts';
 
-/** Adds the Leases outside the diagnosed namespace to the store `locks`. If they cannot all be listed, it tries those of `kube-system`. */
+/** Adds the Leases outside the diagnosed namespace to `locks`. If they cannot all be listed, tries those of `kube-system`. */
 export async function listLeasesInOtherNamespaces(
   reading: BestEffortClusterReader,
   locks: LockHistoryStore,
@@ -26,10 +26,7 @@ export async function listLeasesInOtherNamespaces(
     await nullOnKubeError(forEachListedObject(client, { ...leases, namespace: addOnNamespace }, add));
 }
 
-/**
- * Picks the holders whose pods run in the diagnosed namespace. The costly list of all pods is requested only for holders that resemble a
- * pod of that namespace.
- */
+/** The holders whose pods run in the diagnosed namespace. All pods are listed only if a holder resembles a pod there. */
 export async function holdersWithPodsInNamespace(
   scope: ClientAndNamespaces,
   holders: readonly HolderPodClues[],

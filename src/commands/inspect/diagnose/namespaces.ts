@@ -14,14 +14,11 @@ import { lifecycleFactsOfPod, namespacedPodName } from '../../../reports/diagnos
 import { forEachListedObject, resultOrKubeError } from '../cluster/read.ts';
 import { summarizePodForLogSearch, type PodSummaryForLogSearch } from './likely-pods.ts';
 
-/**
- * LIMIT: the timeout for listing the pods of all namespaces. It is enough for tens of thousands of pods, and leaves the rest of a minute
- * for reading logs.
- */
+/** LIMIT: the timeout for listing all pods. It suffices for tens of thousands, and leaves the rest of a minute for logs. */
 const listMaxMs = 15_000;
 
 export class NamespacePodAndEventReader {
-  /** The pods that have been read so far, keyed by `NAMESPACE/NAME`. */
+  /** Keyed by `NAMESPACE/NAME`. */
   readonly pods = new Map<string, Pod>();
   readonly #client: KubeClient;
   readonly #evidence: DiagnosisEvidence;
@@ -34,7 +31,7 @@ export class NamespacePodAndEventReader {
     this.#evidence = evidence;
   }
 
-  /** Lists the pods of a namespace and adds their status to the evidence, unless that was already done. @throws KubeError */
+  /** Adds the status of a namespace's pods to the evidence, unless that was already done. @throws KubeError */
   async readPods(namespace: string, nowMs: number): Promise<void> {
     const resource = { ...pods, namespace };
     if (!this.#isFirst(resource)) return;

@@ -1,7 +1,4 @@
-/**
- * Searches the logs of pods for evidence about leader elections, up to a maximum number of pods and a time limit, and reports which logs it
- * did not read.
- */
+/** Searches the logs of pods for leader elections, within limits on pods and time, and reports which logs it did not read. */
 import { setMaxListeners } from 'node:events';
 import type { KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
@@ -32,12 +29,9 @@ const candidateLinesMax = 20_000;
  * its lock says so every few seconds.
  */
 const searchedLinesMax = 2_000;
-/** LIMIT: this many bytes are read from the beginning of a log, because a program joins its election within its first thousand lines. */
+/** LIMIT: this many bytes are read from the start of a log, because a program joins its election in its first 1,000 lines. */
 const beginningBytes = 128 * 1_024;
-/**
- * LIMIT: the timeout of a request for a pod's log. A kubelet is slow to find the starting point in a long log, and a kubelet that is down
- * never answers.
- */
+/** LIMIT: the timeout for a pod's log. A kubelet is slow to seek in a long log, and one that is down never answers. */
 const logTimeoutMs = 15_000;
 
 export interface PodLogSearchOptions {
@@ -102,10 +96,7 @@ export class PodLogSearch {
     );
   }
 
-  /**
-   * Searches the logs of `pods` for leader elections, until the budget of pods or of time is used up. `pods` must be sorted with the
-   * likeliest candidates first.
-   */
+  /** Searches the logs of `pods`, which has the likeliest candidates first, until the budget of pods or time is used up. */
   async search(pods: readonly LikelyCandidatePod[], nowMs: number, budget = usualBudget): Promise<void> {
     const others = pods.filter(({ key }) => !this.#replicas.has(key));
     const chosen = others.slice(0, budget.pods);
@@ -123,10 +114,7 @@ export class PodLogSearch {
     });
   }
 
-  /**
-   * Calls `read` for the current and previous log of each container of a pod. @throws KubeError if RBAC denies reading logs, or the
-   * search's time is up
-   */
+  /** @throws KubeError if RBAC denies reading logs, or the search's time is up */
   async #eachRun(pod: PodSummaryForLogSearch, read: (run: ContainerRun) => Promise<unknown>): Promise<void> {
     for (const run of pod.runs) {
       const error = await resultOrKubeError(read(run));
@@ -148,7 +136,7 @@ export class PodLogSearch {
     if (lines >= linesMax || runsSinceMs < request.nowMs - sinceAgoMs) await this.#readBeginning(request);
   }
 
-  /** Reads the end of a container's log. The request has no `limitBytes`, because the kubelet would cut off the newest lines. */
+  /** Reads the end of a container's log. It sets no `limitBytes`, because the kubelet would cut off the newest lines. */
   async #readEnd(
     request: LogRequest,
     flags: Readonly<Record<string, string>>,
@@ -159,10 +147,7 @@ export class PodLogSearch {
     return counts;
   }
 
-  /**
-   * Reads the beginning of a container's log, because a standby names its lock only when it starts. All other lines from there are
-   * discarded as too old.
-   */
+  /** Reads the start of a log, because a standby names its lock only then. All other lines there are discarded as too old. */
   async #readBeginning(request: LogRequest): Promise<void> {
     const old = emptyDiagnosisEvidence();
     const counts = await this.#read(old, request, { limitBytes: String(beginningBytes) });

@@ -56,7 +56,6 @@ export interface DiagnoseCommandOptions {
   /** How far back the diagnosis looks. Null selects the default: one day for a cluster, or the whole of the log files. */
   readonly sinceAgoMs: number | null;
   readonly clock: Clock;
-  /** Shows the user the progress of reading the cluster. */
   readonly progress?: AuditLogSource['progress'];
 }
 
@@ -79,7 +78,7 @@ export interface DiagnosisReport extends LockLossDiagnosis {
   readonly hasLock: 'yes' | 'no' | 'unknown' | null;
 }
 
-/** LIMIT: by default, the diagnosis of a cluster looks back for one day, which includes last night whenever the user asks. */
+/** LIMIT: how far the diagnosis of a cluster looks back by default. It includes last night whenever the user asks. */
 const usualSinceMs = 86_400_000;
 
 /**
@@ -197,17 +196,14 @@ async function readClusterInto(
   return cluster;
 }
 
-/**
- * Combines the periods that the log files and the cluster's records cover. If `period` is null, the result spans from the first covered
- * time to the last.
- */
+/** Combines the periods that log files and the cluster's records cover. Without `period`, the result spans all of them. */
 function coverageWith(
   ofFiles: readonly TimePeriod[],
   ofCluster: ReportTimeCoverage | null,
   period: TimePeriod | null,
 ): ReportTimeCoverage | null {
   const seen = [...ofFiles, ...(ofCluster?.seen ?? [])];
-  // Keep the known reason why the cluster's records miss a period, for the parts of that period that no log file covers either.
+  // Where no log file fills a gap in the cluster's records, keep the known reason for that gap.
   const unseen = (ofCluster?.gaps ?? []).flatMap((gap) =>
     gap.cause === 'NoRecord' ? [] : subtractPeriods([gap], ofFiles).map((part) => ({ ...gap, ...part })),
   );
@@ -245,10 +241,7 @@ async function siteOf(
   };
 }
 
-/**
- * Tests for the two cases in which the usual advice for a lost lock would not help: the former leader kept writing, or leader election is
- * turned off.
- */
+/** Detects when the usual advice for a lost lock would not help: the former leader kept writing, or the election is off. */
 function restraintsOf(
   { overlaps }: LogFileReadResult,
   problems: readonly LockProblem[] = [],
@@ -288,10 +281,7 @@ const noLock =
 const noSuchLock =
   'there is no such lock in the cluster now; check its name and namespace if you expected one, or ask again in a minute if it was just deleted';
 
-/**
- * Whether an abandoned lock may still exist in the cluster. Stored records of a lost leader outlive the lock, and a deleted lock needs no
- * cleaning up.
- */
+/** Whether an abandoned lock may still exist. Records of a lost leader outlive the lock, but a deleted lock needs no cleanup. */
 function mayExist({ lock }: LockLossIncident, cluster: ClusterEvidenceReader | null): boolean {
   return cluster === null || cluster.holders.has(lock) || cluster.unlistedKinds.length > 0;
 }

@@ -24,9 +24,7 @@ export interface SplitBrainReportOptions {
 
 export interface SplitBrainWritesReport {
   readonly concurrent: readonly ConcurrentPodWritesReport[];
-  /**
-   * The number of writes in the audit log that were checked for a split brain: all writes by the pods in question, except those to locks.
-   */
+  /** The number of writes that were checked for a split brain: all writes by the pods in question, except those to locks. */
   readonly writes: number;
   readonly resources: readonly string[];
   readonly caveats: readonly string[];

@@ -33,10 +33,7 @@ import {
 import { impersonationUnknownMessage, canFencedAccountImpersonate } from '../cluster/impersonation.ts';
 import type { FetchedLockWithHolder } from '../cluster/one-lock.ts';
 
-/**
- * The problems in the policies of a lock, each as a clause for use in a sentence. `holding` describes the present holder, and is null if
- * nobody holds the lock. Pure.
- */
+/** The problems in a lock's policies, each as a clause of a sentence. `holding` is null if nobody holds the lock. Pure. */
 export function policyProblemsOfLock(
   store: PolicyStore,
   lock: LockRef,
@@ -60,10 +57,7 @@ interface FencedLock extends Pick<FetchedLockWithHolder, 'memory' | 'now'> {
 const unsafeRelease =
   'if the program impersonates, `ReleaseSilent` lets two leaders write at once: it releases the lock of a leader that may still run (use `Release`, which needs a proof of death)';
 
-/**
- * Reads a lock's fences, and describes their weaknesses and errors. `fenced` is null if no fence is installed for the lock. @throws
- * KubeError
- */
+/** Describes the weaknesses and errors of a lock's fences. `fenced` is null if none is installed. @throws KubeError */
 export async function readFenceProblemsOfLock(
   client: KubeClient,
   lock: LockRef,
@@ -75,10 +69,7 @@ export async function readFenceProblemsOfLock(
   ];
 }
 
-/**
- * LIMIT: `lockwarden explain` lists at most this many policies or fences that are not in force, because a namespace may have any number of
- * them.
- */
+/** LIMIT: at most this many policies or fences that are not in force are listed, because a namespace may have any number. */
 const policiesMax = 5;
 
 /**
@@ -98,10 +89,7 @@ function policiesNotInForce(store: PolicyStore, lock: LockRef): readonly string[
   return [...faults.slice(0, policiesMax), ...more];
 }
 
-/**
- * Warnings about the policies of a lock: values that a floor overrides, inherited values that a policy drops, and user or group names that
- * match nobody.
- */
+/** Warns of values that a floor overrides, inherited values that a policy drops, and user or group names that match nobody. */
 function policyWarnings(store: PolicyStore, effective: EffectivePolicy): readonly string[] {
   return effective.policies
     .flatMap((ref) => store.get(ref)?.inForce ?? [])
@@ -112,10 +100,7 @@ function policyWarnings(store: PolicyStore, effective: EffectivePolicy): readonl
     );
 }
 
-/**
- * Describes the lock's LockFences for which lockwarden has created no ValidatingAdmissionPolicy. The check of installed fences cannot see
- * them.
- */
+/** Describes the lock's LockFences that have no ValidatingAdmissionPolicy, and so escape the check of installed fences. */
 async function unwrittenFences(client: KubeClient, { namespace, name }: LockRef): Promise<readonly string[]> {
   const fences = await listWithoutPaging(client, { ...lockFenceResource, namespace })
     .catch(nullOnErrorKind('not-found'))

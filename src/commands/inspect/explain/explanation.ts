@@ -56,20 +56,16 @@ import type { LockWithHolderProcess } from '../cluster/one-lock.ts';
 import type { HolderPod } from '../cluster/pods/pod-index.ts';
 import { durationlessLockHoldersOf, type DurationlessLockHolders } from '../cluster/rows/lock-rows.ts';
 
-/** The value of one setting of a lock, and the policy or default that it comes from. */
 export interface SettingValueWithSource {
   readonly name: string;
   readonly value: string;
   readonly from: string;
 }
 
-/** One of lockwarden's rules, how it is enforced for this lock, and the policy or default that sets this enforcement. */
+/** One of lockwarden's rules, how it is enforced for this lock, and the policy or default that says so. */
 export interface RuleEnforcementWithSource {
   readonly reason: ViolationReason;
-  /**
-   * What really happens to a write that violates the rule. This is milder than the configured enforcement if the rule lacks another
-   * setting, which `needs` names.
-   */
+  /** What really happens to a violating write. This is milder than configured if the rule lacks the setting in `needs`. */
   readonly enforcement: Enforcement;
   readonly from: string;
   /** The name of a missing setting without which the rule does nothing, or less than it could. */
@@ -83,7 +79,7 @@ export interface RuleEnforcementWithSource {
 interface ExplainedTakeover {
   readonly outcome: 'Allow' | 'Warn' | 'Deny' | 'Free';
   readonly messages: readonly string[];
-  /** The requirements that policies set for a candidate, such as its ServiceAccount. A takeover is rejected unless it meets all of them. */
+  /** The requirements that policies set for a candidate, such as its ServiceAccount. A takeover must meet all of them. */
   readonly onlyIf: readonly string[];
 }
 
@@ -94,23 +90,19 @@ interface ExplainedLeaseless extends DurationlessLockHolders {
   readonly abandoned: readonly { readonly evidence: string; readonly remedy: string }[];
 }
 
-/**
- * The report of `lockwarden explain` about one lock. If the lock is excluded from lockwarden's checks, `guarded` is false, and the lists of
- * policies, values and rules are empty.
- */
+/** The report of `lockwarden explain`. For an excluded lock, `guarded` is false, and there are no policies, values or rules. */
 export interface LockExplanation {
   readonly lock: string;
   readonly exists: boolean;
-  /** Whether the object is a Lease or has a leader annotation. lockwarden checks no other objects. False if the object does not exist. */
+  /** Whether the object exists, and is a Lease or has a leader annotation. lockwarden checks no other objects. */
   readonly hasRecord: boolean;
   /** The program and the holders of a lock that has no lease duration and never expires. Null for an ordinary lock. */
   readonly leaseless: ExplainedLeaseless | null;
   readonly holder: string | null;
-  /** The pod of the lock's holder, as `lockwarden locks` shows it. */
   readonly pod: HolderPod | null;
   /** Whether the lock's program takes over unexpired locks by design, as Apache Camel does. */
   readonly isTakenByDesign: boolean;
-  /** The YAML of the policy that the lock's program needs because it takes over unexpired locks by design. Null if it needs none. */
+  /** The YAML of the policy that the lock's program needs if it takes over unexpired locks by design; otherwise null. */
   readonly neededPolicy: string | null;
   /** Why the lock's leader election record cannot be parsed. Null if it can. */
   readonly unreadable: string | null;
@@ -118,18 +110,12 @@ export interface LockExplanation {
   /** Whether lockwarden is installed and turned on. Null if that could not be read. */
   readonly isInstalled: boolean | null;
   readonly policies: readonly string[];
-  /**
-   * False if some policies could not be read. The report's fields `guarded`, `policies`, `values` and `rules` then reflect only the
-   * policies that were read.
-   */
+  /** False if some policies could not be read. `guarded`, `policies`, `values` and `rules` then reflect only the others. */
   readonly arePoliciesKnown: boolean;
   readonly values: readonly SettingValueWithSource[];
   readonly rules: readonly RuleEnforcementWithSource[];
   readonly conflicts: readonly string[];
-  /**
-   * Whether a takeover of the lock would be allowed, warned about or rejected now. Null if the lock is excluded, or if the command could
-   * not read how its writes are checked.
-   */
+  /** Whether a takeover would be allowed, warned about or rejected now. Null if the lock is excluded, or that is not known. */
   readonly takeover: ExplainedTakeover | null;
   /** How well the lock is protected against theft now. `Unknown` if an object that this depends on could not be read. */
   readonly protection: ProtectionState | 'Unknown';
@@ -141,19 +127,11 @@ export interface LockExplanation {
   readonly findings: readonly LockFinding[];
   /** The ways to steal the lock that would not be rejected now, grouped by the reason. */
   readonly gaps: readonly ExplainedProtectionGap[];
-  /**
-   * For a fully protected lock, a caveat about writers that could still take it, such as users that a policy exempts. Null if there are
-   * none.
-   */
+  /** For a fully protected lock, a caveat about writers that could still take it, such as exempt users; otherwise null. */
   readonly exception: string | null;
-  /** Whether the holder's process still runs, according to the status of its pod. */
   readonly holderProcess: HolderProcessState;
-  /**
-   * How the lock would pass to a new leader if its holder died now, with the reason. Null if nobody holds the lock, or if that is not
-   * known.
-   */
+  /** How the lock would pass to a new leader if its holder died now. Null if nobody holds the lock, or that is not known. */
   readonly ifHolderDies: FailoverForecast | null;
-  /** The `lockwarden release` command line with which a user can free this lock by hand. */
   readonly releaseCommand: string;
   /** What protects the lock while lockwarden's webhook is down, such as the stand-in. `Unknown` if that could not be read. */
   readonly whileDown: ProtectionWhileWebhookIsDown['by'] | 'Unknown';
@@ -161,12 +139,9 @@ export interface LockExplanation {
   readonly gapWhileDown: ExplainedProtectionGap | null;
   /** The fences that reject writes by this lock's former leaders. Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
-  /**
-   * The problems of the lock's configuration, such as fences with weaknesses, policies that are not in force, or a policy that would reject
-   * the present holder.
-   */
+  /** Problems of the lock's configuration, such as fences with weaknesses, or policies that are not in force. */
   readonly faults: readonly string[];
-  /** One combined message about all data that the command could not read, or null. The field `limits` lists each failed read. */
+  /** One message about all data that the command could not read, or null. The field `limits` lists each failed read. */
   readonly limit: string | null;
   readonly limits: readonly string[];
 }
@@ -289,7 +264,7 @@ function valuesOf({
   sources,
 }: EffectivePolicy): SettingValueWithSource[] {
   const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
-  // The settings `profile` and `enforcement` are omitted here, because the report shows them in its list of rules.
+  // `profile` and `enforcement` are omitted here, because the report shows them in its list of rules.
   const values: Record<Exclude<SingleValuedPolicyField, 'profile' | 'enforcement'> | 'conditions', string> = {
     tolerance: formatMsAsSeconds(settings.toleranceMs),
     leaseDuration: describeDurationBounds(leaseDurationMs),
@@ -322,10 +297,7 @@ function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly RuleEn
   });
 }
 
-/**
- * Describes the values that a policy sets for this lock, but that have no effect or a weaker one, for example because another setting is
- * missing.
- */
+/** Describes the values that a policy sets for this lock, but that have less or no effect, as when a setting is missing. */
 function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef): readonly string[] {
   const { settings, sources } = effective;
   const rules = (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
@@ -384,10 +356,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   };
 }
 
-/**
- * The state of the holder's process for a simulated takeover. A pod that has completed and left its lock held on purpose does not count as
- * dead, so its lock cannot be taken early.
- */
+/** A pod that has completed and left its lock held on purpose does not count as dead, so its lock cannot be taken early. */
 function processForTakeover({
   state,
   holderProcess,

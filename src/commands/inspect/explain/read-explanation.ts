@@ -34,7 +34,7 @@ export async function readLockExplanation(
   await loader.get(reading, lock);
   if (loader.locks.get(lock)?.last === null && (await isNamespaceMissing(client, lock.namespace)))
     throw new KubeError('not-found', `the namespace \`${lock.namespace}\` does not exist`);
-  // If the lock has no leader, list the other locks of its kind too: it counts as abandoned if its workload holds another lock instead.
+  // A leaderless lock counts as abandoned if its workload holds another lock instead, so list the other locks too.
   if (hasLeaderlessLock(reading, loader))
     await reading.attempt(abandonedLocksUnknownMessage, loader.listKind(reading, lock.kind));
   const parts = await readSnapshotLockDetails(reading, loader, { only: lock });
@@ -78,10 +78,7 @@ async function readHolderDetails(
   return { process, report, olderKind, fencing };
 }
 
-/**
- * The state of the holder's process as lockwarden's replicas would see it. Replicas may read pods; if the command's user may not, the
- * holder is assumed to be running.
- */
+/** The holder's process as lockwarden's replicas would see it. If the user may not read its pod, it is assumed to run. */
 async function processForReplicas(
   reading: BestEffortClusterReader,
   { holderPod: pod, holderProcess }: LockWithHolderProcess,

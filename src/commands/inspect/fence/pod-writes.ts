@@ -16,7 +16,7 @@ import type { PodBoundToToken } from '../../../reports/history/event.ts';
 import { leaseExpiryToleranceMs } from '../../../reports/history/term.ts';
 import { setInLruMap } from '../../../reports/records/lru.ts';
 
-/** The present state of the leader election for which a fence is to be suggested, as read from the cluster. Times are Unix milliseconds. */
+/** The present state of the leader election for which a fence is to be suggested. Times are Unix milliseconds. */
 export interface CurrentElectionState {
   readonly namespace: string;
   readonly lock: string;
@@ -50,10 +50,7 @@ interface Seen extends Omit<CandidatePodWrite, 'role'> {
  */
 const keptMax = 100_000;
 
-/**
- * Collects the audited requests of the ServiceAccount that a lock's candidates use, and groups their writes by pod, resource, and whether
- * the pod held the lock.
- */
+/** Groups the audited writes of a lock's candidates by pod, by resource, and by whether the pod held the lock. */
 export class CandidatePodWriteCollector {
   readonly #election: CurrentElectionState;
   readonly #lock: string;
@@ -138,10 +135,7 @@ export class CandidatePodWriteCollector {
     return identityContainsPodName(target.name, pod.name) ? 'standby' : 'former holder';
   }
 
-  /**
-   * Whether a pod was the holder or a standby for writes that it made before the audit log's first write to the lock. Null if that cannot
-   * be told.
-   */
+  /** Whether a pod was the holder or a standby before the audit log's first write to the lock. Null if that cannot be told. */
   #roleAtStartOfLog({ pod, firstMs, lastMs }: Seen): CandidatePodWrite['role'] | null {
     const { pod: holder, sinceMs } = this.#election;
     const first = this.#firstLockWrite;
@@ -151,7 +145,7 @@ export class CandidatePodWriteCollector {
       if (pod !== holder || first.atMs < sinceMs - leaseExpiryToleranceMs) return null;
     }
     if (pod === holder && !Number.isNaN(sinceMs)) return firstMs < sinceMs ? 'standby' : 'holder';
-    // A write that comes before the pod's first read of the lock is a standby's, because a candidate reads the lock before it acquires it.
+    // A candidate reads the lock before it acquires it, so a write before the pod's first read is a standby's.
     if (firstMs < (this.#firstReadsMs.get(pod) ?? NaN)) return 'standby';
     if (pod === holder) return 'holder';
     return lastMs < sinceMs ? null : 'standby';

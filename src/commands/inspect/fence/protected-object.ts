@@ -13,19 +13,13 @@ import {
 import type { ServedResources } from '../../../enforcement/fence/served.ts';
 
 export interface FencedResourceToDryRun {
-  /** The name of the resource that the fence covers, such as `deployments.apps`. */
+  /** The resource's name, such as `deployments.apps`. */
   readonly resource: string;
-  /**
-   * Builds a dry-run request that patches an existing object of the fenced resource, or else one that creates an empty object. Null if
-   * neither is possible.
-   */
+  /** Builds a dry run that patches an existing object, or else creates an empty one. Null if neither is possible. */
   readonly findWrite: () => Promise<KubeRequest | null>;
 }
 
-/**
- * Lists the resources to try in dry runs: each resource in each item of the fence's `writes`. A `*` skips resources that store nothing,
- * such as SubjectAccessReviews.
- */
+/** Lists each resource in the fence's `writes`. A `*` skips resources that store nothing, such as SubjectAccessReviews. */
 export function fencedResourcesToDryRun(
   client: KubeClient,
   fence: LockFence,
@@ -83,7 +77,7 @@ async function findObject(
   if (isNamespace && namespaces !== undefined)
     labels.push(`kubernetes.io/metadata.name in (${namespaces.join()})`);
   const query = { limit: '1', labelSelector: labels.join(',') };
-  // Look for an object to patch in the candidates' own namespace first, because they most likely have write access there.
+  // Look for an object in the candidates' own namespace first, because they most likely may write there.
   for (const namespace of resource.isNamespaced ? (namespaces ?? [own, '']) : ['']) {
     const found = await listWithoutPaging(client, collectionOf(resource, namespace), { query }).catch(
       nullOnErrorKind('forbidden'),

@@ -45,7 +45,6 @@ import {
   type FencedLease,
 } from './stale-view.ts';
 
-/** One dry-run write that was sent to test a fence: as which pod, to which resource and API server, and with what result. */
 export interface FenceDryRunWrite extends FenceDryRunOutcome {
   readonly fence: LockFence;
   readonly server: string;
@@ -76,7 +75,6 @@ interface Survey {
   readonly mayImpersonate: boolean | null;
 }
 
-/** The plan for testing one fence: its Lease, the pods to impersonate, and the resources to write in dry runs. */
 interface Plan extends Survey {
   readonly lease: FencedLease;
   readonly pods: readonly string[];
@@ -89,10 +87,7 @@ interface Plan extends Survey {
  */
 const catchUpMs = 2_000;
 
-/**
- * Tests a fence with dry-run writes at each API server. @throws KubeError, or LockwardenError if there is no holder or no object to test
- * with
- */
+/** @throws KubeError, or LockwardenError if there is no holder or no object to test the fence with */
 export async function verifyFenceWithDryRuns(
   fence: LockFence,
   scope: FenceVerificationOptions,
@@ -108,7 +103,7 @@ export async function verifyFenceWithDryRuns(
   return proofOf(fence, plan, all, { servers: scope.servers, staleServers });
 }
 
-/** Tests a fence at one API server. If the server seems to use an outdated Lease, it gets time to catch up, and is tested a second time. */
+/** Tests a fence at one API server. A server that seems to use an outdated Lease gets time to catch up, and a second test. */
 async function tryServer(
   fence: LockFence,
   plan: Plan,
@@ -124,12 +119,12 @@ async function tryServer(
   if (!seemsStale(first, lease)) return { trials: first, isStale: false };
   await sleep(catchUpMs);
   const trials = await tryAll(fence, plan, configFor(server), server);
-  // Read the Lease again before blaming the API server, because the lock may have changed hands or expired during the dry runs.
+  // Read the Lease again before blaming the API server: the lock may have changed hands or expired during the dry runs.
   const after = await readLease(fence, admin);
   return { trials, isStale: after.holder === lease.holder && seemsStale(trials, after) };
 }
 
-/** The weaknesses of a fence that make it allow every write, so that passing dry runs do not point to an outdated API server. */
+/** The weaknesses that make a fence allow every write, so that passing dry runs are no sign of an outdated API server. */
 const openingGaps: readonly FenceProtectionGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
 
 async function tryAll(
@@ -145,10 +140,7 @@ async function tryAll(
   return trials;
 }
 
-/**
- * LIMIT: a dry run is tried at most this many times if its object disappears. To use up the attempts, an object would have to be deleted
- * within milliseconds of being found, each time.
- */
+/** LIMIT: how often a dry run is tried if its object disappears, which it would have to do within milliseconds each time. */
 const attemptsMax = 3;
 
 /** Sends the same dry-run write to one fenced resource as each candidate pod. The result is empty if no write could be tried. */
@@ -188,10 +180,7 @@ export interface FenceVerificationResult {
   readonly isProven: boolean;
   /** Whether every resource that the fence covers was tested with a dry run. */
   readonly isComplete: boolean;
-  /**
-   * Whether the fenced ServiceAccount may impersonate other users, which would evade the fence and is not tested by the dry runs. Null if
-   * that is not known.
-   */
+  /** Whether the fenced ServiceAccount may evade the fence by impersonation, which no dry run tests. Null if not known. */
   readonly mayImpersonate: boolean | null;
   readonly trials: readonly FenceDryRunWrite[];
   /** Sentences for the user about the fence's weaknesses, and about the resources that could not be tested. */
@@ -247,7 +236,6 @@ function warningNote({ enforcement = 'Deny' }: LockFence): string {
     : `the file says ${enforcement}, but the fence in the cluster still warns`;
 }
 
-/** Prepares the test of a fence: finds the lock's holder, the candidate pods to impersonate, and the resources to write. */
 async function prepare(fence: LockFence, scope: FenceVerificationOptions): Promise<Plan> {
   const [{ admin }, { lock, namespace }] = [scope, fence];
   const lease = await readLease(fence, admin).catch(nullOnErrorKind('not-found'));

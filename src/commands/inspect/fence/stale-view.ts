@@ -12,7 +12,6 @@ import {
 } from '../../../enforcement/fence/expressions.ts';
 import { fencePolicyAndBindings } from '../../../enforcement/fence/objects.ts';
 
-/** The API server's answer to one dry-run write that tests a fence. */
 export interface FenceDryRunOutcome {
   /** Whether the pod that the dry run impersonated holds the lock. */
   readonly holds: boolean;
@@ -21,14 +20,11 @@ export interface FenceDryRunOutcome {
   readonly why: string;
 }
 
-/** The fence's Lease as it is stored now. The admission policies of every API server should see this state within milliseconds. */
+/** The fence's Lease as it is stored now. Every API server's admission policies should see this state within milliseconds. */
 export interface FencedLease {
   readonly holder: string;
   readonly renewTime: string;
-  /**
-   * Whether a fence regards the Lease as unexpired. A fence goes by the holder's renew time, so this is false if the holder's clock is far
-   * behind.
-   */
+  /** Whether a fence regards the Lease as unexpired. It trusts the renew time, so this is false if the holder's clock lags far. */
   readonly isLive: boolean;
 }
 
@@ -39,9 +35,7 @@ export function fencedLeaseOf({ spec }: Lease, dateMs: number | null): FencedLea
   return { holder: spec?.holderIdentity ?? '', renewTime, isLive };
 }
 
-/**
- * Whether the fence that is `installed` in the cluster covers all writes of the `fence` under test, and would reject or warn about them.
- */
+/** Whether the fence that is `installed` in the cluster would reject or warn about all writes of the `fence` under test. */
 export function installedFenceCoversWrites(installed: LockFence, fence: LockFence): boolean {
   const entriesOf = (of: LockFence): readonly string[] =>
     of.writes.map((entry) =>
@@ -51,7 +45,7 @@ export function installedFenceCoversWrites(installed: LockFence, fence: LockFenc
   return installed.enforcement !== 'Audit' && entriesOf(fence).every((entry) => entries.includes(entry));
 }
 
-/** Whether the fence's answers to the dry runs show that it used an earlier holder or renewal than the Lease had before the dry runs. */
+/** Whether the fence's answers show that it used an earlier holder or renewal than the Lease had before the dry runs. */
 export function didFenceSeeStaleLease(outcomes: readonly FenceDryRunOutcome[], before: FencedLease): boolean {
   return outcomes
     .filter(({ result }) => result === 'refused' || result === 'warned')
@@ -60,10 +54,7 @@ export function didFenceSeeStaleLease(outcomes: readonly FenceDryRunOutcome[], b
     );
 }
 
-/**
- * Whether the fence allowed every dry-run write by a non-holder, as it does if the API server's copy of the Lease is missing, free or
- * expired.
- */
+/** Whether the fence allowed all writes of non-holders, as it does if its copy of the Lease is missing, free or expired. */
 export function didFenceAllowAllNonHolders(outcomes: readonly FenceDryRunOutcome[]): boolean {
   const results = outcomes.filter(({ holds, result }) => !holds && result !== 'forbidden');
   return results.length > 0 && results.every(({ result }) => result === 'passes');

@@ -73,7 +73,7 @@ export async function suggestFence(
     throw unfenceable(describeLock(lock), printable([why, ...notes].join('; ')));
   }
   const candidates = { serviceAccount, ...(workload !== serviceAccount && { workload }) };
-  // The fence is named after the lock, but its name must be a DNS label: no dots, at most 63 characters, and no trailing `-`.
+  // A fence's name must be a DNS label: no dots, at most 63 characters, and no trailing `-`.
   const metadata = {
     name: name
       .replaceAll('.', '-')
@@ -154,8 +154,7 @@ async function readElection(
   if (own === undefined) throw unfenceable(lock, 'it does not exist');
   if (own.identity === '') throw unfenceable(lock, 'nobody holds it');
   const nameOf = (each: Pod): string => each.metadata?.name ?? '';
-  // Prefer the longest pod name that matches the holder's identity: the identity `operator-0-backup-0` also begins with the name of the pod
-  // `operator-0`.
+  // Prefer the longest matching pod name: the identity `operator-0-backup-0` also begins with the name of the pod `operator-0`.
   const [found] = pods
     .filter((each) => identityStartsWithPodName(nameOf(each), own.identity))
     .sort((a, b) => nameOf(b).length - nameOf(a).length);
@@ -189,7 +188,7 @@ function lastRestartMs(pod: Pod): number {
 function whyNoPod(identity: string, namespace: string, pods: readonly Pod[]): string {
   const holder = `its holder ${quoteUntrustedText(identity)}`;
   const nodes = pods.map((pod) => pod.spec?.nodeName ?? '').filter((name) => name !== '');
-  // Compare the holder's identity with the first DNS label of each node's name, because a node's host name is often just that label.
+  // A holder's identity may have only the first DNS label of a node's name, because that is often the node's host name.
   const node = nodes.find((name) => identityStartsWithPodName(name.split('.')[0] ?? name, identity));
   if (node !== undefined)
     return `${holder} is named after the node \`${node}\`, and a fence recognises only the names of pods`;

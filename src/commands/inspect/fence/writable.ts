@@ -1,6 +1,4 @@
-/**
- * Suggests which resources a fence should cover if there is no audit log: the custom resources that the leader's ServiceAccount may write.
- */
+/** Suggests the resources of a fence without an audit log: the custom resources that the leader's ServiceAccount may write. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { selfSubjectRulesReviews } from '../../../api-server/resources.ts';
 import { create, getApiGroups } from '../../../api-server/requests.ts';
@@ -88,15 +86,12 @@ async function readGroups(client: KubeClient): Promise<readonly string[]> {
   return groups?.map(({ name = '' }) => name) ?? [];
 }
 
-/** Whether an API resource stores objects. Aggregated API servers also serve resources that do not, such as metrics and access reviews. */
+/** Whether an API resource stores objects. Aggregated API servers also serve metrics and reviews, which do not. */
 function isStored({ verbs }: ServedResource): boolean {
   return verbs.includes('list') && verbs.some(isWriteVerb);
 }
 
-/**
- * Whether an RBAC rule allows writing a resource. A permission for a subresource counts too, because many controllers write only the
- * status.
- */
+/** Whether an RBAC rule allows writing a resource. A subresource counts too, because many controllers write only the status. */
 function allows({ apiGroups, resources }: Rule, apiGroup: string, served: ServedResource): boolean {
   const { name, subresources } = served;
   const names = ['*', name, ...subresources.flatMap((each) => [`${name}/${each}`, `*/${each}`])];

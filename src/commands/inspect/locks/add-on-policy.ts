@@ -32,9 +32,7 @@ export function kubeSystemAddOnPolicyYaml(locks: readonly LockRow[], store: Poli
   return documents.length === 0 ? null : documents.join('---\n');
 }
 
-/**
- * Yields ClusterLockPolicy names that are not in use, so that the policy for a later add-on does not replace the one for earlier add-ons.
- */
+/** Yields unused ClusterLockPolicy names, so that the policy for a later add-on does not replace that for earlier ones. */
 function* unusedRefs(store: PolicyStore): Generator<PolicyRef, never> {
   for (let count = 1; ; count += 1) {
     const name = `${addOnNamespace}-add-ons${count === 1 ? '' : `-${count}`}`;

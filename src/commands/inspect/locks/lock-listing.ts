@@ -15,34 +15,21 @@ export interface LockListing {
   readonly state: LockwardenHealth['state'];
   /** The worst problem of the cluster that weakens the protection of all locks, or null. */
   readonly cause: ClusterProblem | null;
-  /** The listed locks that have no leader because lockwarden rejects their candidates. */
   readonly lockedOut: readonly LockWithRejectedCandidates[];
   readonly unmatchedPolicies: readonly UnmatchedPolicy[];
   /** The namespace whose locks are listed; null means all namespaces. */
   readonly namespace: string | null;
   readonly ownNamespace: string;
   readonly limits: readonly UnreadData[];
-  /**
-   * The kinds of problem that this listing cannot detect, because they show only while renewals are watched, and no lockwarden replica is
-   * known to watch them.
-   */
+  /** The kinds of problem that this listing cannot detect, because they need a watch, and no replica is known to be watching. */
   readonly needWatch: readonly FindingCode[];
-  /**
-   * The risks to elections that the command cannot check through the API, such as webhooks that are loaded from files. Each is a clause for
-   * use in a sentence.
-   */
+  /** The risks to elections that the API does not reveal, such as webhooks loaded from files, each as a clause of a sentence. */
   readonly blindSpots: readonly string[];
-  /**
-   * The YAML of a policy that would protect the locks of add-ons in `kube-system`. Null if there are no such unprotected locks, or the
-   * cluster's policies could not be read.
-   */
+  /** The YAML of a policy that would protect the add-ons in `kube-system`. Null if none needs it, or policies are unreadable. */
   readonly addOnPolicy: string | null;
 }
 
-/**
- * The listing cannot show that a policy rejects a second pod with the holder's identity, because a rejected write leaves no trace in the
- * lock.
- */
+/** The listing cannot show that a second pod with the holder's identity is rejected, as that leaves no trace in the lock. */
 const secondPods =
   'whether a policy rejects a second pod with the holder’s identity; `lockwarden review --cluster` shows rejections';
 
@@ -62,8 +49,7 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
     namespace,
     ownNamespace,
     limits: unreadDataOfSnapshot(snapshot),
-    // While lockwarden runs, the command needs no watch of its own to find problems: the replicas watch all renewals, and report problems
-    // in Events.
+    // While lockwarden runs, the command needs no watch of its own: replicas watch all renewals, and report problems in Events.
     needWatch: ['Running', 'Suspended'].includes(own.state) ? [] : unreported(rows),
     blindSpots: rejectsSecondPods ? [...findings.blindSpots, secondPods] : findings.blindSpots,
     addOnPolicy:
@@ -80,7 +66,7 @@ function unreported(rows: readonly LockRow[]): readonly FindingCode[] {
   return (['shared-identity', 'near-miss'] as const).filter((code) => !reported.has(code));
 }
 
-/** Whether a lock belongs to an add-on in `kube-system`, and could be protected by a policy, but no policy covers it. */
+/** Whether a lock of an add-on in `kube-system` could be protected by a policy, but none covers it. */
 export function isAddOnLockWithoutPolicy(row: LockRow): boolean {
   return row.enforcement === null && row.hasLease && row.isAddOn === true;
 }

@@ -35,17 +35,14 @@ import {
 import type { RejectionRecord } from '../../../reports/records/record-schema.ts';
 import { hasViolationRecordKeywords, isTruncatedLogRecord } from './unreadable.ts';
 
-/** A JSON line of lockwarden's log before validation. It has the keys that the logging code declares, but their values may be anything. */
+/** A JSON line of lockwarden's log before validation. It has the keys that the logging code declares, with any values. */
 type LoggedLine = Unchecked<RejectionRecord> &
   Unchecked<HolderChangeRecord> &
   Unchecked<Record<'level' | 'time' | 'msg' | 'observed' | 'atMs', unknown>>;
 
 interface EntryOf<Kind, Fields> {
   readonly kind: Kind;
-  /**
-   * The Unix times, in milliseconds, of the first and the last write that this log line reports. One line can stand for many repeats of a
-   * rejected write.
-   */
+  /** The Unix times in milliseconds of the first and last write in this log line, which can stand for many repeats. */
   readonly atMs: number;
   readonly lastMs: number;
   readonly record: Readonly<Fields> & JsonObject;
@@ -77,10 +74,7 @@ export type LoggedLockName = Pick<LockLogEntry['record'], 'lockKind' | 'namespac
 export type ParsedLogRecord =
   LockLogEntry | LoggedLockLoss | LoggedWebhookBypass | 'other' | 'incomplete' | 'foreign';
 
-/**
- * Maps the message of a log line about a violation to its enforcement. The last two messages are from version 0.1.0, whose lines have fewer
- * keys.
- */
+/** The enforcement for each log message about a violation. The last two are from version 0.1.0, whose lines have fewer keys. */
 const enforcementByMessage = new Map<unknown, Enforcement>([
   [violationLogMessageByEnforcement.Deny, 'Deny'],
   [violationLogMessageByEnforcement.Warn, 'Warn'],
@@ -89,32 +83,23 @@ const enforcementByMessage = new Map<unknown, Enforcement>([
   ['lock write allowed and recorded', 'Audit'],
 ]);
 
-/**
- * The keys that are not copied into a parsed record: those that the logger adds to every line, and `__proto__`, which would set the
- * object's prototype.
- */
+/** The keys left out of a parsed record: those that the logger adds to every line, and one that would set the prototype. */
 const droppedKeys = new Set(['level', 'time', 'msg', '__proto__']);
 /**
  * LIMIT: strings from a log are cut to this length. lockwarden logs at most 256 characters of a name or identity, and 1,024 of the detail,
  * so longer text comes from elsewhere.
  */
 const textMax = 1_024;
-/**
- * LIMIT: values in a log record are kept down to this depth of nesting. lockwarden's own records are flat; nested values come from other
- * tools, and are only passed through.
- */
+/** LIMIT: values in a log record are kept to this depth. lockwarden's records are flat; nesting comes from other tools. */
 const depthMax = 4;
 
-/** The time of any line in lockwarden's log, which proves that lockwarden was running then. `isStart` marks the first line of a process. */
+/** The time of any line in lockwarden's log, which proves that it was running. `isStart` marks a process's first line. */
 export interface LockwardenLogLineTime {
   readonly atMs: number;
   readonly isStart: boolean;
 }
 
-/**
- * Parses lockwarden's JSON records in one log line, and ignores any prefix or wrapper that a log collector has added. Returns at least one
- * result.
- */
+/** Parses lockwarden's JSON records in a log line, ignoring a log collector's wrapping. Returns at least one result. */
 export function parseLockwardenLogLine(
   line: string,
   onOwnLine?: (line: LockwardenLogLineTime) => void,
@@ -139,7 +124,7 @@ export function parseLockwardenLogLine(
       onOwnLine?.({ atMs: loggedMs, isStart: value.msg === processStartLogMessage });
     return record;
   });
-  // Report a fragment next to a complete record as an incomplete record: a log line that has lost its end runs into the next line.
+  // A log line that has lost its end runs into the next line, so a fragment next to a record is an incomplete record.
   return skipped.some(isTruncatedLogRecord) ? [...records, 'incomplete'] : records;
 }
 
@@ -166,7 +151,7 @@ function parseRecord(value: LoggedLine, loggedMs: number | null): ParsedLogRecor
     : 'foreign';
 }
 
-/** Parses the log record of a write that violated a rule. Null if the time, the lock or the reason is missing. */
+/** Null if the log record lacks the time, the lock or the reason. */
 export function parseLoggedViolation(
   raw: LoggedLine,
   enforcement: Enforcement,
@@ -179,13 +164,13 @@ export function parseLoggedViolation(
   return { kind: 'rejection', atMs, lastMs, record };
 }
 
-/** Parses the log record of a change of holder. Null if the time or the lock is missing. */
+/** Null if the log record lacks the time or the lock. */
 export function parseLoggedHolderChange(raw: LoggedLine, atMs: number | null): LoggedHolderChange | null {
   if (atMs === null || !namesLock(raw)) return null;
   return { kind: 'change', atMs, lastMs: atMs, record: withUnknownKeys(changeFields(raw), raw) };
 }
 
-/** Parses the keys that log records of violations and of holder changes have in common. docs/review.md describes each key. */
+/** Parses the keys that log records of violations and of holder changes share. docs/review.md describes them. */
 function commonFields(raw: LoggedLine) {
   return {
     lockKind: text(raw.lockKind),
@@ -266,7 +251,7 @@ function parseTime(value: unknown): number | null {
   return time && Date.parse(time.text);
 }
 
-/** A unique map key for a lock in a log: `KIND/NAMESPACE/NAME`. It is unambiguous because Kubernetes names cannot contain slashes. */
+/** A map key for a lock in a log. It is unambiguous because Kubernetes names cannot contain slashes. */
 export function loggedLockKey({ lockKind, namespace, name }: LoggedLockName): string {
   return `${lockKind}/${namespace}/${name}`;
 }

@@ -1,7 +1,4 @@
-/**
- * Reads one log as evidence for `lockwarden diagnose`. The log may be lockwarden's, a candidate's, or several logs mixed by `kubectl logs
- * --prefix`.
- */
+/** Reads one log as evidence for `diagnose`: lockwarden's, a candidate's, or several mixed by `kubectl logs --prefix`. */
 import {
   CandidateLogReader,
   type LogFileOrPodOrigin,
@@ -19,15 +16,12 @@ import type { TimePeriod } from '../../../reports/records/coverage.ts';
 import { PeriodsCoveredByLogFile } from './log-periods.ts';
 import { parseLockwardenLogLine, type ParsedLogRecord } from './entry.ts';
 
-/** The number of lines that one log had, in total and with evidence, as listed in the JSON output of `lockwarden diagnose`. */
+/** How many lines one log had, in total and with evidence, as listed in the JSON output of `lockwarden diagnose`. */
 export interface LineCountsOfLogSource {
   readonly name: string;
   readonly lines: number;
   readonly electionLines: number;
-  /**
-   * The number of lines that are evidence although they are not from a leader election: lockwarden's own lines, and those about etcd,
-   * webhooks and the API server.
-   */
+  /** The number of other lines that are evidence: lockwarden's own, and those about etcd, webhooks and the API server. */
   readonly otherLines: number;
 }
 
@@ -73,14 +67,13 @@ export async function readLogIntoEvidence(
   const summary = log.end(isOwn);
   const endMs = origin.file === null ? origin.nowMs : (summary.period?.toMs ?? 0);
   for (const each of lockouts.end(endMs)) (evidence.lockouts ??= []).push(each);
-  // A log of lockwarden covers one period per process, because it proves nothing about the time between two processes. A candidate's log
-  // covers a single period.
+  // lockwarden's log covers one period per process, because it proves nothing about the time between two processes.
   const seen =
     summary.election === 0 && own > 0 ? periods.periods : summary.period === null ? [] : [summary.period];
   return { lines, own, seen, ...summary, election: Math.max(summary.election, lockouts.rejections) };
 }
 
-/** Adds a record from lockwarden's log to the evidence for a diagnosis, if the record is about a lock. Returns whether it was. */
+/** Adds a record from lockwarden's log to the evidence if it is about a lock, and returns whether it is. */
 export function addLockwardenRecordToEvidence(evidence: DiagnosisEvidence, record: ParsedLogRecord): boolean {
   if (typeof record === 'string') return false;
   if (record.kind === 'incident') addLockLossToEvidence(evidence, record.observed);

@@ -1,7 +1,4 @@
-/**
- * Finds the time periods that a log of lockwarden covers: for a saved file from its lines, and for a pod from the first line that its node
- * still has.
- */
+/** Finds the periods that a log of lockwarden covers: a file's from its lines, a pod's from the oldest line that is left. */
 import { text } from 'node:stream/consumers';
 import type { KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
@@ -37,7 +34,7 @@ export class PeriodsCoveredByLogFile {
   }
 }
 
-/** The periods for which everything that one replica has logged can still be read. A period that includes the present ends at infinity. */
+/** The periods for which all that one replica has logged can still be read. One that includes the present ends at infinity. */
 export interface PeriodsCoveredByReplicaLog {
   readonly replica: string;
   readonly isRunning: boolean;
@@ -80,7 +77,7 @@ export function podLogApiPath(namespace: string, name: string): string {
 /** LIMIT: the timeout of a request for a replica's log. A kubelet is slow to find the starting point in a long log. */
 const timeoutMs = 30_000;
 
-/** Opens the log of a lockwarden pod as a stream, with timestamps. @throws KubeError */
+/** Opens the log as a stream, with timestamps. @throws KubeError */
 export async function openReplicaPodLog(
   client: KubeClient,
   pod: ReplicaPod,
@@ -112,8 +109,7 @@ export async function readPeriodsCoveredByReplicaLog(
     withPrevious && pod.hasRestarted ? firstLineOf(client, pod, { previous: 'true' }) : null,
   ]);
   const periods: TimePeriod[] = [];
-  // If the log does not begin with lockwarden's start message, the node has rotated the log, and it covers only the time from its first
-  // line on.
+  // A log that does not begin with lockwarden's start message was rotated, and covers only the time from its first line on.
   if (first !== null) periods.push({ fromMs: first.isStart ? startedMs : first.atMs, toMs: Infinity });
   if (previous !== null) periods.push({ fromMs: previous.atMs, toMs: startedMs });
   return { replica, isRunning: true, periods };

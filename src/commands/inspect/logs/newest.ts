@@ -8,7 +8,7 @@ import { logEntryDeduplicationKey, type LockLogEntry } from './entry.ts';
 export const keptLogEntriesMax = 10_000;
 
 export class NewestLogEntries {
-  /** The number of older log records that were dropped to bound the memory. A duplicate among them may be counted twice. */
+  /** The number of older log records that were dropped to bound the memory. A duplicate among them may count twice. */
   leftOut = 0;
   #kept = new Map<string, LockLogEntry>();
   /** The time of the oldest log record that survived the last trim. Older records that arrive later are dropped at once. */

@@ -76,8 +76,7 @@ export function logCoverageOfPeriod(
     const cause = unsaved.toMs >= nowMs ? 'NotSaved' : 'ReplicaLost';
     for (const period of subtractPeriods([unsaved], logged)) {
       lost.push({ ...period, cause });
-      // Also add the lost period to `seen`. It is subtracted again, but is then reported with its specific cause instead of the generic
-      // `NoRecord`.
+      // Also add the lost period to `seen`. It is subtracted again, but then gets its specific cause instead of `NoRecord`.
       seen.push(period);
     }
   }
@@ -88,7 +87,7 @@ export function logCoverageOfPeriod(
   );
 }
 
-/** Gives the cause `Suspended` to the periods without records in which lockwarden was suspended. The covered periods stay the same. */
+/** Gives the cause `Suspended` to periods without records in which lockwarden was suspended. The coverage stays the same. */
 function withSuspensions(
   coverage: ReportTimeCoverage,
   { suspended = [] }: ReplicaActivitySummary,
@@ -104,15 +103,12 @@ function withSuspensions(
   return { ...coverage, gaps: gaps.sort((a, b) => a.fromMs - b.fromMs) };
 }
 
-/**
- * The latest time at which a replica's process that did not shut down cleanly may have answered an admission request. Infinity if the
- * process still runs.
- */
+/** The latest time at which a process without a clean shutdown may have answered the API server. Infinity if it still runs. */
 function endOf(run: ReplicaProcessRun, { summary, logs }: StoredSummaryAndLogPeriods): number {
   const later = summary.runs.filter(({ replica, fromMs }) => replica === run.replica && fromMs > run.fromMs);
   const isRunning = logs.some((log) => log.replica === run.replica && log.isRunning);
   if (later.length === 0 && isRunning) return Infinity;
-  // If the process had run for longer than this, it would have saved its records again, or the other replicas would have seen it alive.
+  // Had the process run for longer, it would have saved its records again, or other replicas would have seen it alive.
   const silentMs =
     Math.max(run.aliveMs, run.id === '' ? 0 : run.savedMs + idleSummarySaveIntervalMs) + lateMs;
   return Math.min(silentMs, ...later.map(({ fromMs }) => fromMs));
@@ -129,8 +125,7 @@ function seenByLogsAlone({ summary, logs }: StoredSummaryAndLogPeriods): readonl
   if (!logs.some((log) => log.isRunning && !isKnown(log))) return [];
   const always = [{ fromMs: 0, toMs: Infinity }];
   const missing = logs.flatMap(({ periods }) => subtractPeriods(always, periods));
-  // Exclude the periods for which replicas saved records in the summary ConfigMap. Unlike a log, those records say whether the API server
-  // was calling the webhook.
+  // Where replicas have saved records, use those instead of logs: they also say whether the webhook was being called.
   const summarised = saving.map(({ fromMs, savedMs }) => ({ fromMs, toMs: savedMs }));
   return subtractPeriods(always, [...missing, ...summarised]);
 }

@@ -11,10 +11,7 @@ export function repeatedRejectionKey({ record, atMs }: LoggedViolation): string 
   return JSON.stringify([reviewUid || [loggedLockKey(record), atMs], instance, rule, reason]);
 }
 
-/**
- * Merges each logged rejection with its repeats into one, which has the fields of the first write and the total count. The result is sorted
- * by the time of the first write.
- */
+/** Merges each logged rejection with its repeats, keeping the first write's fields and the total count. Oldest first. */
 export function mergeRepeatedRejections(entries: readonly LockLogEntry[]): readonly LoggedViolation[] {
   const rejections = entries.filter((entry) => entry.kind === 'rejection');
   const groups = [...Map.groupBy(rejections, repeatedRejectionKey).values()];
@@ -34,10 +31,7 @@ export function countViolatingWrites(rejections: readonly LoggedViolation[]): nu
   return rejections.reduce((sum, { record }) => sum + record.count, 0);
 }
 
-/**
- * Whether a record of a violation comes from `lockwarden replay`, which checks past writes in an audit log. Such a write was not really
- * rejected.
- */
+/** Whether a violation comes from `lockwarden replay`, which checks past writes. Such a write was not really rejected. */
 export function isFromAuditLogReplay({ instance }: LoggedViolation['record']): boolean {
   return instance === replicaNameInReplayRecords;
 }
@@ -51,7 +45,6 @@ export function violationOutcomeLabelOf({ record }: Pick<LoggedViolation, 'recor
   return record.dryRun ? `${outcome} (dry run)` : outcome;
 }
 
-/** The pod that made a logged write, or the shortened user name if the pod is unknown. */
 export function writerPodOrUsername({
   pod,
   requester,

@@ -8,10 +8,7 @@ import { isFromAuditLogReplay } from './rejections.ts';
 export interface HolderSighting {
   readonly atMs: number;
   readonly holder: string | null;
-  /**
-   * The pod and user whose write gave the lock to this holder, or freed it. Absent if the log line only shows who held the lock at the
-   * time.
-   */
+  /** The pod and user whose write gave the lock to this holder, or freed it. Absent if the line only shows who held the lock. */
   readonly by?: { readonly pod: string | null; readonly requester: string | null };
 }
 
@@ -23,27 +20,18 @@ interface Step {
   readonly newHolder?: string | null;
 }
 
-/**
- * LIMIT: two logged writes count as concurrent if they are less than this far apart. The API server waits no longer for the webhook's
- * answer.
- */
+/** LIMIT: logged writes less than this far apart count as concurrent, as the API server waits no longer for the webhook. */
 export const concurrentWriteWindowMs = 2_000;
 /**
  * LIMIT: a change of holder from a watch and one from the log count as the same if they are less than this far apart. Clock skew in a
  * cluster is smaller, and watch events arrive within a second.
  */
 const duplicateMs = 5_000;
-/**
- * The ids of the rules against taking a lock after its deletion. In their log records, `holder` is the holder of the deleted lock, not a
- * present one.
- */
+/** The rules against taking a lock after its deletion. In their log records, `holder` is the holder of the deleted lock. */
 const clausesAfterDeletion = ['C3', 'U3'];
 const holderTransitions = ['create-held', 'acquire', 'takeover', 'release', 'delete'];
 
-/**
- * The moments at which the log shows who held the lock, in time order. `lastHolder` is the holder after the last log record, if the caller
- * knows it.
- */
+/** The moments at which the log shows the holder, in order. `lastHolder` is the holder after the last record, if known. */
 export function holderSightingsInLog(
   entries: readonly LockLogEntry[],
   lastHolder?: string | null,
@@ -78,16 +66,13 @@ export function withoutFailedLockCreations(entries: readonly LockLogEntry[]): re
   });
 }
 
-/** Whether two different candidates tried to create the lock at the same moment. Either may have won, so both log records are kept. */
+/** Whether two candidates tried to create the lock at the same moment. Either may have won, so both log records are kept. */
 function isRivalCreation(first: LoggedHolderChange, other: LockLogEntry): boolean {
   const isRival = other.kind === 'change' && other.record.newHolder !== first.record.newHolder;
   return isRival && first.record.operation === 'CREATE' && other.atMs - first.atMs < concurrentWriteWindowMs;
 }
 
-/**
- * Whether the log records already include a change of holder that a watch has shown. The change may have happened at any time between
- * `fromMs` and the watch event.
- */
+/** Whether the log already has a change of holder that a watch has shown, and that happened at any time since `fromMs`. */
 export function isHolderChangeLogged(
   entries: readonly LockLogEntry[],
   change: LoggedHolderChange,
@@ -107,7 +92,7 @@ function stepsOf(entries: readonly LockLogEntry[]): readonly Step[] {
   const loggedChanges = new Set(changes.map(({ record }) => record.reviewUid));
   const steps = entries.flatMap(({ kind, atMs, lastMs, record }): Step[] => {
     if (kind === 'change') return [{ atMs, record, newHolder: record.newHolder }];
-    // A write that violated a rule but was allowed has changed the lock. It is skipped here if that change of holder has its own log line.
+    // A violating write that was allowed has changed the lock. Skip it here if that change of holder has its own log line.
     const isStored = (record.enforcement !== 'Deny' || isFromAuditLogReplay(record)) && !record.dryRun;
     if (isStored && holderTransitions.includes(record.transition))
       return loggedChanges.has(record.reviewUid) ? [] : [{ atMs, record, newHolder: record.wouldBeHolder }];

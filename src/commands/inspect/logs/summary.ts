@@ -37,9 +37,7 @@ import {
 import { doLogsCoverWholePeriod, logCoverageOfPeriod } from './period-seen.ts';
 
 export interface SummaryConfigMapReadResult {
-  /**
-   * The records that replicas have saved in the ConfigMap `lockwarden-summary`. Empty if that ConfigMap is missing, damaged or unreadable.
-   */
+  /** The records saved in the ConfigMap `lockwarden-summary`. Empty if that ConfigMap is missing, damaged or unreadable. */
   readonly summary: ReplicaActivitySummary;
   readonly isFound: boolean;
   readonly caveats: readonly string[];
@@ -67,10 +65,7 @@ export async function readSummaryConfigMap(
 export interface StoredLockLosses {
   /** The most recent losses of each lock's leader, as saved by the replicas. The replicas' logs may report the same losses. */
   readonly observed: readonly LockLossWithFacts[];
-  /**
-   * The part of the requested period for which every loss of a leader is on record, in the summary ConfigMap or in the current and previous
-   * logs of lockwarden's pods.
-   */
+  /** The part of the period for which every loss of a leader is on record, in the summary ConfigMap or in lockwarden's logs. */
   readonly coverage: ReportTimeCoverage;
   readonly isFound: boolean;
   readonly caveats: readonly string[];
@@ -126,10 +121,7 @@ export class SummaryAndLogDeduplicator {
     );
   }
 
-  /**
-   * Notes a violation from the logs, so that its writes are not reported again from the summary ConfigMap. Call this for every logged
-   * violation.
-   */
+  /** Call this for every logged violation, so that its writes are not reported again from the summary ConfigMap. */
   addLogged(entry: LoggedViolation): void {
     const row = this.#rows.get(violationKey(entry.record));
     if (row === undefined || entry.record.dryRun || entry.lastMs < Math.max(row.firstMs, this.#fromMs))

@@ -19,13 +19,10 @@ import {
 } from './sightings.ts';
 
 export interface TimelineSpan extends TimePeriod {
-  /**
-   * The state of the lock during this span of the timeline. `unknown`: the holder changed during the span, but the change is not in the
-   * logs.
-   */
+  /** `unknown`: the lock's holder changed during this span of the timeline, but the change is not in the logs. */
   readonly kind: 'held' | 'free' | 'unknown';
   readonly holder: string | null;
-  /** Whether the start and the end of this span of the timeline are exact. If not, the span may have begun earlier or ended later. */
+  /** Whether the start and the end of this span are exact. If not, the span may have begun earlier or ended later. */
   readonly isFromKnown: boolean;
   readonly isToKnown: boolean;
   /** The pod and the user that acquired or released the lock at the start of this span, if that was logged. */
@@ -49,7 +46,7 @@ export interface LockTimeline extends TimePeriod {
 export interface CurrentHolder {
   readonly holder: string | null;
   readonly sinceMs: number | null;
-  /** When the present holder's lease expired; null if it has not. After that time the lock still names the holder, but nobody leads. */
+  /** When the present holder's lease expired; null if it has not. After that, the lock still names it, but nobody leads. */
   readonly expiredMs: number | null;
 }
 

@@ -1,4 +1,4 @@
-/** Detects damaged log lines that may have reported a violation. The time around such lines counts as not covered by the log. Pure. */
+/** Detects damaged log lines that may have reported a violation. The log does not cover the time around them. Pure. */
 import type { PeriodMissingFromReport } from '../../../reports/records/coverage.ts';
 
 /** Whether a text contains a JSON key or a message that only lockwarden's log records of violations have. */
@@ -17,16 +17,10 @@ export function isTruncatedLogRecord(text: string): boolean {
   );
 }
 
-/**
- * Matches the JSON keys that suggest that a damaged line was a violation: the first keys of violation records, and of the wrappers that log
- * shippers put around a line.
- */
+/** Matches the first JSON keys of violation records, and of the wrappers that log shippers put around a line. */
 const suspectKey = /^(?:record|lock|name|log|message|msg|stream)/;
 
-/**
- * Whether a damaged log line may have reported a violation. That is assumed unless enough of the line is left to show that it is another of
- * lockwarden's messages.
- */
+/** A damaged log line may have reported a violation unless enough of it is left to show that it is another message. */
 export function mayBeDamagedViolationLine(line: string): boolean {
   if (hasViolationRecordKeywords(line) || line.indexOf('{') !== line.lastIndexOf('{')) return true;
   if (/"msg":"[^"]+"/.test(line)) return false;
@@ -34,10 +28,7 @@ export function mayBeDamagedViolationLine(line: string): boolean {
   return key === undefined || suspectKey.test(key);
 }
 
-/**
- * LIMIT: at most this many separate periods with damaged lines are kept for one log, because more would tell nothing new. The last period
- * grows to include the later ones.
- */
+/** LIMIT: more damaged periods than this in one log would tell nothing new, so the last one grows to include the rest. */
 const gapsMax = 1_000;
 
 /**
@@ -56,8 +47,7 @@ export class UnreadableLogPeriodTracker {
   get gaps(): readonly PeriodMissingFromReport[] {
     if (this.#open === null) return this.#closed;
     const { times, isDated } = this.#open;
-    // If the log ends with a damaged line that has no timestamp, the uncovered period has no end, because the line may be from any later
-    // time.
+    // A damaged last line without a timestamp may be from any later time, so the uncovered period has no end.
     return [...this.#closed, gapAround(isDated ? times : [times[0] ?? -Infinity, Infinity])];
   }
 
@@ -77,10 +67,7 @@ export class UnreadableLogPeriodTracker {
   }
 }
 
-/**
- * The uncovered period that spans `times`. One extra millisecond at each end keeps the period from being empty, even at the start or the
- * end of a log.
- */
+/** The uncovered period that spans `times`. An extra millisecond at each end keeps it from being empty, even at a log's ends. */
 function gapAround(times: readonly number[]): PeriodMissingFromReport {
   return { fromMs: Math.min(...times) - 1, toMs: Math.max(...times) + 1, cause: 'Unreadable' };
 }

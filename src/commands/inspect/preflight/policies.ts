@@ -7,7 +7,7 @@ import { printYaml } from '../../../text/print/data.ts';
 /** The file name by which the generated test suite refers to the recommended policies. */
 export const recommendedPolicyFileName = 'policy.yaml';
 
-/** Builds the policies that a preflight report recommends, and a test suite for them, both as YAML. */
+/** Builds the recommended policies and a test suite for them, both as YAML. */
 export function recommendedPolicies(report: PreflightReport): {
   readonly policies: string;
   readonly suite: string;
@@ -32,7 +32,7 @@ interface Policy {
   readonly spec: ClusterLockPolicySpec;
 }
 
-/** Builds the YAML of a LockTest suite with one test per recommended policy. Each test uses the first lock that its policy names. */
+/** Builds the YAML of a LockTest suite with one test per recommended policy, on the first lock that the policy names. */
 function suiteFor(policies: string, isAuditOnly: boolean): string {
   const early = isAuditOnly ? 'audit' : 'deny';
   const tests = parseAllDocuments(policies).map((document) => {
@@ -44,8 +44,7 @@ function suiteFor(policies: string, isAuditOnly: boolean): string {
       steps: [
         { at: '2s', actor: 'leader', action: 'renew', expect: 'allow' },
         { at: '5s', actor: 'rival', action: 'takeOver', expect: { [early]: 'PrematureTakeover' } },
-        // The last takeover is made by whichever actor does not hold the lock by then: in audit-only mode, the rival's early takeover has
-        // succeeded.
+        // The actor that does not hold the lock by then: in audit-only mode, the rival's early takeover has succeeded.
         { at: '30s', actor: isAuditOnly ? 'leader' : 'rival', action: 'takeOver', expect: 'allow' },
       ],
     };

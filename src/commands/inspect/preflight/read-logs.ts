@@ -1,7 +1,4 @@
-/**
- * Checks the writes to locks in audit logs against the built-in defaults, so that `lockwarden preflight` can say which writes would be
- * rejected.
- */
+/** Checks the lock writes in audit logs against the built-in defaults, to tell `preflight` which would be rejected. */
 import type { AuditLogSource } from '../../history/audit-log.ts';
 import type { AuditLogReadStatistics } from '../../history/audit-reader.ts';
 import { caveatsOfAuditLog } from '../../history/caveats.ts';
@@ -28,8 +25,7 @@ export async function runPreflightOnAuditLogs(
   const { files } = source;
   const history = new PastWriteChecker({ ...scope, store: new PolicyStore(scope.ownNamespace) });
   const { read, incidents } = await checkAndDiagnoseAuditLogs(source, history);
-  // An audit log without any checked write is an error, unless it has writes to locks in other namespaces. The report's conclusion explains
-  // that case.
+  // An audit log without checked writes is an error, unless other namespaces have some: the conclusion explains that case.
   if (history.counts.writes > 0 || history.counts.elsewhere === 0)
     throwIfAuditLogIsInconclusive(files, read, history);
   const report = preflightReport(

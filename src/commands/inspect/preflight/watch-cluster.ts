@@ -1,7 +1,4 @@
-/**
- * Watches the locks of a cluster, so that `lockwarden preflight` can say which writes lockwarden would reject. It writes nothing to the
- * cluster.
- */
+/** Watches a cluster's locks, so that `lockwarden preflight` can say which writes would be rejected. It writes nothing. */
 import { describeLock } from '../../../core/lock.ts';
 import { monotonicMs } from '../../../core/time.ts';
 import { mayBeElectionLock } from '../../../reports/diagnosis/elections.ts';
@@ -58,12 +55,12 @@ export async function runPreflightByWatchingLocks(
   }
   const watchedMs = Math.round(clock.monotonicMs() - startMs);
 
-  // If this request fails, keep using the reader from before the watch, so that one error does not lose the report of a long watch.
+  // If this request fails, keep the reader from before the watch, so that one error does not lose a long watch's report.
   const reading = (await nullOnKubeError(BestEffortClusterReader.begin(scope))) ?? before;
   for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOfWriteChecking(history)])
     reading.note(sentence);
   for (const error of policies.errors) reading.note(policiesUnreadMessage, error);
-  // Ignore a failure to read the replicas' records of which pod holds which lock, because the holders' identities still name most pods.
+  // It does no harm if the replicas' records of holders cannot be read, because the holders' identities name most pods.
   await nullOnKubeError(loader.addFacts(reading));
   await loader.findPods(reading);
   const { incidents, abandoned, evidence } = await diagnoseLocksWithoutLogs(reading, loader, watchedMs);
@@ -81,8 +78,7 @@ export async function runPreflightByWatchingLocks(
   const report = preflightReport(history, source, limits.map(describeUnreadData));
   const locks = report.locks.map((lock) => {
     const seen = history.locks.get(lock);
-    // Drop the Events about dangerously late renewals, because they may be from before the watch, and the report covers only the watched
-    // period.
+    // Drop the Events about dangerously late renewals, because they may be from before the period that the report covers.
     const found = { ...hazards.get(describeLock(lock)), 'near-miss': undefined };
     if (abandoned.has(describeLock(lock))) return { ...lock, findings: [] };
     return seen === null ? lock : { ...lock, findings: electionRiskFindings(seen, ownNamespace, found) };

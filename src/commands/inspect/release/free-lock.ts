@@ -23,22 +23,19 @@ import {
   type LockToRelease,
 } from './write.ts';
 
-/** The result of `lockwarden release`. `Free`: nobody held the lock. `Held`: the lock was not changed, for the reason in `why`. */
+/** The result of `lockwarden release`. `Free`: nobody held the lock. `Held`: it was not changed, for the reason in `why`. */
 export interface ReleaseOutcome {
   readonly outcome: 'Released' | 'Free' | 'Held';
   readonly why: string | null;
-  /** The holder that the command found when it last read the lock, before releasing it or giving up. Null if there was none. */
+  /** The holder at the last read of the lock, before the command released it or gave up. Null if there was none. */
   readonly was: HolderStatus | null;
   /** Set after a release: whether the previous holder may still be running, and could acquire the lock again. */
   readonly mayComeBack?: boolean;
-  /**
-   * The identity that acquired the lock within seconds of the release, or null if none did. Checked only if the previous holder may still
-   * be running.
-   */
+  /** Who acquired the lock within seconds of the release, or null. Checked only if the previous holder may still be running. */
   readonly nextHolder?: string | null;
 }
 
-/** A message for the user while a lock is being released. A `warning` comes from the API server, and a `note` from the command itself. */
+/** A message for the user during a release. A `warning` comes from the API server, and a `note` from the command itself. */
 export interface ReleaseMessageForUser {
   readonly kind: 'warning' | 'note';
   readonly text: string;

@@ -9,13 +9,13 @@ import { leaseStateAndAgeOf, type LockDisplayState } from '../../../enforcement/
 import { printable } from '../../../text/print/text.ts';
 import type { FetchedLockWithHolder } from '../cluster/one-lock.ts';
 
-/** The holder of a lock that is about to be released, with its pod, its process and its last renewal. Unknown or absent values are null. */
+/** The holder of a lock that is about to be released. Unknown or absent values are null. */
 export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedAgoMs' | 'leaseDurationMs'> {
   readonly holder: string;
   /** The pod that lockwarden saw acquire the lock; null if it is not known. */
   readonly pod: PodRef | null;
   readonly process: HolderProcessState;
-  /** The warning that explains an unknown pod, if the user may not read the ConfigMaps in which replicas record the pods of holders. */
+  /** Why the holder's pod is not known, if the user may not read the ConfigMaps in which replicas record such pods. */
   readonly caveat: string | null;
   /** The lock's renew time as an unparsed string, for detecting a renewal between two reads. */
   readonly renewTime: string | null;

@@ -1,4 +1,4 @@
-/** Finds out who acquires a lock after `lockwarden release` has freed it. An old leader that hangs but still renews is often the first. */
+/** Finds out who acquires a lock after `lockwarden release`. An old leader that hangs but still renews is often the first. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KubeError } from '../../../api-server/errors.ts';
 import { lockApiLocation } from '../../../api-server/lock-resources.ts';
@@ -6,17 +6,11 @@ import { get } from '../../../api-server/requests.ts';
 import { storedRecordOf } from '../../../core/locks/lock-object.ts';
 import type { ReleaseRequest } from './write.ts';
 
-/**
- * LIMIT: after a release, the lock is polled this many times, for three seconds in total. A client-go leader renews every two seconds, so
- * its next attempt falls into that time.
- */
+/** LIMIT: a released lock is polled for longer than the two seconds between the renewals of a client-go leader. */
 const reads = 12;
 const pauseMs = 250;
 
-/**
- * Polls a lock after its release, and returns the first new holder. Null if there is none, or if the lock cannot be read, because the
- * release has succeeded all the same.
- */
+/** The first new holder after a release. Null if there is none, or if a read fails: the release has succeeded all the same. */
 export async function pollForNextHolder({ scope, lock }: ReleaseRequest): Promise<string | null> {
   try {
     for (let read = 0; read < reads; read += 1) {

@@ -1,7 +1,4 @@
-/**
- * Makes the writes of `lockwarden release`: the lock without a holder, as client-go leaves it after a release, and an Event about the
- * release.
- */
+/** Makes the writes of `lockwarden release`: the lock without a holder, as client-go would leave it, and an Event. */
 import { randomBytes } from 'node:crypto';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
@@ -35,14 +32,14 @@ export interface ReleaseRequest {
 
 /** The version of the lock that the command has checked and is about to overwrite. `atMs` is the API server's time. */
 export interface LockToRelease {
-  /** The lock's Kubernetes object. Null if the lock was deleted. */
+  /** Null if the lock was deleted. */
   readonly object: LockObject | null;
   /** The identity of the lock's present holder, or of its last one. Null if it is not known. */
   readonly holder: string | null;
   readonly atMs: number;
 }
 
-/** LIMIT: the note of the Event about a release is cut to this length, because Kubernetes allows 1,024 bytes. */
+/** LIMIT: Kubernetes allows 1,024 bytes in the note of an Event. */
 const noteMax = 1_000;
 
 /**

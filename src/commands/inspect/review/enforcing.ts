@@ -26,7 +26,7 @@ type Violation = LoggedViolation['record'];
 export interface RejectionPredictor {
   /** The rules by which a logged write would be rejected under enforcement. Empty if the write would pass. */
   rejectionsOf(record: Violation): readonly string[];
-  /** Builds an exception policy that lets `records`, which are rejected writes to one lock, pass. Null if no new policy can do that. */
+  /** Builds a policy that lets `records`, which are rejected writes to one lock, pass. Null if no new policy can do that. */
   exceptionFor(records: readonly Violation[]): ExceptionPolicy | null;
 }
 
@@ -55,8 +55,7 @@ export const logOnlyRejectionPredictor: RejectionPredictor = {
       (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
     const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
     const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
-    // Warn that another policy may override the suggested one. A log record names only the policy that set the violated rule, and others
-    // may cover the lock too.
+    // A log record names only the policy that set the violated rule, so warn that another one may override the suggestion.
     const rival = isLocal ? 'A floor' : 'A LockPolicy';
     const caveat = policy.includes('/')
       ? [`${rival} may override this policy. With --cluster, review checks that it works.`]
@@ -65,10 +64,7 @@ export const logOnlyRejectionPredictor: RejectionPredictor = {
   },
 };
 
-/**
- * Predicts rejections from the policies that the cluster has now, as if the audit-only settings of the cluster and of whole namespaces were
- * removed.
- */
+/** Predicts rejections from the present policies, without the audit-only settings of the cluster or of whole namespaces. */
 export class PolicyBasedRejectionPredictor implements RejectionPredictor {
   readonly #store: PolicyStore;
   readonly #ownNamespace: string;
@@ -83,8 +79,7 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
 
   rejectionsOf(record: Violation): readonly string[] {
     const lock = lockOf(record);
-    // Predict from the log record alone if its lock name is invalid, or if a newer lockwarden has logged a rule that this version does not
-    // know.
+    // Use the log record alone if its lock name is invalid, or a newer lockwarden has logged a rule that is not known here.
     if (lock === null || !isKnownViolationReason(record.reason))
       return logOnlyRejectionPredictor.rejectionsOf(record);
     return rejectionsBy(this.#settingsOf(lock), record);
@@ -94,7 +89,7 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
     const lock = lockOf(records[0]);
     const writers = writersOf(records, (record) => this.rejectionsOf(record));
     if (lock === null || writers === null) return null;
-    // Try a LockPolicy as the exception before a ClusterLockPolicy, because a tenant can apply a LockPolicy without an administrator.
+    // Try a LockPolicy before a ClusterLockPolicy, because a tenant can apply it without an administrator.
     const candidates = (['LockPolicy', 'ClusterLockPolicy'] as const).map((kind) =>
       exceptionPolicyForLock(
         kind,
@@ -168,10 +163,7 @@ function provenReasons(record: Violation): readonly ViolationReason[] {
     .filter((each) => !capped.includes(each));
 }
 
-/**
- * The user and the violated rules of each logged write, for building an exception policy. Null if a record names no user, or one whose name
- * the log has cut or escaped.
- */
+/** The user and violated rules of each logged write. Null if a record names no user, or the log has cut or escaped the name. */
 function writersOf(
   records: readonly Violation[],
   rejectionsOf: (record: Violation) => readonly string[],
@@ -183,10 +175,7 @@ function writersOf(
   }));
 }
 
-/**
- * The lock that a log record names; null if the name is not valid. Logs are untrusted, and a `*` in a name would widen the suggested
- * policy.
- */
+/** The lock that a log record names, or null if invalid. Logs are untrusted, and a `*` would widen the suggested policy. */
 function lockOf(record: Violation | undefined): LockRef | null {
   const kind = lockKinds.find((each) => each === record?.lockKind);
   if (record === undefined || kind === undefined) return null;

@@ -23,7 +23,7 @@ export interface RejectionWithRemedy {
    * - `wanted`: the rejection is intended, because it stops a second pod with the holder's identity.
    */
   readonly wayOut: 'policy' | 'passes' | 'none' | 'wanted';
-  /** The YAML of the smallest exception policy that lets the rejected user write this lock. Empty unless `wayOut` is `policy`. */
+  /** The YAML of the smallest policy that lets the rejected user write this lock. Empty unless `wayOut` is `policy`. */
   readonly policy: string;
 }
 
@@ -39,8 +39,7 @@ export async function findRejectionByUid(
     lastMs >= startMs && (namespace === undefined || record.namespace === namespace);
   const hasUid = ({ kind, record }: LockLogEntry): boolean =>
     kind === 'rejection' && record.reviewUid.startsWith(uid);
-  // INVARIANT: the log records with the wanted uid are kept in their own bounded buffer, so that newer, unrelated records cannot evict
-  // them.
+  // INVARIANT: log records with the wanted uid have their own buffer, so that newer, unrelated records cannot evict them.
   const [matches, all] = [new NewestLogEntries(), new NewestLogEntries()];
   const onEntry = (entry: LockLogEntry): void => {
     if (!isAsked(entry)) return;

@@ -28,10 +28,7 @@ import { countViolatingWrites, isDuplicateIdentityRejection } from '../logs/reje
 import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../logs/sources/options.ts';
 
 export interface EnforcementReadinessReport {
-  /**
-   * Whether it is safe to start enforcing. `yes` only if lockwarden's records cover the period, some lock changed hands in it, and none of
-   * its writes would be rejected.
-   */
+  /** `yes` only if lockwarden's records cover the period, some lock changed hands in it, and no write would be rejected. */
   readonly answer: 'yes' | 'no' | 'not known';
   /** The namespace that the answer is about; null means the whole cluster. */
   readonly namespace: string | null;
@@ -97,7 +94,7 @@ interface ClusterPolicies {
   readonly statuses: readonly ReportedPolicyStatus[];
 }
 
-/** Reads the policies of the cluster. Null if the user may not read all the policies and namespace labels that matter. @throws KubeError */
+/** Null if the user may not read all the policies and namespace labels that matter. @throws KubeError */
 export async function readAllPoliciesOrNull(
   sources: LogSourceOptions,
   io: LogReaderIo,
@@ -180,7 +177,7 @@ function whileJudged(
   );
 }
 
-/** Groups the writes to one lock that enforcing would reject by user, and builds the exception policy that would let them pass. */
+/** Groups one lock's writes that enforcing would reject by user, and builds the policy that would let them pass. */
 function rejectionsOfLock(
   rejections: readonly LoggedViolation[],
   enforcing: RejectionPredictor,

@@ -20,21 +20,16 @@ import {
 } from '../logs/summary.ts';
 
 export interface LogEntryListeners {
-  /** Called for every violation and change of holder in the logs, including those before the requested period and from other namespaces. */
+  /** Called for every violation and change of holder in the logs, even those outside the requested period and namespace. */
   readonly onEntry: (entry: LockLogEntry) => void;
   readonly onIncident?: (incident: LoggedLockLoss) => void;
-  /**
-   * Whether to ignore the counts that replicas have saved in the summary ConfigMap, for a report that needs details that only logs have.
-   */
+  /** Whether to ignore the counts that replicas have saved in the summary ConfigMap, for a report that needs more detail. */
   readonly logsOnly?: boolean;
 }
 
 export interface LogPeriodReadResult {
   readonly coverage: ReportTimeCoverage;
-  /**
-   * The violations of the period, in all namespaces, that are missing from the logs, and known only from the counts that replicas have
-   * saved in the summary ConfigMap.
-   */
+  /** The period's violations in all namespaces that the logs lack, and that only the summary ConfigMap still counts. */
   readonly summarised: readonly LoggedViolation[];
   /** The number of rule violations in the logs, before any filter by time or namespace. */
   readonly rejections: number;
@@ -42,7 +37,7 @@ export interface LogPeriodReadResult {
   readonly changes: number;
 }
 
-/** @throws LockwardenError if there is neither a log nor a summary ConfigMap to read; KubeError if a request to the cluster fails */
+/** @throws LockwardenError if there is neither a log nor a summary ConfigMap to read; KubeError if a request fails */
 export async function readLogEntriesOfPeriod(
   sources: LogSourceOptions,
   io: LogReaderIo,
@@ -66,7 +61,7 @@ export async function requestedNamespaceIfMissing(sources: LogSourceOptions): Pr
   return isMissing ? namespace : null;
 }
 
-/** Whether the logs come from a cluster that has a fence, or whose fences cannot be listed. False if they come from files or `--server`. */
+/** Whether the logs come from a cluster that has a fence, or whose fences cannot be listed. False for files or `--server`. */
 export async function clusterMayHaveFences(sources: LogSourceOptions): Promise<boolean> {
   if (!readsCluster(sources)) return false;
   const fences = await withKubeClient(kubeconfigOf(sources), (client) =>

@@ -24,8 +24,6 @@ import {
 } from './stand-in-wait.ts';
 
 /**
- * Reads the report of `lockwarden status`.
- *
  * @param fallback the namespace whose locks are shown if the user may not list the requested ones
  * @param isThorough whether to look for all the problems that `lockwarden locks` finds, which is too costly for a poll
  * @throws KubeError if the API server does not answer
@@ -41,7 +39,7 @@ export async function readStatusReport(
   const error = await loader.list(reading);
   if (error !== null && error.kind !== 'forbidden') throw error;
   if (error !== null) {
-    // Discard the three warnings about unlisted Leases, ConfigMaps and Endpoints, and give a single warning about missing locks instead.
+    // Replace the warnings about each kind of lock that could not be listed with a single warning.
     reading.takeLimits();
     reading.note('locks are left out', error);
     reading.namespace = fallback ?? scope.namespace;
@@ -67,13 +65,12 @@ async function withAskedStandIn(
   const { own, objects } = snapshot;
   const isInDoubt = async () =>
     isStandInUnverified(await readHeartbeatsSeenByStandIn(scope, objects), objects);
-  // Test twice whether the stand-in sees the current heartbeat Lease, because even a healthy API server's cache lags for a moment after
-  // each renewal.
+  // Test the stand-in twice, because even a healthy API server's cache of the heartbeat Lease lags just after a renewal.
   const isStandInUnproven = own.standIn === 'Ready' && (await isInDoubt()) && (await isInDoubt());
   return snapshotWithHealthObjects(snapshot, { ...objects, isStandInUnproven });
 }
 
-/** If no replica has written a status report, tries that ConfigMap write as a dry run, to find out whether something blocks it. */
+/** If no replica has written a status report, tries that write as a dry run, to find out whether something blocks it. */
 async function withTriedReport(client: KubeClient, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
   const { own, objects } = snapshot;
   const isMute =

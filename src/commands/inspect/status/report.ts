@@ -1,7 +1,4 @@
-/**
- * Builds the report of `lockwarden status` from a snapshot of the cluster: whether its locks are protected against theft, and what is
- * wrong. Pure.
- */
+/** Builds the report of `lockwarden status`: whether a cluster's locks are protected against theft, and what is wrong. Pure. */
 import { describeLock } from '../../../core/lock.ts';
 import type { ReplicaTaskFailure } from '../../../enforcement/claims/failures.ts';
 import type { Suspension } from '../../../enforcement/judge/suspension.ts';
@@ -29,19 +26,14 @@ import { lockRowsOf, type LockRow } from '../cluster/rows/lock-rows.ts';
 import { unreadDataOfSnapshot, type ClusterSnapshot } from '../cluster/snapshot.ts';
 import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../cluster/unmatched-policies.ts';
 
-/**
- * The JSON output of `lockwarden status`. Times look like `2026-01-02T03:04:05Z`, and are by the API server's clock. Null means not known.
- */
+/** The JSON of `lockwarden status`. Times look like `2026-01-02T03:04:05Z`, by the API server's clock. Null means not known. */
 export interface ClusterStatus {
   readonly namespace: string;
   /** The two conflicting namespaces if lockwarden was installed twice; otherwise absent. */
   readonly installations?: InstallationConflict;
   readonly at: string;
   readonly state: LockwardenHealth['state'];
-  /**
-   * Whether lockwarden is known to reject every theft of the cluster's locks, apart from locks that are excluded on purpose or have no
-   * lease duration.
-   */
+  /** Whether every theft is known to be rejected, except of locks that are excluded on purpose or have no lease duration. */
   readonly protected: boolean;
   /** Why the cluster is not fully protected against theft; null if it is. */
   readonly why: string | null;
@@ -61,26 +53,18 @@ export interface ClusterStatus {
     readonly clockSkewMs: number;
     readonly gap: ApiServerFault | null;
   } | null;
-  /** The failing tasks of lockwarden's replicas, each with the replica and the reason that it reports. */
   readonly failures: readonly ReplicaTaskFailure[];
   readonly suspension: Suspension | null;
-  /** The locks that have no leader because lockwarden rejects their candidates. */
   readonly lockedOut: readonly LockWithRejectedCandidates[];
-  /**
-   * The latest writes of the past hour that ended an unexpired lease without having been allowed by a lockwarden replica, and so must have
-   * bypassed the webhook. Newest first.
-   */
+  /** The latest writes of the past hour that ended an unexpired lease although no replica had allowed them. Newest first. */
   readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
   readonly lastProof: WebhookCallProof | null;
   readonly replicas: readonly { readonly name: string; readonly version: string; readonly leads: boolean }[];
-  /** The names of the replicas that have stopped writing status reports without announcing a shutdown; absent if there are none. */
+  /** The replicas that have stopped writing status reports without announcing a shutdown; absent if there are none. */
   readonly silentReplicas?: readonly string[];
   readonly certificates: {
     readonly ok: boolean;
-    /**
-     * Whether the state of lockwarden's certificates is known. False if the user may not read them, or the replicas cannot report them;
-     * `findings` then says so.
-     */
+    /** False if the user may not read lockwarden's certificates, or the replicas cannot report them. `findings` then says so. */
     readonly isKnown: boolean;
     readonly notAfter: string | null;
     readonly findings: readonly string[];
@@ -93,7 +77,7 @@ export interface ClusterStatus {
   readonly unmatchedPolicies?: readonly UnmatchedPolicy[];
   readonly locks: {
     readonly count: number;
-    /** Whether the report covers all locks. False if a kind of lock could not be listed. */
+    /** False if a kind of lock could not be listed. */
     readonly isComplete: boolean;
     readonly problems: readonly {
       readonly lock: string;
@@ -108,10 +92,7 @@ export interface ClusterStatus {
 }
 
 export interface StatusReport extends ClusterStatus {
-  /**
-   * The headline, the advice and the ranked problems, from which the text output and the exit code are made. The JSON output omits this
-   * field.
-   */
+  /** The headline, advice and ranked problems, for the text output and the exit code. The JSON output omits this field. */
   readonly summary: Pick<ClusterAssessment, 'headline' | 'tone' | 'next' | 'causes'> & {
     readonly unread: readonly string[];
   };
@@ -215,15 +196,13 @@ function replicasOf(
     }),
   );
   const running = (certs.replicas ?? []).filter(({ lives }) => lives);
-  // List replicas that have stopped reporting only if another one runs. Only a running replica removes old status reports, so otherwise
-  // they may be from long ago.
+  // Only a running replica removes old status reports. Without one, the reports of silent replicas may be from long ago.
   const silent =
     running.length === 0 ? [] : (certs.replicas ?? []).filter(({ lives, leaves }) => !lives && !leaves);
   // A single lockwarden process without leader election keeps its certificates in memory, where the command cannot see them. The successful
   // webhook calls show that they work.
   const isAlone = own.obstacle === null && certs.replicas?.length === 0;
-  // If replicas cannot write their status reports, say so instead of listing certificate problems, which would wrongly describe the
-  // replicas as dead.
+  // If replicas cannot write their status reports, say so: the certificate problems would wrongly describe them as dead.
   const isUnreported = running.length === 0 && own.failures.some(({ task }) => task === 'ReplicaReports');
   const findings = isUnreported
     ? ['the replicas cannot report their certificates']

@@ -23,8 +23,8 @@ import type { ClientAndNamespaces } from '../cluster/read.ts';
 type Objects = Pick<LockwardenHealthObjects, 'configuration' | 'standIn' | 'heartbeat' | 'nowMs'>;
 
 /**
- * LIMIT: for this long after the webhook configuration was written, `status --wait` expects the stand-in to follow. The leader writes it
- * right afterwards, and managedFields timestamps have whole seconds.
+ * LIMIT: for this long after the webhook configuration was written, `status --wait` expects the stand-in to follow. The leader writes the
+ * stand-in right afterwards, and managedFields timestamps have whole seconds.
  */
 const writtenWithinMs = 2_000;
 /**
@@ -70,7 +70,7 @@ export function isStandInUnverified(answers: readonly CachedHeartbeatRenewTime[]
   return answers.length === 0 ? isNew(objects) : !answers.every((seen) => isCurrent(seen, objects));
 }
 
-/** Describes what `lockwarden status --wait` still waits for before the stand-in counts as working, or returns null if it works. */
+/** What `lockwarden status --wait` still waits for before the stand-in counts as working, or null if nothing. */
 export async function readPendingStandInCondition(
   scope: ClientAndNamespaces,
   objects: LockwardenHealthObjects,
@@ -133,18 +133,12 @@ function isCurrent(seen: CachedHeartbeatRenewTime, objects: Objects): boolean {
   return seen !== null && !isOutdated(seen, objects) && isHeartbeatLive(record, objects.nowMs);
 }
 
-/**
- * Whether the stand-in was installed only just now. All its objects must be newly written, because a change to a LockPolicy rewrites only
- * some of them.
- */
+/** Whether the stand-in was just installed. All its objects must be new, because a policy change rewrites only some. */
 function isNew(objects: Objects): boolean {
   return objects.standIn.every((each) => ageMsOf(foundObjectOrNull(each), objects) < noticedWithinMs);
 }
 
-/**
- * The time since an object's last write, according to managedFields. The absolute value is used, because a timestamp in the future only
- * shows that clocks differ.
- */
+/** The time since an object's last write, by managedFields. It is absolute, as a future time only shows that clocks differ. */
 function ageMsOf(object: KubeObject | null, { nowMs }: Objects): number {
   const stamps = (object?.metadata?.managedFields ?? []).map((each) => timestampToUnixMs(each.time));
   return Math.abs(nowMs - Math.max(...stamps.filter((each) => each !== null)));

@@ -1,4 +1,4 @@
-/** Finds the parts of lockwarden that still reject writes although it is suspended. Each result is a sentence with a remedy. */
+/** Finds the parts of lockwarden that still reject writes during a suspension. Each result is a sentence with a remedy. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { nullOnErrorKind } from '../../../api-server/errors.ts';
 import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../../api-server/objects.ts';
@@ -118,10 +118,7 @@ async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<r
   return [...unread, ...rejecting];
 }
 
-/**
- * Describes a ValidatingAdmissionPolicy as a fence or as the stand-in, for a message that it ignores the suspension. Null if the policy is
- * not lockwarden's.
- */
+/** Describes a ValidatingAdmissionPolicy as a fence or as the stand-in, for a message. Null if it is not lockwarden's. */
 function describePolicy(policy: AdmissionPolicy): string | null {
   if (isFencePolicy(policy)) return 'a fence that was applied by hand, or by an earlier release,';
   const isStandIn = Object.values(standInNames).some((name) => metadataNameOf(policy).includes(name));

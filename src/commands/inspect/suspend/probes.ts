@@ -1,4 +1,4 @@
-/** Sends thefts as dry runs, to see whether any part of lockwarden rejects them after `lockwarden suspend` or `lockwarden resume`. */
+/** Sends thefts as dry runs, to see whether any part of lockwarden rejects them after `lockwarden suspend` or `resume`. */
 import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
 import { lockApiLocation, lockResources } from '../../../api-server/lock-resources.ts';
@@ -29,10 +29,7 @@ export interface TheftDryRun {
 export type RejectingComponent = 'replica' | 'closed entry' | 'stand-in';
 
 export interface TheftDryRunResult extends TheftDryRun {
-  /**
-   * The part of lockwarden that rejected the dry run, or `passed`. `failed`: the request failed for a reason that has nothing to do with
-   * lockwarden, such as RBAC.
-   */
+  /** The part of lockwarden that rejected the dry run, or `passed`. `failed`: an unrelated error, such as an RBAC denial. */
   readonly outcome: RejectingComponent | 'passed' | 'failed';
   readonly message: string;
 }
@@ -118,20 +115,14 @@ function staleCreation(namespace: string, store: PolicyStore): TheftDryRun {
   };
 }
 
-/**
- * Patterns that tell from an error message which part of lockwarden rejected a write. The API server names the webhook or admission policy
- * in its message.
- */
+/** Patterns that tell which part of lockwarden rejected a write. The API server's message names the webhook or policy. */
 const rejecters: readonly (readonly [RegExp, RejectingComponent])[] = [
   [/admission webhook "[\w.-]+\.lockwarden\.dev" denied/u, 'replica'],
   [/failed calling webhook "[\w.-]+\.lockwarden\.dev"/u, 'closed entry'],
   [/ValidatingAdmissionPolicy 'lockwarden-switch'/u, 'stand-in'],
 ];
 
-/**
- * Sends the dry-run thefts, and says which part of lockwarden rejected each. All are sent at once, because a replica that hangs makes each
- * wait for the webhook's timeout of two seconds.
- */
+/** Sends all dry-run thefts at once, because a replica that hangs makes each wait for the webhook's timeout. */
 export function sendTheftDryRuns(
   client: KubeClient,
   probes: readonly TheftDryRun[],

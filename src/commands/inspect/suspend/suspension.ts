@@ -32,10 +32,7 @@ import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './
 const settleMs = 3_000;
 const retryMs = 200;
 
-/**
- * Suspends lockwarden by creating the RoleBinding that marks a suspension. If that already exists, its annotations are replaced. @throws
- * KubeError, LockwardenError
- */
+/** Creates the RoleBinding that marks a suspension, or replaces its annotations. @throws KubeError, LockwardenError */
 export async function storeSuspension(
   client: KubeClient,
   namespace: string,
@@ -51,7 +48,7 @@ export async function storeSuspension(
   const place = suspensionRoleBindingPlace(namespace);
   const body = suspensionRoleBinding(namespace, { by, reason, until });
   try {
-    // Create the Role that the suspension's RoleBinding refers to, in case lockwarden was installed without the manifests that contain it.
+    // Create the Role that the suspension's RoleBinding refers to, in case lockwarden was installed without its manifests.
     await create(client, { ...roles, namespace }, suspensionRole)
       .catch(nullOnErrorKind('already-exists'))
       .catch(nullOnErrorKind('forbidden'));
@@ -131,10 +128,7 @@ export async function recordSuspensionEvent(
   await record().catch(() => undefined);
 }
 
-/**
- * Ends a suspension of lockwarden by deleting its RoleBinding. Resolves to whether there was a suspension. @throws KubeError,
- * LockwardenError
- */
+/** Deletes the RoleBinding that marks a suspension. Resolves to whether there was one. @throws KubeError, LockwardenError */
 export async function endSuspension(client: KubeClient, namespace: string): Promise<boolean> {
   await requireOwnNamespace(client, namespace);
   try {
@@ -165,7 +159,7 @@ export async function readPendingResumeCondition(scope: ClientAndNamespaces): Pr
   );
   const results = await sendTheftDryRuns(client, thefts);
   const [first] = results;
-  // One rejected dry run proves that the suspension has ended. The other dry runs may have passed because a policy exempts the user.
+  // One rejected dry run proves that the suspension has ended. The others may have passed because the user is exempt.
   if (first === undefined || results.some(({ outcome }) => outcome === 'replica')) return null;
   const why = first.outcome === 'failed' ? ` (${first.message})` : '';
   return `lockwarden to object to a dry run on ${describeLock(first.lock)}${why}`;

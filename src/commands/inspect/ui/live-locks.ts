@@ -1,7 +1,4 @@
-/**
- * Supplies the data for the web page of `lockwarden ui`: the current locks, and lockwarden's log records of the last day. It writes nothing
- * to the cluster.
- */
+/** Supplies the web page of `lockwarden ui` with the current locks and the last day's log records. It writes nothing. */
 import { Backoff } from '../../../runtime/backoff.ts';
 import { createKubeClient } from '../../../api-server/client.ts';
 import { isTransientError, KubeError } from '../../../api-server/errors.ts';
@@ -48,10 +45,9 @@ import type { CurrentHolder } from '../logs/timeline.ts';
 
 /** A lock that the web page shows, because it exists in the cluster or appears in lockwarden's logs. */
 export interface LockShownInUi extends LoggedLockName {
-  /** The lock's details, as in its table row in `lockwarden locks`. Null if the lock does not exist any more. */
+  /** The lock's table row, as in `lockwarden locks`. Null if the lock does not exist any more. */
   readonly row: LockRow | null;
   readonly now: CurrentHolder;
-  /** When the lock's Kubernetes object was created, if that is known. */
   readonly createdMs?: number | null;
   readonly entries: readonly LockLogEntry[];
   /** The cases in which this lock lost its leader, as lockwarden's replicas have logged them. */
@@ -61,7 +57,7 @@ export interface LockShownInUi extends LoggedLockName {
 export interface ProtectionStatusShownInUi {
   readonly verdict: Pick<ProtectionVerdict, 'answer' | 'sentence'> &
     Partial<Pick<ProtectionVerdict, 'locks' | 'leftOut' | 'isCertain'>>;
-  /** A caveat that the page shows after the number of protected locks, if a problem of the cluster puts that protection in doubt. */
+  /** A caveat that the page shows after the number of protected locks, if a problem puts that protection in doubt. */
   readonly countsCaveat?: string;
   readonly lockedOut: readonly LockWithRejectedCandidates[];
   /** The headline of the cluster's worst problem that is not about theft, as in the first line of `lockwarden status`. */
@@ -79,7 +75,6 @@ export interface UiPageContent {
   readonly protection: ProtectionStatusShownInUi;
   /** The periods that lockwarden's logs cover, and for which the page therefore knows all rejections. */
   readonly seen: readonly TimePeriod[];
-  /** Warnings for the user about data that could not be read from the cluster or the logs. */
   readonly caveats: readonly string[];
 }
 
@@ -91,20 +86,11 @@ const contentMs = 1_000;
 const contentPart = 0.1;
 /** LIMIT: the page's longest time window is one day, so logs are read only that far back. */
 export const historyWindowMs = 86_400_000;
-/**
- * LIMIT: at most this many changes of holder from the watch are kept, which is a day's worth in a busy cluster. Older changes are in
- * lockwarden's log.
- */
+/** LIMIT: at most this many changes of holder from the watch are kept: a busy cluster's day. Older ones are in the log. */
 const changesMax = 10_000;
-/**
- * LIMIT: how long to wait before trying again to read logs after a permanent error. lockwarden may be installed, or a permission granted,
- * while the page is open.
- */
+/** LIMIT: when to retry reading logs after a permanent error: lockwarden may be installed, or a permission granted, later. */
 const logRetryMs = 15_000;
-/**
- * LIMIT: the back-off after a transient error in reading logs. Each attempt asks for a whole day of logs, so an overloaded API server
- * should get few attempts.
- */
+/** LIMIT: the back-off after a transient error. Each attempt asks for a day of logs, so a busy API server should get few. */
 const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
 
 /**
@@ -128,10 +114,7 @@ export class LiveUiDataSource {
   #content: Promise<UiPageContent> | null = null;
   #contentUntil = Infinity;
 
-  /**
-   * Reads the cluster once, and starts watching its locks and following lockwarden's logs. @throws KubeError if no kind of lock can be
-   * listed
-   */
+  /** @throws KubeError if no kind of lock can be listed */
   static async start(options: LogSourceOptions, io: LogReaderIo): Promise<LiveUiDataSource> {
     const { namespace = null, lockwardenNamespace: ownNamespace } = options;
     const config = kubeconfigOf(options);
@@ -173,7 +156,7 @@ export class LiveUiDataSource {
     return this.#cluster.failed;
   }
 
-  /** Returns the current data for the page. Concurrent callers share one read, so that requests do not pile up if the API server hangs. */
+  /** The current data for the page. Concurrent callers share one read, so that requests do not pile up if the API server hangs. */
   content(): Promise<UiPageContent> {
     if (this.#content === null || this.#io.clock.monotonicMs() >= this.#contentUntil) {
       this.#contentUntil = Infinity;
@@ -309,8 +292,7 @@ export function protectionStatusForUi(
   { own }: ClusterSnapshot,
   { verdict, lockedOut, causes }: ClusterAssessment,
 ): ProtectionStatusShownInUi {
-  // If RBAC denials make the protection unknown, show only a short sentence, because the page's warnings already list all missing
-  // permissions.
+  // If RBAC denials make the protection unknown, a short sentence is enough: the page's warnings list all missing permissions.
   const isDenied = verdict.answer === 'not known' && own.doubt?.kind === 'Denied';
   const notable = worstNonTheftProblem(causes);
   return {
@@ -321,9 +303,7 @@ export function protectionStatusForUi(
   };
 }
 
-/**
- * Removes the changes of holder that the watch has shown if lockwarden's log has the same change, because the log also names the writer.
- */
+/** Drops a change of holder from the watch if lockwarden's log has the same change, because the log also names the writer. */
 function withoutDuplicateChanges(entries: readonly LockLogEntry[]): readonly LockLogEntry[] {
   const logged = withoutFailedLockCreations(entries).filter(({ record }) => record.reviewUid !== '');
   return entries.filter(

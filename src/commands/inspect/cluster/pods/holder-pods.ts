@@ -1,7 +1,4 @@
-/**
- * Lists and reads as few pods as are needed to find the pods that hold some locks. Every command finds the pods of holders through this
- * file.
- */
+/** Finds the pods that hold locks, with as few requests as possible. Every command finds them through this file. */
 import type { KubeClient } from '../../../../api-server/client.ts';
 import { KubeError } from '../../../../api-server/errors.ts';
 import type { Pod } from '../../../../api-server/objects.ts';
@@ -43,10 +40,7 @@ const replicasMax = 10;
  * holders are shown by their identity only.
  */
 const requestsMax = 200;
-/**
- * LIMIT: how many queries for the pods of a node are remembered. This allows two guessed names for each node of the largest supported
- * cluster.
- */
+/** LIMIT: how many queries for a node's pods are remembered: two guessed names for each node of the largest cluster. */
 const askedMax = 10_000;
 
 interface PodList {
@@ -64,9 +58,8 @@ interface PodList {
 const noPods = new PodIndex([]);
 
 export class HolderPodLoader {
-  /** The list of running pods among which holders are looked up. Null if pods could not be listed. */
+  /** The running pods among which holders are looked up. Null if pods could not be listed. */
   listed: PodList | null = null;
-  /** Whether a watch keeps the list of pods up to date. */
   isWatched = false;
   /** The error from listing pods, if it leaves unknown whether the pod of some holder still runs; otherwise null. */
   error: KubeError | null = null;
@@ -81,10 +74,7 @@ export class HolderPodLoader {
     return this.listed?.workloads ?? null;
   }
 
-  /**
-   * Lists the pods of the command's namespace, and then those of all namespaces if the pod of some holder was not found. No list is
-   * requested twice.
-   */
+  /** Lists the pods of the command's namespace, then those of all namespaces if a holder was not found. No list is repeated. */
   async find(scope: ClientAndNamespaces, holders: readonly HolderPodClues[]): Promise<void> {
     const own = await this.#list(scope.client, scope.namespace);
     if (own instanceof KubeError) {
@@ -99,17 +89,13 @@ export class HolderPodLoader {
     const all = await this.#list(scope.client, null);
     if (!(all instanceof KubeError)) await this.readNodes(scope, holders, all);
     const { index } = all instanceof KubeError ? own : all;
-    // The missing holders may not be pods at all. In that case, neither warn about a failed list nor switch to watching the pods of all
-    // namespaces.
+    // The missing holders may not be pods at all. Then neither warn about a failed list nor watch the pods of all namespaces.
     if (missing.every((each) => index.resolve(each) === null && own.index.resolve(each) === null)) return;
     if (all instanceof KubeError) this.error = all;
     else this.listed = all;
   }
 
-  /**
-   * For holders whose identity may be a node's name, reads the specs of the possible pods to learn their nodes. The list of pods has only
-   * metadata.
-   */
+  /** For holders that may be named after a node, reads the specs of their possible pods, because the list has only metadata. */
   async readNodes(
     { client }: ClientAndNamespaces,
     holders: readonly HolderPodClues[],
@@ -172,7 +158,7 @@ async function listPods(client: KubeClient, namespace: string | null): Promise<P
   return { index, workloads, resource, askedNodes: new Map() };
 }
 
-/** Collects the clues for finding the pod of a holder that a log line or an Event mentions. The lock may have been deleted since. */
+/** The clues for finding the pod of a holder that a log line or an Event mentions. The lock may have been deleted since. */
 export function holderNamedInLogOrEvent(
   locks: LockHistoryStore,
   named: { readonly lock: string; readonly identity: string; readonly heldMs: number },

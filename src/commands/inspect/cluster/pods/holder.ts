@@ -1,7 +1,4 @@
-/**
- * Collects the clues from which the pod of a lock's holder can be found: its identity, its field managers, and the pod that lockwarden saw
- * acquire the lock. Pure.
- */
+/** Collects the clues from which the pod of a lock's holder can be found, such as its identity and field managers. Pure. */
 import { expiryOf } from '../../../../core/expiry.ts';
 import type { PodRef } from '../../../../core/facts.ts';
 import { isIdentityOfOnePod } from '../../../../core/identity.ts';
@@ -16,15 +13,12 @@ import type { LockHistoryStore } from '../../../history/lock-store.ts';
 export interface HolderPodClues {
   readonly lock: LockRef;
   readonly identity: string;
-  /** The names of the field managers that own the lock's renew time in managedFields. They are usually named after the holder's program. */
+  /** The field managers that own the lock's renew time in managedFields. They are usually named after the holder's program. */
   readonly managers: readonly string[];
-  /** A time at which this holder had the lock. If the identity names a node, a pod that was created there later cannot be the holder. */
+  /** A time at which this holder had the lock. If the identity names a node, a pod created there later cannot be the holder. */
   readonly heldMs: number | null;
   readonly isLive: boolean;
-  /**
-   * The pod that lockwarden's replicas have recorded for this holder, because they saw it acquire the lock or matched it to the identity.
-   * Null if they have recorded none.
-   */
+  /** The pod that lockwarden's replicas saw acquire the lock, or have matched to the holder's identity. Null if there is none. */
   readonly judged: {
     readonly pod: PodRef;
     readonly state: LockState;
@@ -32,7 +26,6 @@ export interface HolderPodClues {
   } | null;
 }
 
-/** A lock's name, with everything that the command has read about the lock. */
 export interface LockRefWithMemory {
   readonly lock: LockRef;
   readonly memory: LockMemory;
@@ -58,10 +51,7 @@ export function currentHolderOfLock(
   };
 }
 
-/**
- * The clues for finding the pod that held a lock under `identity` at the time `heldMs`. That pod may be the present holder or an earlier
- * one.
- */
+/** The clues for finding the pod that held a lock under `identity` at `heldMs`. That pod may still be the holder. */
 export function holderOfLockAtTime(
   read: LockRefWithMemory,
   identity: string,
@@ -88,10 +78,7 @@ export function holderOfLockAtTime(
   return { ...present, heldMs, judged: isSamePod ? judged : null };
 }
 
-/**
- * The present holders of all locks. Leases that are only liveness signals are skipped, because their holders are nodes and API servers, not
- * pods.
- */
+/** The present holders of all locks, except the Leases of nodes and API servers, whose holders are not pods. */
 export function currentHoldersOfLocks(
   locks: LockHistoryStore,
   now: Interval | null,

@@ -45,10 +45,10 @@ export function isPodGuessedAcrossNamespaces({ told, namespace }: HolderPod, loc
  */
 const hostNameMax = 63;
 
-/** LIMIT: only this many ended pods are remembered. A pod that ended before the last ten thousand is not named in a lock any more. */
+/** LIMIT: only this many ended pods are remembered. A pod that ended before all of them no longer holds a lock. */
 const endedMax = 10_000;
 
-/** A pod to add to the index. `object` is the whole Pod, or only its metadata. */
+/** `object` is the whole Pod, or only its metadata. */
 type ListedPod = PodRef & { readonly object?: Pod };
 
 export class PodIndex {
@@ -64,7 +64,6 @@ export class PodIndex {
     this.namespaces = namespaces;
   }
 
-  /** Replaces the index's running pods with the result of a new list. */
   reset(pods: readonly PodRef[]): void {
     const kept = new Set(pods.map(({ namespace, name }) => `${namespace}/${name}`));
     for (const { namespace, name } of [...this.#running.values()].flat())
@@ -111,7 +110,7 @@ export class PodIndex {
     );
   }
 
-  /** The pods whose specs must still be read to learn their nodes, because the holder's identity may name one of those nodes. */
+  /** The pods whose specs must still be read, because the holder's identity may name the node of one of them. */
   withUnreadNode(holder: HolderPodClues): readonly PodRef[] {
     if (this.resolve(holder)?.state === 'runs' || this.#replicasOf(holder.identity).length > 0) return [];
     return this.#ofProgram(holder).filter(({ node }) => node === null);
@@ -144,9 +143,7 @@ export class PodIndex {
     return { namespace, name, told: 'judged', state: isKnown ? (runs ? 'runs' : 'gone') : 'unknown' };
   }
 
-  /**
-   * Finds the pod that a holder's identity names. Prefers the lock's `namespace`, and accepts a pod elsewhere only if it is the only match.
-   */
+  /** Finds the pod that a holder's identity names. Prefers the lock's `namespace`, and accepts only a unique match elsewhere. */
   byIdentity(identity: string, namespace: string, isLive = true): HolderPod | null {
     // Also try the whole identity as a pod name: the guesses split it at dots, but a pod's name may contain dots.
     const guesses = possiblePodNamesInIdentity(identity);
@@ -247,7 +244,7 @@ export class PodIndex {
   }
 }
 
-/** Picks the only one of `pods` that is in `namespace`, or else the only pod of the list. Undefined if the choice is ambiguous. */
+/** The only one of `pods` that is in `namespace`, or else the only pod of the list. Undefined if the choice is ambiguous. */
 function nearest(pods: readonly IndexedPod[], namespace: string): IndexedPod | undefined {
   const near = pods.filter((pod) => pod.namespace === namespace);
   return [near, pods].find(({ length }) => length === 1)?.[0];

@@ -5,7 +5,7 @@ import type { PodRef } from '../../../../core/facts.ts';
 import { workloadOf } from '../../../../core/pod-names.ts';
 
 export interface IndexedPod extends PodRef {
-  /** The pod's name without the suffix in which the pods of one workload differ. Usually this is the name of the workload. */
+  /** The pod's name without the suffix in which the pods of one workload differ; usually the name of the workload. */
   readonly program: string;
   /** When the pod was created. Null for a static pod, because the age of its mirror Pod says nothing about the process. */
   readonly createdMs: number | null;
@@ -16,7 +16,7 @@ export interface IndexedPod extends PodRef {
   readonly node: string | null;
 }
 
-/** Extracts the few fields of a pod that are needed to match it to a lock's holder. `object` is the whole Pod, or only its metadata. */
+/** Extracts the fields that are needed to match a pod to a lock's holder. `object` is the whole Pod, or only its metadata. */
 export function toIndexedPod({ namespace, name, uid }: PodRef, object: Pod = {}): IndexedPod {
   const owner = object.metadata?.ownerReferences?.find(({ kind }) => kind === 'Node');
   const suffix = `-${owner?.name ?? ''}`;
@@ -47,7 +47,7 @@ const commonWords = new Set(
 export class PodsByWorkloadName {
   /** The pods, keyed by the name of their workload, and then by `NAMESPACE/NAME`. */
   readonly #pods = new Map<string, Map<string, IndexedPod>>();
-  /** For each word, the workloads whose names contain it. With this index, a lock's name need not be compared with every workload. */
+  /** For each word, the workloads whose names contain it, so that a lock's name need not be compared with every workload. */
   readonly #byWord = new Map<string, Set<string>>();
 
   put(pod: IndexedPod): void {
@@ -74,7 +74,7 @@ export class PodsByWorkloadName {
     return [...(this.#pods.get(program)?.values() ?? [])];
   }
 
-  /** The pods of the workloads whose names best match one of `names`, which are the names of a lock or of its field managers. */
+  /** The pods of the workloads whose names best match one of `names`: the names of a lock or of its field managers. */
   namedLike(names: readonly string[]): readonly IndexedPod[] {
     const programs = new Set(
       names.flatMap(tellingWords).flatMap((word) => [...(this.#byWord.get(word) ?? [])]),
@@ -85,10 +85,7 @@ export class PodsByWorkloadName {
   }
 }
 
-/**
- * Scores how well a workload's name matches the name of a lock or field manager: the length of the shorter name if the longer one contains
- * it, else 0.
- */
+/** Scores a workload's name against a lock's or field manager's: the shorter name's length if the other contains it, else 0. */
 function fitOf(program: string, name: string): number {
   const [ofProgram, ofName] = [`-${wordsOf(program).join('-')}-`, `-${wordsOf(name).join('-')}-`];
   if (ofProgram.includes(ofName)) return tellingWords(name).length > 0 ? ofName.length : 0;

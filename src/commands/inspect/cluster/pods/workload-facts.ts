@@ -26,9 +26,7 @@ export const abandonedLocksUnknownMessage = 'whether locks were abandoned is not
  */
 const workloadsMax = 30;
 
-/**
- * For each unexpired lock, evidence of which running pod holds it. A diagnosis uses this to see that a workload has moved to another lock.
- */
+/** Evidence of which running pod holds each unexpired lock, from which a diagnosis sees that a workload has changed locks. */
 export function evidenceOfPodsHoldingLocks(loader: LockLoader): readonly DiagnosisFact[] {
   const [{ index }, now] = [loader.pods, loader.now()];
   return [...loader.locks.all()].flatMap((history) => {

@@ -31,17 +31,14 @@ import type { BestEffortClusterReader } from '../reading.ts';
 import type { EvidenceForLockFindings } from '../snapshot.ts';
 
 export interface DiagnosisWithoutLogs extends Pick<EvidenceForLockFindings, 'diagnosed' | 'abandoned'> {
-  /**
-   * The recent cases in which a lock lost its leader. Orderly handovers are omitted, and so are old locks that a removed program has left
-   * behind.
-   */
+  /** The recent cases in which a lock lost its leader, without orderly handovers and old locks that a program has left behind. */
   readonly incidents: readonly LockLossIncident[];
   readonly evidence: DiagnosisEvidence;
 }
 
 /** LIMIT: by default, the diagnosis looks back for one hour, which is how long Kubernetes keeps Events. */
 const recentMs = 3_600_000;
-/** LIMIT: at most this many pods are read, because each takes two requests, and all are sent at once. `lockwarden diagnose` reads more. */
+/** LIMIT: at most this many pods are read, because each takes two requests, all sent at once. `diagnose` reads more. */
 const podsMax = 30;
 
 export async function diagnoseLocksWithoutLogs(

@@ -33,7 +33,7 @@ import {
 } from './replica-findings.ts';
 import { describeRenamedLock, type LockWithLeader } from './two-locks.ts';
 
-/** LIMIT: at most this many pods are fetched in full, with one small request each. Only pods that already look suspect are fetched. */
+/** LIMIT: at most this many suspect pods are fetched in full, because each takes a request. */
 const podReadsMax = 200;
 
 const unchecked = 'stuck rollouts and idle candidates were not checked';
@@ -123,10 +123,7 @@ function lastHolderOf(
   return (found && candidates.find(({ pod }) => pod === `${found.namespace}/${found.name}`)) ?? null;
 }
 
-/**
- * Whether the holder has renewed the lock since acquiring it, as in a leader election. A program that uses the lock as a mutex or a timer
- * writes it only once.
- */
+/** Whether the holder has renewed the lock since acquiring it. A program that uses it as a mutex or timer writes only once. */
 function isRenewed({ record }: LockHistory): boolean {
   return (
     (record?.renewTime?.at ?? 0) - (record?.acquireTime?.at ?? Infinity) >= kubernetesTimestampResolutionMs
@@ -175,7 +172,7 @@ class CandidateReader {
     );
   }
 
-  /** Finds the risks to one lock's election in the pods of its holder's workload. @throws KubeError */
+  /** @throws KubeError */
   async read({ history, candidates, holder }: WantedLock): Promise<ElectionRiskMessages> {
     if (holder === null) return {};
     const replicas = candidates.flatMap(({ pod, workload, state }) =>

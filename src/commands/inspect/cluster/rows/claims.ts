@@ -37,15 +37,12 @@ export function theftSimulationInputsFor(
   };
 }
 
-/**
- * Whether the command has read enough to know which component checks writes to locks (the webhook, the stand-in or none), and with which
- * settings.
- */
+/** Whether the command knows what checks writes to locks (the webhook, the stand-in or nothing), and with which settings. */
 export function isEnforcementStateKnown({
   own: { state, doubt, installation, standIn },
 }: ClusterSnapshot): boolean {
   if (state === 'NotInstalled' && standIn === 'Off' && installation.webhook === 'absent') return true;
-  // If the command looked in the wrong namespace for lockwarden, it has seen neither the heartbeat Lease nor a possible suspension.
+  // A command that looked for lockwarden in the wrong namespace has seen neither its heartbeat Lease nor a suspension.
   if (doubt !== null || state === 'Elsewhere') return false;
   return installation.webhook === 'called' || installation.isSuspended || standIn !== 'Unknown';
 }
@@ -80,7 +77,7 @@ export function policyReleasesDeadHolderLock(effective: EffectivePolicy | null):
   return action === 'Release' || action === 'ReleaseSilent';
 }
 
-/** Predicts how the lock would pass to a new leader if its holder died now. Null if that is not known, or if nobody holds the lock. */
+/** Null if the outcome is not known, or if nobody holds the lock. */
 export function predictFailoverIfHolderDies(
   snapshot: ClusterSnapshot,
   lock: LockRef,
@@ -106,10 +103,7 @@ export function predictFailoverIfHolderDies(
   });
 }
 
-/**
- * Why lockwarden would not release a dead holder's lock in this namespace before the lease expires. Null if nothing prevents that, and
- * undefined if it is not known.
- */
+/** Why lockwarden would not release a dead holder's lock early in a namespace. Null if it would, undefined if not known. */
 function releaseObstacleIn(
   { own, objects, context }: ClusterSnapshot,
   namespace: string,

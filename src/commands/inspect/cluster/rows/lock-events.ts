@@ -22,26 +22,21 @@ import {
 } from '../../../../reports/records/shared-identity.ts';
 import { forEachListedObject, type ClientAndNamespaces } from '../read.ts';
 
-/** The problems of locks that lockwarden's replicas have reported in Events. The maps are keyed by `KIND/NAMESPACE/NAME` of the lock. */
+/** The problems of locks that lockwarden's replicas have reported in Events. The maps are keyed by `KIND/NAMESPACE/NAME`. */
 export interface LockFindingsFromEvents {
   /** For each lock, a sentence about the latest renewal that came so late that the leader nearly lost the lock. */
   readonly nearMisses: ReadonlyMap<string, string>;
-  /** For each lock whose holder has changed unusually often in the last ten minutes, the message of the Event that says so. */
+  /** For each lock whose holder has recently changed unusually often, the message of the Event that says so. */
   readonly flapping: ReadonlyMap<string, string>;
   /** The former holders of locks that a replica has seen move from one workload to another. */
   readonly formerTerms: readonly LockAcquisition[];
 }
 
-/**
- * LIMIT: the message of an Event is cut to this length. lockwarden's own messages are shorter, but anybody in a namespace can write an
- * Event.
- */
+/** LIMIT: an Event's message is cut to this length. lockwarden's are shorter, but anybody in a namespace can write an Event. */
 const noteMax = 200;
 const evidenceMax = 900;
 
-/**
- * Lists lockwarden's Events about late renewals, frequent changes of holder, and locks that moved to another workload. @throws KubeError
- */
+/** @throws KubeError */
 export async function readLockFindingsFromEvents(
   scope: ClientAndNamespaces,
   nowMs: number,
@@ -67,10 +62,7 @@ export async function readLockFindingsFromEvents(
   };
 }
 
-/**
- * For each lock that several processes still hold under one identity at `nowMs`, the evidence from lockwarden's Event about it. @throws
- * KubeError
- */
+/** For each lock whose holder's identity is still shared at `nowMs`, the evidence from lockwarden's Event. @throws KubeError */
 export async function readSharedHolderIdentityEvents(
   scope: ClientAndNamespaces,
   nowMs: number,
@@ -106,8 +98,7 @@ async function readNotes(
     const { kind = '', namespace: ofLock, name = '' } = object.involvedObject ?? {};
     const firstMs = Date.parse(object.eventTime ?? '');
     const atMs = Date.parse(object.series?.lastObservedTime ?? '') || firstMs;
-    // Ignore an Event about a lock in another namespace. Otherwise a user who may write Events in one namespace could fake problems in
-    // another.
+    // Ignore an Event about a lock in another namespace, so that a user of one namespace cannot fake problems in another.
     if (object.reason !== reason || ofLock !== namespace || Number.isNaN(firstMs)) return;
     const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
     notes.push({ lock, firstMs, atMs, note: noteOf(object) });

@@ -43,10 +43,7 @@ export interface LockRow extends LockDisplayState, ShownProtection {
    */
   readonly clockOffsetMs: Interval | null;
   readonly client: string | null;
-  /**
-   * How the lock would pass to a new leader if its holder died now, according to policies and pods. Null if the lock is free, or if that is
-   * not known.
-   */
+  /** How the lock would pass to a new leader if its holder died now. Null if the lock is free, or if that is not known. */
   readonly ifHolderDies: FailoverForecast | null;
   /** The fences that reject writes by this lock's former leaders. Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
@@ -59,20 +56,15 @@ interface ShownProtection {
   readonly protection: ProtectionState | null;
   /** The ways to steal the lock that lockwarden would not reject. Null if the lock's protection is not known. */
   readonly gaps: readonly ProtectionGap[] | null;
-  /**
-   * False if a policy that may cover the lock could not be read. The row's fields `guarded`, `policies` and `enforcement` then reflect only
-   * the policies that were read.
-   */
+  /** False if a policy that may cover the lock could not be read. `guarded`, `policies` and `enforcement` may then be wrong. */
   readonly arePoliciesKnown: boolean;
   /** False if the lock has no lease duration or renew time, so that there is nothing to enforce. */
   readonly hasLease: boolean;
-  /** Set to true if the lock belongs to an add-on in `kube-system`, which is excluded by default, and a policy could protect it. */
+  /** Set if the lock belongs to an add-on in `kube-system`, which is excluded by default, and a policy could protect it. */
   readonly isAddOn?: true;
 }
 
-/**
- * A snapshot of the cluster without lockwarden's health, and the fields of a lock's table row that can be computed from such a snapshot.
- */
+/** A snapshot of the cluster without lockwarden's health, and the fields of a lock's row that follow from it. */
 type SeenLocks = Omit<ClusterSnapshot, 'objects' | 'own' | 'hasAllLocks' | 'lockLimits'>;
 type PlainRow = Omit<LockRow, keyof ShownProtection | 'ifHolderDies'>;
 
@@ -85,7 +77,7 @@ export function lockRowsOf(snapshot: ClusterSnapshot): readonly LockRow[] {
   return locksIn(snapshot).flatMap((lock) => lockRowOf(snapshot, lock) ?? []);
 }
 
-/** The problems of all locks, sorted by the lock's namespace, name and kind. They can be computed without reading lockwarden's health. */
+/** The problems of all locks, sorted by namespace, name and kind. They do not depend on lockwarden's health. */
 export function problemsOfAllLocks(seen: SeenLocks): readonly LockProblem[] {
   return locksIn(seen).flatMap((lock) =>
     (plainRowOf(seen, lock, true)?.findings ?? [])
@@ -101,10 +93,7 @@ function locksIn({ locks, context }: SeenLocks): readonly LockRef[] {
   return [...new Map(all).values()].sort(compareLocksByName);
 }
 
-/**
- * The table row of one lock. Null if the object does not exist or is not a lock, such as a ConfigMap or Endpoints object that has lost its
- * leader annotation.
- */
+/** Null if the object does not exist or is not a lock, such as a ConfigMap that has lost its leader annotation. */
 export function lockRowOf(snapshot: ClusterSnapshot, lock: LockRef): LockRow | null {
   const row = plainRowOf(snapshot, lock, snapshot.objects.configuration.kind !== 'missing');
   return (
@@ -192,12 +181,12 @@ function rowWithRecord(
   const serverNow = locks.serverTimeAt(at);
   const effective = store.effectiveFor(lock);
   const seen = locks.shown(lock, at)?.observation ?? null;
-  // Keep the age of the last renewal from being negative: the watch may have delivered a renewal after the moment of the snapshot.
+  // The watch may have delivered a renewal after the moment of the snapshot, which would make the renewal's age negative.
   const observation = seen && { ...seen, ageMs: { ...seen.ageMs, max: Math.max(0, seen.ageMs.max) } };
   const view = lockDisplayStateOf({ lock, state: last.state, observation, effective }, serverNow);
   const key = describeLock(lock);
   const found = !hasRecordInAnnotation(lock.kind) ? context.leaseless.get(key) : undefined;
-  // Compare with the lock's present holder, because the watch may have delivered a new holder since the holders' pods were read.
+  // The watch may have delivered a new holder of the lock since the holders' pods were read.
   const leaseless = found !== undefined && view.leaseDurationMs === null ? ofHolder(found, history) : null;
   const pod = leaseless?.holders[0]?.pod ?? podOf(snapshot, currentHolderOfLock(history, serverNow));
   const unguardedWhy = isRegistered
@@ -230,10 +219,7 @@ function rowWithRecord(
   };
 }
 
-/**
- * Finds the pod of a holder. While the list of pods is outdated, a missing pod counts as unknown instead of gone, because it may have
- * started since.
- */
+/** While the list of pods is outdated, a holder's missing pod counts as unknown, not gone, because it may have started since. */
 function podOf({ pods, arePodsCurrent }: SeenLocks, holder: HolderPodClues | null): HolderPod | null {
   const pod = holder && pods.resolve(holder);
   return pod?.state === 'gone' && !arePodsCurrent ? { ...pod, state: 'unknown' } : pod;
@@ -256,10 +242,7 @@ export function problemsOfLockRow({ findings }: LockRow): readonly LockFinding[]
   return findings.filter(({ code }) => findingNeedsAttention(code));
 }
 
-/**
- * The remarks and problems to print for a lock. The remark that the lock is excluded (`unguarded`) is omitted, because the output shows
- * that as the lock's protection.
- */
+/** A lock's remarks and problems, except the remark that it is excluded, which the output shows as the lock's protection. */
 export function findingsToPrintForLock({ findings }: LockRow): readonly LockFinding[] {
   return findings.filter(({ code }) => code !== 'unguarded');
 }

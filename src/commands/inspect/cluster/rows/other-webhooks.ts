@@ -18,7 +18,7 @@ import {
 import { joinAsEnglishList } from '../../../../text/print/words.ts';
 
 export interface ThirdPartyWebhook {
-  /** The configuration object that contains the webhook, as kubectl names it, such as `validatingwebhookconfiguration/NAME`. */
+  /** The webhook's configuration object as kubectl names it, such as `validatingwebhookconfiguration/NAME`. */
   readonly configuration: string;
   readonly entry: Webhook;
 }
@@ -37,13 +37,10 @@ export interface LockForWebhookMatching {
  * all leaders, and one of 5 s kept none.
  */
 const patienceShare = 1 / 3;
-/**
- * LIMIT: a message names at most this many webhooks. One policy engine registers several webhooks, and three names are enough to identify
- * it.
- */
+/** LIMIT: a message names at most this many webhooks, which is enough to identify a policy engine that registers several. */
 const namedMax = 3;
 
-/** Describes the other programs' webhooks whose outage would block renewals and make the leader lose this lock. Null if there are none. */
+/** Describes the other webhooks whose outage would block renewals, and so cost the leader this lock. Null if there are none. */
 export function describeWebhookRiskToRenewals(
   webhooks: readonly ThirdPartyWebhook[],
   renewed: LockForWebhookMatching,
@@ -53,7 +50,7 @@ export function describeWebhookRiskToRenewals(
   const alone = called.filter(({ failsClosed, timeoutMs }) => failsClosed || timeoutMs >= patienceMs);
   if (alone.length > 0)
     return `its leader loses it if another webhook hangs: renewals go through ${namesOf(alone)}`;
-  // Add up the timeouts as the API server does: it calls mutating webhooks one after another, and then all validating ones at once.
+  // Add up the timeouts as the API server does: mutating webhooks run in turn, then all validating ones at once.
   const { mutating = [], validating = [] } = Object.groupBy(called, ({ isMutating }) =>
     isMutating ? 'mutating' : 'validating',
   );
@@ -75,10 +72,7 @@ function namesOf(webhooks: readonly CalledWebhook[]): string {
   return joinAsEnglishList([...webhooks.slice(0, namedMax).map(({ description }) => description), ...more]);
 }
 
-/**
- * The timeout and failure policy with which another program's webhook is called for a lock's renewals. Null if renewals do not match the
- * webhook.
- */
+/** The timeout and failure policy of another program's webhook. Null if the lock's renewals do not match the webhook. */
 function calledFor(
   { configuration, entry }: ThirdPartyWebhook,
   renewed: LockForWebhookMatching,
@@ -143,8 +137,7 @@ function meetsConditions(
   const types = { resource, requestResource: resource, kind: type, requestKind: type };
   const request = { ...types, operation: 'UPDATE', namespace, name, dryRun: false };
   return (entry.matchConditions ?? []).map(({ expression = '' }) => {
-    // A condition that uses `oldObject` cannot be evaluated, because the command does not know how a renewal would differ from the stored
-    // object.
+    // `oldObject` cannot be evaluated, because the command does not know how a renewal would differ from the stored object.
     if (expression.includes('oldObject')) return null;
     try {
       return evaluateCelCondition(expression, jsonToCelVariables({ request, object }));

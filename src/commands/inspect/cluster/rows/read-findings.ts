@@ -15,8 +15,6 @@ import { readElectionRisks } from './hazards.ts';
 import { readSharedHolderIdentityEvents } from './lock-events.ts';
 
 /**
- * Reads the evidence for problems of the loaded locks.
- *
  * @param isThorough whether to look for restarts and risks to elections too. If false, the function only tells abandoned locks from
  * outages, and looks for shared holder identities, which takes one request while all locks have leaders.
  */
@@ -30,7 +28,7 @@ export async function readEvidenceForLockFindings(
     isThorough || hasLeaderlessLock(reading, loader) ? await diagnoseLocksWithoutLogs(reading, loader) : null;
   const hazards =
     isThorough && brief !== null ? await readElectionRisks(reading, loader, policies, brief.evidence) : null;
-  // Skip the search for Events about shared holder identities if lockwarden is not installed, because only its replicas record them.
+  // Only lockwarden's replicas record Events about shared holder identities, so skip the search if it is not installed.
   const mayShare = loader.locks.size > 0 && (await readIsWebhookRegistered(reading)) !== false;
   const unread = 'shared identities were not checked';
   const shared = mayShare

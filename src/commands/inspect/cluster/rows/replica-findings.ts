@@ -12,7 +12,6 @@ import { countWithNoun, formatRfc3339Seconds } from '../../../../text/print/word
 import type { ElectionRiskMessages } from '../../../history/lock-findings.ts';
 import { isPodOfNewerRevision, workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
 
-/** A pod of the holder's workload, with its full Pod object instead of only the metadata. */
 export interface WorkloadPodWithObject extends WorkloadPod {
   readonly object: Pod;
   /** Whether the kubelet has lately restarted one of the pod's containers because a liveness or startup probe failed. */
@@ -24,21 +23,16 @@ export interface WorkloadPodWithObject extends WorkloadPod {
  * ones have a startup probe or an initial delay, for which extra time is allowed.
  */
 const readyWithinMs = 60_000;
-/**
- * LIMIT: a pod is checked for failing its liveness or startup probe only after this many restarts, because a single one may be an accident.
- */
+/** LIMIT: a pod is checked for a failing liveness or startup probe after this many restarts, as one may be an accident. */
 const restartsMin = 2;
 
-/**
- * Finds the risks while `leader` holds a lock: other pods of its workload that run with leader election off, or a rollout that is stuck
- * waiting for the lock.
- */
+/** Finds the risks while `leader` holds a lock: pods of its workload with leader election off, or a stuck rollout. */
 export function rolloutRisksOfHeldLock(
   leader: WorkloadPodWithObject,
   others: readonly WorkloadPodWithObject[],
   nowMs: number,
 ): ElectionRiskMessages {
-  // If the leader also has the flag that turns leader election off, the flag must be about a different election, so ignore it.
+  // If the leader also has the flag that turns leader election off, that flag must be about a different election.
   const off = others.filter(
     (each) => isOff(each) && !isOff(leader) && runningMs(each, nowMs) > readyWithinMs,
   );
@@ -87,12 +81,12 @@ export function hasPodRestartedRepeatedly(pod: Pod): boolean {
 
 /** A lock that has been free or expired for longer than a candidate needs to take it. */
 export interface LeaderlessLockInfo {
-  /** The name of the pod that last held the leaderless lock. */
+  /** The name of the pod that last held the lock. */
   readonly holder: string;
-  /** Since when the lock has had no leader: the time of its release or last renewal. */
+  /** The time of the lock's release or last renewal, since which it has had no leader. */
   readonly sinceMs: number;
   readonly isReleased: boolean;
-  /** How long a new pod may need to acquire the lock. Pods that have run for a shorter time are not suspected of ignoring it. */
+  /** How long a new pod may need to acquire the lock. A pod that has run for less time is not suspected of ignoring it. */
   readonly graceMs: number;
   readonly holdsOtherLock: boolean;
 }
@@ -168,10 +162,7 @@ function restartsOf(pod: Pod): number {
   return Math.max(0, ...statusesOf(pod).map(({ restartCount = 0 }) => restartCount));
 }
 
-/**
- * Whether all containers of a pod are ready. The pod's Ready condition is not used, because it also depends on the node and on readiness
- * gates.
- */
+/** Whether all containers of a pod are ready. Its Ready condition would also depend on the node and on readiness gates. */
 function isReady({ object }: WorkloadPodWithObject): boolean {
   const statuses = statusesOf(object);
   return statuses.length > 0 && statuses.every((status) => status.ready === true);

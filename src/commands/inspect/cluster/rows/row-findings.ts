@@ -1,4 +1,4 @@
-/** Finds the problems and anomalies of one lock, each with an explanation, for the lock's row in `lockwarden locks`. Pure. */
+/** Finds and explains the problems and anomalies of one lock, for the lock's row in `lockwarden locks`. Pure. */
 import { flappingHolderChangesMin, flappingWindowMs } from '../../../../core/flapping.ts';
 import type { LockRecord, LockRef } from '../../../../core/lock.ts';
 import {
@@ -43,18 +43,15 @@ interface FindingInputs {
   readonly pod: HolderPod | null;
   readonly history: LockHistory;
   readonly at: MonotonicMs;
-  /** The settings by which lockwarden checks writes to the lock. Null if neither a policy nor the built-in defaults cover the lock. */
+  /** The settings by which lockwarden checks writes to the lock. Null if neither a policy nor the defaults cover it. */
   readonly settings: Settings | null;
   /** Why the lock is excluded from lockwarden's checks; null if its writes are checked. */
   readonly unguardedWhy: string | null;
   readonly ownNamespace: string;
   readonly leaseless: DurationlessLock | null;
-  /**
-   * The YAML of a policy that the lock's program needs because it takes over unexpired locks by design, as Apache Camel does. Null if it
-   * needs none.
-   */
+  /** The YAML of the policy that a program needs if it takes unexpired locks by design, as Apache Camel does; otherwise null. */
   readonly policy: string | null;
-  /** Builds the YAML of a policy that lets only one pod hold the lock, to suggest if several pods share the holder's identity. */
+  /** Builds the YAML of a policy that allows only one pod per identity, to suggest if several pods share the holder's. */
   readonly onePodPolicy: () => string | null;
   readonly diagnosed?: LockDiagnosis | undefined;
   /** Why the lock seems abandoned, for example because its workload was deleted. Undefined if it does not. */
@@ -67,7 +64,7 @@ interface FindingInputs {
  * 2 s plus up to 120 % jitter: 4.4 s.
  */
 const candidateRetryMs = 5_000;
-/** LIMIT: the maximum length of a Kubernetes name. Longer pod names in messages are cut. */
+/** LIMIT: the maximum length of a Kubernetes name. */
 const nameMax = 253;
 
 /**
@@ -143,10 +140,7 @@ export function findingsForDurationlessLock(leaseless: DurationlessLock): readon
   return findingsFromMessages({ 'pod-gone': holdersGone(leaseless) });
 }
 
-/**
- * Describes the holders of a never-expiring lock whose pods are gone. The message includes the remedy, because that differs from program to
- * program.
- */
+/** Describes the holders of a never-expiring lock whose pods are gone, with the remedy, which differs between programs. */
 function holdersGone(leaseless: DurationlessLock): string | null {
   const all = deadHolderPodReportsOf(leaseless);
   const remedies = new Set(all.map(({ remedy }) => remedy));
@@ -207,10 +201,7 @@ function durations(held: LockRecord, settings: Settings, { renewals }: LockHisto
   return leaseTooShortWarning(held, settings.toleranceMs) ?? renewalAfterExpiryWarning(renewals, leaseMs);
 }
 
-/**
- * Whether a lock's problem is only a consequence of a lockwarden outage, during which lockwarden's own Leases expire. Commands report the
- * outage instead.
- */
+/** Whether a problem of one of lockwarden's own Leases only follows from its outage, which commands report instead. */
 export function isCausedByLockwardenOutage(code: FindingCode, lock: LockRef, ownNamespace: string): boolean {
   return (code === 'expired' || code === 'pod-gone') && isLockwardensOwnLock(lock, ownNamespace);
 }

@@ -8,7 +8,6 @@ import {
 import { workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
 import type { WorkloadPodWithObject } from './replica-findings.ts';
 
-/** A lock that a pod currently holds and renews, together with that pod. */
 export interface LockWithLeader {
   readonly lock: string;
   readonly createdMs: number;

@@ -15,17 +15,14 @@ import { logCoverageOfPeriod, type LogCoverageQuery } from '../period-seen.ts';
 import { parseLockwardenLogLine, type LockLogEntry, type LoggedLockLoss } from '../entry.ts';
 import { mayBeDamagedViolationLine, UnreadableLogPeriodTracker } from '../unreadable.ts';
 
-/** The parsing state of one log while it is being read: its detected format, the periods that it covers, and its damaged lines. */
+/** The parsing state of one log while it is being read. */
 interface OpenLog {
   readonly detector: FormatDetector;
   readonly periods: PeriodsCoveredByLogFile;
   readonly unreadable: UnreadableLogPeriodTracker;
 }
 
-/**
- * Receives lockwarden's log records from all sources (files, pod logs or the replicas' read API), passes them on, and tracks how many lines
- * and which periods were read.
- */
+/** Passes on lockwarden's log records from files, pod logs or replicas, and tracks which lines and periods were read. */
 export class LogEntryCollector {
   lines = 0;
   /** The number of logged rule violations that were read, before any filter by time or namespace. */
@@ -60,7 +57,7 @@ export class LogEntryCollector {
     return [...this.#replicaLogs.values()];
   }
 
-  /** Registers the replicas whose logs are about to be read. Each log counts as covering no time until `covered` is called for it. */
+  /** Registers the replicas whose logs are about to be read. Each log covers no time until `covered` is called for it. */
   expectLogs(replicas: readonly { readonly name: string; readonly isRunning: boolean }[]): void {
     if (this.#replicaLogs.size > 0) return;
     for (const { name, isRunning } of replicas)
@@ -71,10 +68,7 @@ export class LogEntryCollector {
     if (this.#replicaLogs.has(log.replica)) this.#replicaLogs.set(log.replica, log);
   }
 
-  /**
-   * The part of a period for which records are complete, according to the logs read so far and the records that replicas have saved in the
-   * summary ConfigMap.
-   */
+  /** The part of a period that the logs read so far and the records that replicas have saved cover completely. */
   coverage(summary: ReplicaActivitySummary, question: Omit<LogCoverageQuery, 'of'>): ReportTimeCoverage {
     const { fromMs, nowMs } = question;
     const lost = [...this.#bypassed, ...[...this.#unreadable].flatMap(({ gaps }) => gaps)];
@@ -93,8 +87,8 @@ export class LogEntryCollector {
   }
 
   /**
-   * Passes on a log record, unless it is one of the test dry runs of `lockwarden suspend` or `resume`. Anybody can use their holder
-   * identity to hide a record, but only for a dry run, which takes no lock.
+   * Passes on a log record, unless it is a test dry run of `lockwarden suspend` or `resume`. Anybody can hide a record by using the holder
+   * identity of those tests, but only for a dry run, which takes no lock.
    */
   add(entry: LockLogEntry): void {
     if (
@@ -107,7 +101,7 @@ export class LogEntryCollector {
     this.#onEntry(entry);
   }
 
-  /** Reads one log. Resolves to null if it has any line of lockwarden, and otherwise to a description of what it contains instead. */
+  /** Reads one log. Resolves to null if it has any line of lockwarden, and otherwise to a description of its content. */
   async addLog(chunks: AsyncIterable<Buffer>): Promise<string | null> {
     const detector = new FormatDetector('a log of lockwarden');
     const periods = new PeriodsCoveredByLogFile();

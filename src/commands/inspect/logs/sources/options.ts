@@ -1,10 +1,7 @@
 /** The options that select which logs of lockwarden a command reads, and the I/O functions that the log readers use. */
 import type { Clock } from '../../../../runtime/clock.ts';
 
-/**
- * The log files or replicas that a command reads lockwarden's records from. Each field is a flag of `lockwarden review`, whose help text
- * describes it.
- */
+/** The log files or replicas to read lockwarden's records from. The flags of `lockwarden review` describe each field. */
 export interface LogSourceOptions {
   readonly namespace?: string | undefined;
   /** How far back to read the logs, in milliseconds. Null means from their beginning. */
@@ -33,7 +30,7 @@ export interface LogReaderIo {
   /** Reads standard input, until its end or until `signal` aborts. */
   readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
   readonly stdinIsTerminal: boolean;
-  /** Called with a warning when one log or replica is skipped while the others are still read. The warning may contain untrusted text. */
+  /** Called with a warning, which may contain untrusted text, when one log or replica is skipped while others are still read. */
   readonly onCaveat: (sentence: string) => void;
 }
 

@@ -17,10 +17,7 @@ import {
 } from './replicas.ts';
 
 interface Pod extends ReplicaRef, ReplicaPod {
-  /**
-   * The timestamp of the last log line that was read, from which a broken stream resumes. Lines that arrive twice are removed later by
-   * `logEntryDeduplicationKey`.
-   */
+  /** The timestamp of the last line that was read, from which a broken stream resumes. Duplicate lines are removed later. */
   sinceTime?: string;
 }
 
@@ -100,7 +97,7 @@ export class ReplicaPodLogs implements ReplicaLogSource<Pod> {
   #open(pod: Pod, flags: object, signal: AbortSignal): Promise<AsyncIterable<Buffer>> {
     const { sinceMs } = this.#sources;
     const query: Record<string, string> = { ...flags };
-    // When a log stream resumes, send only `sinceTime`: the API server accepts `sinceTime` or `sinceSeconds`, but not both.
+    // The API server accepts `sinceTime` or `sinceSeconds`, but not both.
     if (pod.sinceTime !== undefined) query['sinceTime'] = pod.sinceTime;
     else if (sinceMs !== null) query['sinceSeconds'] = String(Math.ceil(sinceMs / 1_000));
     return openReplicaPodLog(this.#cluster.client, pod, query, signal);
@@ -122,10 +119,7 @@ export class ReplicaPodLogs implements ReplicaLogSource<Pod> {
   }
 }
 
-/**
- * Passes the chunks of a log stream through, and sets `pod.sinceTime` to the timestamp of the last line that starts in each chunk, so that
- * a broken stream can resume there.
- */
+/** Passes a log stream through, and keeps its last line's timestamp in `pod.sinceTime`, where a broken stream resumes. */
 async function* trackTime(
   chunks: AsyncIterable<Buffer>,
   pod: Pod,

@@ -1,7 +1,4 @@
-/**
- * Finds the addresses, CAs and bearer token for connecting to the read API, the HTTPS endpoint on which each replica serves its recent
- * rejections.
- */
+/** Finds the addresses, CAs and token for the read API, the HTTPS endpoint on which a replica serves its recent rejections. */
 import { readFile } from 'node:fs/promises';
 import type { Pod } from '../../../../api-server/objects.ts';
 import { hostAndPortOfUrl } from '../../../../api-server/proxy.ts';
@@ -19,19 +16,13 @@ import type { LogSourceOptions } from './options.ts';
 import type { ReadApiEndpoint } from './read-api-client.ts';
 import type { LazyClusterConnection } from './replicas.ts';
 
-/**
- * The name and the default number of the container port on which a replica serves its recent rejections (the read API), as in lockwarden's
- * manifests.
- */
+/** The name and default number of the port on which a replica serves its recent rejections, as in lockwarden's manifests. */
 const portName = 'review';
 const portDefault = '9444';
-/**
- * LIMIT: the lifetime of the ServiceAccount token that the command requests. It is longer than a replica keeps a watch stream open, so that
- * the token does not expire first.
- */
+/** LIMIT: the lifetime of the requested token. It is longer than a replica keeps a watch open, so it does not expire first. */
 const expirationSeconds = 3_600;
 
-/** Finds where to reach the replicas' read API: at the address in `--server`, or else through a port-forward to each ready replica. */
+/** Finds the replicas' read API: at the address in `--server`, or else through a port-forward to each ready replica. */
 export async function findReadApiEndpoints(
   cluster: LazyClusterConnection,
   options: LogSourceOptions,
@@ -55,10 +46,7 @@ export async function findReadApiEndpoints(
   });
 }
 
-/**
- * Gets the bearer token for the replicas' read API, from `--token-file`, or else with a TokenRequest for `--service-account`. The token is
- * never cached.
- */
+/** Reads the bearer token from `--token-file`, or else requests one for `--service-account`. The token is never cached. */
 export async function fetchReadApiToken(
   cluster: LazyClusterConnection,
   options: LogSourceOptions,

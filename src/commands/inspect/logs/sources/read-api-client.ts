@@ -1,7 +1,4 @@
-/**
- * The client of the read API, the HTTPS endpoint on which each replica serves its recent rejections. Each list or watch uses its own
- * connection.
- */
+/** The client of the HTTPS endpoint on which a replica serves its recent rejections. Each list or watch has its own connection. */
 import { Agent, request, type IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import type { Writable } from 'node:stream';
@@ -18,7 +15,7 @@ export interface ReadApiEndpoint extends ReplicaRef {
   /** The CAs (PEM) that must have signed the replica's certificate, and the host name that the certificate must have. */
   readonly ca: string;
   readonly serverName: string;
-  /** Returns the TLS connection options that reach the replica: its host and port, or the socket of a new port-forward. */
+  /** The TLS connection options that reach the replica: its host and port, or the socket of a new port-forward. */
   transport(): ConnectionOptions | Promise<ConnectionOptions>;
 }
 
@@ -41,19 +38,13 @@ export class ReadApiError extends LockwardenError {
   }
 }
 
-/**
- * LIMIT: the page size for listing a replica's rejections, and the size limits for responses. A record has at most 6 KiB, so a page of 500
- * records fits.
- */
+/** LIMIT: the page size and response sizes for a replica's rejections. A record has at most 6 KiB, so a page fits. */
 const pageLength = '500';
 const answerBytesMax = 10 * 1024 * 1024;
 const lineBytesMax = 256 * 1024;
-/**
- * LIMIT: the timeout of the TLS handshake with a replica. A handshake takes two round trips, which a port-forward routes through the API
- * server and a kubelet.
- */
+/** LIMIT: a TLS handshake with a replica takes two round trips, in a port-forward through the API server and a kubelet. */
 const handshakeTimeoutMs = 10_000;
-/** LIMIT: the timeout for a replica's response. A replica answers within milliseconds once the API server has authenticated the caller. */
+/** LIMIT: the timeout for a response. A replica answers in milliseconds once the API server has authenticated the caller. */
 const answerTimeoutMs = 15_000;
 /**
  * LIMIT: a list of rejections is tried at most this many times if the connection breaks between pages. A replica closes its connections
@@ -93,7 +84,7 @@ export async function listRejectionRecords(
   }
 }
 
-/** Watches a replica's rejections: calls `onRecord` for the existing ones and then for new ones, until the replica ends the stream. */
+/** Calls `onRecord` for a replica's existing rejections and then for new ones, until the replica ends the stream. */
 export function watchRejectionRecords(
   endpoint: ReadApiEndpoint,
   query: ReadApiQuery,
@@ -111,7 +102,7 @@ export function watchRejectionRecords(
   });
 }
 
-/** Opens one TLS connection to a replica, verifies its certificate, and sends all requests of the callback `use` over that connection. */
+/** Opens one verified TLS connection to a replica, and sends all requests of the callback `use` over it. */
 async function withConnection(
   endpoint: ReadApiEndpoint,
   query: ReadApiQuery,
@@ -151,9 +142,7 @@ async function dial(endpoint: ReadApiEndpoint): Promise<TLSSocket> {
   return socket;
 }
 
-/**
- * An HTTP agent that uses only the given socket. If the server closes it, the next request fails instead of opening a second connection.
- */
+/** An HTTP agent that uses only the given socket. If the server closes it, the next request fails instead of reconnecting. */
 function singleSocketAgent(socket: TLSSocket): Agent {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   let isUsed = false;
@@ -164,10 +153,7 @@ function singleSocketAgent(socket: TLSSocket): Agent {
   return agent;
 }
 
-/**
- * Waits for one event of a stream, with a timeout. The error listener is never removed, so that a later error on the stream does not crash
- * the process.
- */
+/** Waits for a stream's event, with a timeout. The error listener stays, so that a later error does not crash the process. */
 function waitFor<T>(stream: Writable, event: string, timeoutMs: number): Promise<T> {
   const timer = setTimeout(() => stream.destroy(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
   return new Promise<T>((resolve, reject) => {

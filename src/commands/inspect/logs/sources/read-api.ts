@@ -1,7 +1,4 @@
-/**
- * Reads recent rejections directly from the replicas' HTTPS read API, for the flag `--live`. All replicas are asked, because each knows
- * only its own rejections.
- */
+/** Reads recent rejections directly from the replicas, for `--live`. All are asked, because each knows only its own. */
 import { KubeError } from '../../../../api-server/errors.ts';
 import { enforcementActions } from '../../../../core/reasons.ts';
 import type { JsonObject } from '../../../../core/locks/json.ts';
@@ -21,7 +18,7 @@ import {
 } from './read-api-client.ts';
 import { NoReplicasError, type LazyClusterConnection, type ReplicaLogSource } from './replicas.ts';
 
-/** LIMIT: the counts of at most this many groups of repeated rejections are remembered. That is as many as ten replicas keep. */
+/** LIMIT: the counts of at most this many repeated rejections are remembered, which is as many as ten replicas keep. */
 const groupsMax = 10_000;
 const permanentErrors = ['forbidden', 'unauthorized', 'not-found', 'malformed', 'invalid'];
 

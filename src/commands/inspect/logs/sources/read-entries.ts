@@ -47,7 +47,7 @@ export async function readLogEntries(
   if (collector.caveat !== null) io.onCaveat(collector.caveat);
 }
 
-/** Validates the log options, and then passes log records to the collector as they are written, until the signal `until` aborts. */
+/** Validates the log options, and passes log records to the collector as they are written, until `until` aborts. */
 export async function followLogEntries(
   sources: LogSourceOptions,
   io: LogReaderIo,
@@ -76,8 +76,7 @@ async function readFiles(
   for (const file of files) {
     const chunks = file === '-' ? io.stdin(new AbortController().signal) : createReadStream(file);
     const why = await collector.addLog(streamLogAsUtf8(file, chunks));
-    // Empty input is only a warning, not an error: a quiet day, a `grep` without a match and a `lockwarden replay` without violations all
-    // produce it.
+    // Empty input is no error: a quiet day, a `grep` without a match and a replay without violations all produce it.
     if (why === emptyInputMessage) {
       empty += 1;
       io.onCaveat(`${displayNameOfInputFile(file)} is empty`);

@@ -1,4 +1,4 @@
-/** Finds lockwarden's replicas, and reads or follows the records of all of them, from their pod logs or their HTTPS read API. */
+/** Finds lockwarden's replicas, and reads or follows the records of all of them, from their pod logs or their read API. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { Backoff } from '../../../../runtime/backoff.ts';
 import { createKubeClient, type KubeClient } from '../../../../api-server/client.ts';
@@ -11,16 +11,10 @@ import { replicaSelector } from '../../../../stored/names.ts';
 import { kubeconfigOf } from '../../cluster/connect.ts';
 import type { LogSourceOptions, LogReaderIo } from './options.ts';
 
-/**
- * LIMIT: how often a command that follows logs looks for new replicas. A new replica gets no admission requests until it is ready, which
- * takes about this long.
- */
+/** LIMIT: how often to look for new replicas. A new one gets no requests until it is ready, which takes about this long. */
 const findEveryMs = 5_000;
 
-/**
- * The connection to the cluster in which lockwarden's replicas run. The kubeconfig is loaded on first use, because none is needed with
- * --server, --ca-file and --token-file.
- */
+/** Connects to the cluster on first use, because no kubeconfig is needed with --server, --ca-file and --token-file. */
 export class LazyClusterConnection {
   readonly #options: LogSourceOptions;
   #config: KubeConfig | undefined;
@@ -61,22 +55,18 @@ export class NoReplicasError extends LockwardenError {
 }
 
 export interface ReplicaLogSource<R extends ReplicaRef> {
-  /** The error to throw if no replica of lockwarden is found. */
   readonly noReplicas: NoReplicasError;
-  /** After this many connection attempts in a row without progress, the command stops following a replica until `find` returns it again. */
+  /** After this many attempts in a row without progress, a replica is not followed until `find` returns it again. */
   readonly attemptsMax: number;
   find(signal: AbortSignal): Promise<readonly R[]>;
   /** Reads the records that the replicas have now, without following them. Fails only if none of the replicas can be read. */
   readAll(replicas: readonly R[], signal: AbortSignal): Promise<void>;
-  /**
-   * Follows the records of one replica over one connection, until the connection ends. Calls `onProgress` whenever the connection is seen
-   * to work.
-   */
+  /** Follows a replica's records until the connection ends. Calls `onProgress` whenever the connection is seen to work. */
   stream(replica: R, signal: AbortSignal, onProgress: () => void): Promise<'ended' | 'deleted'>;
   isTransient(error: unknown): boolean;
 }
 
-/** Reads the records of all replicas once, or keeps following them until the signal `until` aborts, if it is given. */
+/** Reads the records of all replicas once or, if `until` is given, follows them until that signal aborts. */
 export async function readOrFollowReplicaLogs(
   source: ReplicaLogSource<ReplicaRef>,
   io: LogReaderIo,
@@ -89,7 +79,7 @@ export async function readOrFollowReplicaLogs(
   await source.readAll(replicas, signal);
 }
 
-/** Follows the records of each replica in a separate stream, and picks up new replicas. The first permanent error ends all streams. */
+/** Follows each replica in a separate stream, and picks up new replicas. The first permanent error ends all streams. */
 class Follower {
   readonly #source: ReplicaLogSource<ReplicaRef>;
   readonly #io: LogReaderIo;
