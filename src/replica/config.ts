@@ -1,4 +1,4 @@
-/** Validates and parses the options of `lockwarden serve`. The flags and environment variables are declared in src/commands/cli. */
+/** Validates and parses the options of `lockwarden serve`. Its flags and environment variables are declared in src/commands/cli. */
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { defaultLifetimes, whyLifetimesAreInvalid, type Lifetimes } from '../certificates/lifetimes.ts';
@@ -25,11 +25,9 @@ export type CertificateSource =
   | { readonly kind: 'secret'; readonly name: string; readonly publishDwellMs: number }
   | { readonly kind: 'folder'; readonly path: string; readonly publishDwellMs: number };
 
-/** The validated settings of `lockwarden serve`, the process that runs the webhook. */
 export interface ServeConfig {
   /** Path of a kubeconfig, or null for the usual chain ($KUBECONFIG, ~/.kube/config, in-cluster). */
   readonly kubeconfig: string | null;
-  /** The kubeconfig context to use, or null for the kubeconfig's current context. */
   readonly context: string | null;
   /** The namespace of lockwarden's Service. lockwarden does not check writes to locks in this namespace. */
   readonly namespace: string;
@@ -40,38 +38,26 @@ export interface ServeConfig {
   readonly readPort: number | null;
   /** The address to listen on. `::` stands for all addresses, also on a machine without IPv6. */
   readonly bindAddress: string;
-  /** The file with the CAs that verify the client certificates of the webhook's callers. Null if callers need no certificate. */
+  /** The file with the CAs that verify the webhook's callers. Null if callers need no client certificate. */
   readonly clientCaFile: string | null;
-  /** The https URL at which API servers call this process. Null if the webhook configuration refers to lockwarden's Service instead. */
+  /** The https URL at which API servers call this process. Null if they call it through lockwarden's Service. */
   readonly webhookUrl: URL | null;
   /**
    * The default response to a violation: Deny, Warn or Audit. A label on lockwarden's namespace overrides this setting. The flag is needed
    * because Helm cannot label the namespace of its own release.
    */
   readonly enforcement: Enforcement;
-  /**
-   * Whether API servers also send ordinary renewals to the webhook. If false, a match condition in the webhook configuration filters them
-   * out.
-   */
+  /** Whether API servers also send ordinary renewals to the webhook. If false, a match condition filters them out. */
   readonly inspectRenewals: boolean;
   /** Whether the stand-in is enabled, so that the API server itself rejects premature takeovers while lockwarden is down. */
   readonly standIn: boolean;
-  /**
-   * Whether the leading replica writes the stand-in's admission policies. False if users apply the output of `lockwarden render`
-   * themselves.
-   */
+  /** Whether the leading replica writes the stand-in's admission policies. False if users render and apply them themselves. */
   readonly generatePolicies: boolean;
   /** Whether the leading replica creates and updates the admission policy of each LockFence object. */
   readonly fences: boolean;
-  /**
-   * Whether the webhook entry for lockwarden's self-test (dry-run thefts of the canary Lease) has the failure policy `Ignore` instead of
-   * `Fail`.
-   */
+  /** Whether the webhook for lockwarden's dry-run self-tests has the failure policy `Ignore` instead of `Fail`. */
   readonly canaryFailsOpen: boolean;
-  /**
-   * The timing for electing the replica that manages certificates and the webhook configuration. Null if this process runs alone, without
-   * an election.
-   */
+  /** The timing of the leader election among lockwarden's replicas. Null if this process runs alone, without an election. */
   readonly election: ElectionConfig | null;
   /** The name of this replica's pod, which identifies the replica in the election and in shared ConfigMaps. */
   readonly replicaName: string;
@@ -113,13 +99,9 @@ export interface RawServeFlags {
   readonly logLevel: string;
 }
 
-/** The URL path at which the webhook receives AdmissionReviews. */
 export const admissionReviewUrlPath = '/validate';
 
-/**
- * Validates the flags of `lockwarden serve`, and fills in their defaults.
- * @throws LockwardenError `UsageInvalid`, which names the invalid flag
- */
+/** @throws LockwardenError `UsageInvalid`, which names the invalid flag */
 export function parseServeConfig(options: RawServeFlags): ServeConfig {
   const election = electionOf(options);
   const graceMs = election === null ? standaloneGraceMs : replicaGraceMs;
@@ -153,8 +135,8 @@ export function parseServeConfig(options: RawServeFlags): ServeConfig {
  */
 const replicaGraceMs = 100_000;
 /**
- * LIMIT: by default, a stopping process that runs alone waits this long for its callers. No new calls arrive once it has removed the
- * webhook configuration, and a call in flight takes at most two seconds.
+ * LIMIT: the default shutdown wait of a process that runs alone. It removes the webhook configuration, and then only calls in flight
+ * remain, which take at most two seconds.
  */
 const standaloneGraceMs = 2_500;
 
@@ -168,10 +150,7 @@ const leaseFlag = '--leader-elect-lease-duration';
 const renewFlag = '--leader-elect-renew-deadline';
 const retryFlag = '--leader-elect-retry-period';
 
-/**
- * Parses the flags for the leader election among replicas, and returns null if the election is off. With `--webhook-url` it is off by
- * default, because such a process usually runs alone.
- */
+/** Null if the replicas' leader election is off. That is the default with `--webhook-url`, as such a process usually runs alone. */
 function electionOf(options: RawServeFlags): ElectionConfig | null {
   if (!(options.leaderElect ?? options.webhookUrl === undefined)) return null;
   const {
@@ -188,7 +167,7 @@ function electionOf(options: RawServeFlags): ElectionConfig | null {
   // reported as bugs in lockwarden.
   if (leaseDurationMs < 1_000 || leaseDurationMs % 1_000 !== 0)
     throw invalid(leaseFlag, lease ?? '', 'give whole seconds');
-  // When two timing flags conflict, the error names a flag that the user has set, because the other flag may just have its default.
+  // When two timing flags conflict, the error names one that the user has set, because the other may have its default.
   if (leaseDurationMs <= renewDeadlineMs) {
     const less = `give less than the lease duration of ${formatTimeSpan(leaseDurationMs)}`;
     const more = `give more than the renew deadline of ${formatTimeSpan(renewDeadlineMs)}`;
@@ -235,9 +214,7 @@ function durationOf(flag: string, value: string | undefined, defaultMs: number):
   throw invalid(flag, value, 'give a duration such as 500ms, 30s, 10m or 720h');
 }
 
-/**
- * Validates the replica's name, which is also used as a key in ConfigMaps. SOURCE: the Kubernetes rules for pod names and ConfigMap keys.
- */
+/** SOURCE: the Kubernetes rules for pod names and ConfigMap keys. A replica's name is also used as such a key. */
 function replicaNameOf(value: string): string {
   if (/^[a-zA-Z0-9][-.a-zA-Z0-9]{0,252}$/.test(value)) return value;
   throw invalid('--replica-name', value, 'give letters, digits, dots and dashes, as in the name of a pod');
@@ -254,10 +231,7 @@ export function parsePort(flag: string, value: string): number {
   throw invalid(flag, value, 'give a port from 0 (any free one) to 65535');
 }
 
-/**
- * Validates a namespace name as the API server does: it must be a DNS label.
- * SOURCE: https://www.rfc-editor.org/rfc/rfc1123
- */
+/** SOURCE: https://www.rfc-editor.org/rfc/rfc1123 (a namespace's name must be a DNS label) */
 export function parseNamespace(value: string): string {
   if (/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(value)) return value;
   throw invalid('--namespace', value, 'give the name of a namespace');

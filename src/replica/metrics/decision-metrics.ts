@@ -1,6 +1,4 @@
-/**
- * The Prometheus metrics about admission decisions. No label value is copied from the checked write, so clients cannot create new series.
- */
+/** The Prometheus metrics about admission decisions. No label value comes from the write, so clients cannot create new series. */
 import type { Decision } from '../../core/decision.ts';
 import { isLeaseWithDurationAndTime, type RenewalTimeSource } from '../../core/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
@@ -12,8 +10,8 @@ export interface DecisionMetrics {
 }
 
 /**
- * LIMIT: the histogram of decision times ends at one second. A decision takes about ten microseconds, plus up to 800 ms for a pod lookup,
- * so anything longer means that the process was stalled.
+ * LIMIT: an admission decision takes about ten microseconds, plus up to 800 ms for a pod lookup. Anything longer means that the process was
+ * stalled.
  */
 const decisionBuckets = [
   0.00001, 0.000025, 0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25,
@@ -78,10 +76,7 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
   };
 }
 
-/**
- * The metric labels of an admission decision. If the write violates several rules, the labels describe the first violation, which is the
- * most severe.
- */
+/** The metric labels of an admission decision come from its first violation, which is the most severe. */
 function labelsOf({
   outcome,
   violations: [first],

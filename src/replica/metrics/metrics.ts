@@ -31,10 +31,7 @@ const rotationSteps = ['create', 'replaceBroken', 'prepare', 'switch', 'renewLea
 
 export type WebhookMetrics = Metrics['webhook'];
 
-/**
- * LIMIT: the latency buckets range from a tenth of a millisecond, which an ordinary admission decision takes, to the webhook's timeout of
- * two seconds.
- */
+/** LIMIT: the latency buckets range from the time that an ordinary admission request takes to the webhook's timeout. */
 const durationBuckets = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2,
 ];
@@ -43,16 +40,10 @@ const durationBuckets = [
  * its watch event to the delay during a flood of holder changes.
  */
 const windowBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
-/**
- * LIMIT: the buckets for watch lag reach several times the common lease duration of 15 s, because a watch that lags by a whole lease makes
- * a holder look dead.
- */
+/** LIMIT: the buckets for watch lag reach several common leases (15 s), because a lag of one lease makes a holder look dead. */
 const lagBuckets = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 30, 60];
 
-/**
- * Creates all metrics of a replica.
- * @param processMetrics whether to add prom-client's default process metrics. They cannot be removed, so add them only once per process.
- */
+/** @param processMetrics adds prom-client's process metrics. They cannot be removed, so add them only once per process. */
 export function createMetrics(
   clock: Pick<Clock, 'monotonicMs'>,
   { processMetrics }: { readonly processMetrics: boolean },
@@ -168,10 +159,7 @@ export class Metrics {
       'state',
     ),
     suspended: this.registry.computed('lockwarden_suspended', '1 if lockwarden is suspended, else 0.'),
-    /**
-     * The gauge that says who has suspended lockwarden, and why. Its label values are free text, which is safe because it has at most one
-     * series.
-     */
+    /** The labels of the suspension gauge are free text, which is safe because the gauge has at most one series. */
     suspension: this.registry.gauge(
       'lockwarden_suspension_info',
       'Who has suspended lockwarden, why, and until when. Absent unless it is suspended.',
@@ -355,9 +343,7 @@ export class Metrics {
     for (const kind of lockKinds) this.watch.lagSeconds.zero({ kind });
   }
 
-  /**
-   * Creates a gauge of the seconds since an event. The gauge exports an age and not a timestamp, because the local wall clock may be wrong.
-   */
+  /** Creates a gauge of the seconds since an event. It exports an age and not a timestamp, as the wall clock may be wrong. */
   #age(name: string, help: string, ...labelNames: string[]): ComputedGauge<MonotonicMs> {
     const gauge = this.registry.computed(name, help, ...labelNames);
     const secondsSince = (at: number | null) =>

@@ -5,7 +5,7 @@ type Labels = Readonly<Record<string, string>>;
 
 /** A gauge that is computed at each scrape. */
 export interface ComputedGauge<Value = number> {
-  /** Adds a series to the gauge, whose value `read` computes at each scrape. The series is left out of a scrape if `read` returns null. */
+  /** Adds a series whose value `read` computes at each scrape. The series is left out if `read` returns null. */
   follow(read: () => Value | null, labels?: Labels): void;
 }
 

@@ -24,19 +24,13 @@ interface AttemptOptions {
    * webhook then also shows that lockwarden is not suspended.
    */
   readonly asksSuspension: boolean;
-  /** Whether to renew the canary Lease and try again, if the webhook gives a wrong verdict on the dry-run theft of that Lease. */
+  /** Whether to renew the canary Lease and try again, if the webhook gives a wrong verdict on its dry-run theft. */
   readonly mayRenew: boolean;
 }
 
-/**
- * LIMIT: the cached copy of the canary Lease is refreshed every five minutes. It cannot expire in between, because it had at least half an
- * hour left when it was read.
- */
+/** LIMIT: the cached canary Lease cannot expire within this time, because it had at least half an hour left when it was read. */
 const rereadMs = 300_000;
-/**
- * LIMIT: a dry run on the canary Lease needs few retries after conflicts. A conflict means that another replica has renewed the Lease,
- * which happens once in half an hour.
- */
+/** LIMIT: a dry run on the canary Lease conflicts only if another replica has renewed the Lease, once in half an hour. */
 const conflictsMax = 2;
 /**
  * LIMIT: the minimum time between two renewals of the canary Lease that try to cure a wrong verdict. It is too long to renew on every

@@ -40,23 +40,17 @@ export const passedProbesToRuleOutReplica = 16;
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.38.0/pkg/storage/cacher/delegator.go
  */
 const timeoutMs = 5_000;
-/**
- * LIMIT: an API server is asked for its name again after this time, because a proxy can switch to another server behind a connection that
- * stays open.
- */
+/** LIMIT: an API server's name is read again after this time, because a proxy can switch servers behind an open connection. */
 const nameValidMs = 120_000;
 
-/** A function that makes one dry-run attempt to steal the canary Lease, to test that the API server calls the webhook. @throws KubeError */
+/** One dry-run attempt to steal the canary Lease, which tests that the API server calls the webhook. @throws KubeError */
 export type CanaryLeaseTheftAttempt = (
   lease: CanaryLeaseClient,
   signal: AbortSignal,
 ) => Promise<CanaryTakeoverResult>;
 
 export interface CanaryProbeResult extends Pick<CanaryTakeoverResult, 'isUnsuspended'> {
-  /**
-   * The result of the dry-run theft that tests the webhook. `met` means that no theft was tried: the API server was only asked for its name
-   * and time.
-   */
+  /** The result of the dry-run theft. `met` means that none was tried: the API server was only asked for its name and time. */
   readonly outcome: CanaryTakeoverResult['outcome'] | 'met';
   readonly address: string | null;
   readonly name: string | null;
@@ -66,10 +60,7 @@ export interface CanaryProbeResult extends Pick<CanaryTakeoverResult, 'isUnsuspe
    */
   readonly date: ServerTimeSample | null;
   readonly offsetMs: Interval | null;
-  /**
-   * The background tasks that are failing on the replica that answered the probe. The replica reports them as warnings in its admission
-   * response.
-   */
+  /** The background tasks that are failing on the replica that answered the probe, as listed in its admission warnings. */
   readonly failures?: readonly ReplicaTaskFailure[];
   readonly sentAt: MonotonicMs;
   readonly at: MonotonicMs;
@@ -83,7 +74,7 @@ interface Options {
   readonly signal: AbortSignal;
 }
 
-/** A dedicated connection to one API server, for probing that server with one request at a time. No method throws a KubeError. */
+/** A dedicated connection for probing one API server, with one request at a time. No method throws a KubeError. */
 export class ApiServerProbeConnection {
   readonly #client: KubeClient;
   readonly #options: Options;
@@ -131,10 +122,7 @@ export class ApiServerProbeConnection {
     };
   }
 
-  /**
-   * Reads the current resourceVersion of one of lockwarden's own Leases. Resolves to 0 if the Lease does not exist, and to null if the
-   * request fails.
-   */
+  /** Reads the resourceVersion of one of lockwarden's own Leases: 0 if it does not exist, and null if the request fails. */
   versionOf(lease: string): Promise<ResourceVersion | null> {
     const { namespace, signal } = this.#options;
     const place = { ...leases, namespace, name: lease };
@@ -227,10 +215,7 @@ function failedAttempt(error: unknown): CanaryTakeoverResult {
   return { outcome: { ...failure, ...trouble }, dateMs: null, warnings: [] };
 }
 
-/**
- * Whether a probe shows that the API server failed to call the webhook. A wrong verdict is not such a failure: it came from a replica, so
- * the call has worked.
- */
+/** Whether the API server failed to call the webhook. A wrong verdict is no such failure, because it came from a replica. */
 export function isFailedWebhookCall(outcome: CanaryProbeResult['outcome']): boolean {
   return (
     typeof outcome === 'object' && provesWebhookIsNotWorking(outcome) && outcome.cause !== 'judgedWrongly'

@@ -1,9 +1,7 @@
 import type { Clock } from '../../runtime/clock.ts';
 import { setInLruMap } from '../../reports/records/lru.ts';
 
-/**
- * A cache for responses of the API server, with a maximum size and a time to live. Concurrent lookups of the same key share one request.
- */
+/** A bounded cache with expiry for responses of the API server. Concurrent lookups of the same key share one request. */
 export class ApiServerResponseCache<T> {
   readonly #max: number;
   readonly #clock: Clock;
@@ -15,24 +13,19 @@ export class ApiServerResponseCache<T> {
     this.#clock = clock;
   }
 
-  /** Returns the cached value of a key without loading it, or undefined if the value is missing or expired. */
   peek(key: string): T | undefined {
     const entry = this.#cached.get(key);
     return entry !== undefined && this.#clock.monotonicMs() < entry.expiresAt ? entry.value : undefined;
   }
 
-  /**
-   * Returns the cached value of a key, or calls `load` and caches the result. An error from `load` goes to all waiting callers, and is not
-   * cached.
-   */
+  /** Returns a key's cached value, or else loads and caches it. An error goes to all waiting callers, and is not cached. */
   async get(key: string, load: () => Promise<T>, timeToLiveMs: (value: T) => number): Promise<T> {
     const cached = this.peek(key);
     if (cached !== undefined) return cached;
     const pending = this.#pending.get(key);
     if (pending !== undefined) return pending;
 
-    // INVARIANT: the time to live of a cached response starts before the request is sent, because the response may reflect any moment after
-    // that.
+    // INVARIANT: the time to live starts before the request, because the response may reflect any moment after that.
     const startedAt = this.#clock.monotonicMs();
     const loading = load();
     this.#pending.set(key, loading);

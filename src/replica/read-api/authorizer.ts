@@ -23,7 +23,6 @@ interface User {
   readonly extra: Readonly<Record<string, readonly string[]>>;
 }
 
-/** A caller of the read API whose bearer token has passed a TokenReview. */
 export interface AuthenticatedCaller {
   readonly user: User;
   /** The cache key for this caller: a hash of its bearer token, so that the caches do not hold the token itself. */
@@ -34,20 +33,14 @@ export interface AuthenticatedCaller {
 
 type Access = Pick<ReadQuery, 'resource' | 'verb' | 'namespace'>;
 
-/**
- * The result of authenticating a bearer token. `remembered`: accepted by a cached TokenReview. `rejected`: rejected by the API server's
- * TokenReview.
- */
+/** The result of authenticating a bearer token. `remembered`: by a cached TokenReview. `rejected`: by the API server. */
 type Authentication =
   | { readonly outcome: 'accepted' | 'remembered'; readonly caller: AuthenticatedCaller }
   | { readonly outcome: 'missing' | 'rejected' | TokenRejectionReason };
 
-/** LIMIT: the maximum size of a TokenReview or SubjectAccessReview response. A user with a thousand groups takes some 100 KiB. */
+/** LIMIT: a TokenReview or SubjectAccessReview for a user with a thousand groups takes some 100 KiB. */
 const answerBytesMax = 1024 * 1024;
-/**
- * LIMIT: the warning that callers cannot be authenticated or authorized is logged only once a minute, because other log lines already
- * report an unreachable API server.
- */
+/** LIMIT: failures to check callers are logged only this often, because other log lines report an unreachable API server. */
 const warnEveryMs = 60_000;
 
 type Options = Pick<ReadApiDependencies, 'client' | 'clock' | 'limits' | 'log' | 'metrics' | 'nowMs'>;
@@ -79,10 +72,7 @@ export class Authorizer {
     throw unauthorizedError;
   }
 
-  /**
-   * Checks the caller's permission with a SubjectAccessReview, whose result is cached. @throws StatusError if the access is denied or
-   * cannot be checked
-   */
+  /** Checks the caller's permission with a cached SubjectAccessReview. @throws StatusError if it is missing or cannot be checked */
   async authorize({ user, key }: AuthenticatedCaller, access: Access): Promise<void> {
     const { resource, verb, namespace } = access;
     const { allowedTtlMs, deniedTtlMs } = this.#options.limits;
@@ -92,8 +82,7 @@ export class Authorizer {
       (allowed) => (allowed ? allowedTtlMs : deniedTtlMs),
     );
     if (isAllowed) return;
-    // The Forbidden message uses the API server's wording. INVARIANT: the message does not reveal whether the namespace exists, or what it
-    // contains.
+    // The message has the API server's wording. INVARIANT: it does not reveal whether the namespace exists, or what is in it.
     const scope = namespace === null ? 'at the cluster scope' : `in the namespace "${namespace}"`;
     const message = `you cannot ${verb} resource "${resource}" in API group "${readApiRbacGroup}" ${scope}`;
     throw new StatusError(403, 'Forbidden', message);
@@ -101,8 +90,7 @@ export class Authorizer {
 
   async #identify(authorization: string): Promise<Authentication> {
     const { limits, nowMs } = this.#options;
-    // Extracts the bearer token from the `Authorization` header. The word "Bearer" is case-insensitive.
-    // SOURCE: https://www.rfc-editor.org/rfc/rfc6750#section-2.1
+    // SOURCE: https://www.rfc-editor.org/rfc/rfc6750#section-2.1 (the word "Bearer" is case-insensitive)
     const token = /^bearer +(\S+)$/i.exec(authorization)?.[1];
     if (token === undefined) return { outcome: 'missing' };
     const expiry = await this.#verify(token);
@@ -145,8 +133,8 @@ export class Authorizer {
     const spec = {
       user: username,
       ...details,
-      // In a SubjectAccessReview, an empty namespace means all namespaces.
       // SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/authorization-resources/subject-access-review-v1/
+      // An empty namespace means all namespaces.
       resourceAttributes: {
         group: readApiRbacGroup,
         version: 'v1',

@@ -8,16 +8,10 @@ import { isObject, listAt, textAt } from '../../core/locks/json.ts';
 import type { ReadApiDependencies } from './context.ts';
 import type { IssuerKeys } from './token.ts';
 
-/**
- * LIMIT: the maximum size of the API server's list of token signing keys. An RSA key takes 500 bytes, and a cluster has one or two keys, or
- * a few more during a rotation.
- */
+/** LIMIT: an RSA key for signing tokens takes 500 bytes. A cluster has one or two, and a few more during a rotation. */
 const answerBytesMax = 64 * 1024;
 const keysMax = 32;
-/**
- * LIMIT: after a failed fetch of the signing keys, requests fail at once for this long. So the fetch is retried soon, but not for every
- * request.
- */
+/** LIMIT: a failed fetch of the token signing keys is retried soon, but not for every request. */
 const failedMs = 1_000;
 
 type Options = Pick<ReadApiDependencies, 'client' | 'clock' | 'limits'>;
@@ -34,20 +28,14 @@ export class TokenIssuerKeyCache {
     this.#options = options;
   }
 
-  /**
-   * Returns the cluster's token signing keys. INVARIANT: they are never older than `keysTtlMs`.
-   * @throws if the keys cannot be fetched, so that nobody is authenticated
-   */
+  /** INVARIANT: the keys are never older than `keysTtlMs`. @throws if they cannot be fetched, so that nobody is authenticated */
   async current(): Promise<IssuerKeys> {
     const now = this.#options.clock.monotonicMs();
     if (this.#keys !== null && now - this.#fetchedAt < this.#options.limits.keysTtlMs) return this.#keys;
     return this.#sharedFetch(now);
   }
 
-  /**
-   * Returns a newer set of signing keys than `known`, and fetches it if necessary. Null if the last early refresh is too recent to allow
-   * another.
-   */
+  /** Returns newer token signing keys than `known`, fetching them if necessary. Null if the last such fetch is too recent. */
   async newerThan(known: IssuerKeys): Promise<IssuerKeys | null> {
     if (this.#keys !== known) return this.#keys;
     if (this.#fetching !== null) return this.#fetching;

@@ -7,18 +7,14 @@ import type { Log } from '../../reports/records/logger.ts';
 import type { RecentRejectionsStore } from '../../reports/records/recent-rejections.ts';
 import type { ReadLimits } from './limits.ts';
 
-/** The dependencies that all parts of the read API share. The read API serves a replica's locks and recent rejections over HTTPS. */
 export interface ReadApiDependencies {
   readonly client: Pick<KubeClient, 'request'>;
   readonly recent: RecentRejectionsStore;
   readonly sources: {
-    /**
-     * The name of the replica that serves the read API. Responses include the name, because each replica reports only its own decisions and
-     * observations.
-     */
+    /** The name of this replica. Responses include it, because each replica reports only its own decisions and observations. */
     readonly replica: string;
     readonly locks: () => Iterable<LockRef>;
-    /** Returns a lock's current state as an item for the read API's list of locks. Null if the lock was deleted meanwhile. */
+    /** Returns a lock's current state for the list of locks. Null if the lock was deleted meanwhile. */
     readonly viewOf: (lock: LockRef) => LockDisplayState | null;
   };
   readonly metrics: Metrics['readApi'];

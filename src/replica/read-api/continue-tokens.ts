@@ -14,10 +14,7 @@ const tagBytes = 16;
 const tokenLengthMax = 700;
 
 export class ContinueTokenCipher {
-  /**
-   * INVARIANT: the encryption key for continue tokens never leaves this process. Tokens from another replica, or from before a restart,
-   * would be stale anyway.
-   */
+  /** INVARIANT: the key never leaves this process. Continue tokens from another replica or an earlier start are stale anyway. */
   readonly #key = randomBytes(32);
 
   encrypt(scope: string, position: string): string {

@@ -13,7 +13,6 @@ import { parseReadQuery, type ReadQuery, type ReadApiResourceName } from './quer
 import { StatusError, tooManyRequestsError, unavailableError } from './status-error.ts';
 import { RejectionStream } from './rejection-stream.ts';
 
-/** The resource in the path of a request to the read API. `other` stands for an unknown path. */
 type Resource = ReadApiResourceName | 'other';
 
 /**
@@ -58,13 +57,12 @@ export class ReadApiRequestHandler {
     }
   }
 
-  /** Ends all open watch streams, and rejects new watch requests. Used at shutdown. */
   closeStreams(): void {
     this.#closed = true;
     for (const stream of this.#streams.keys()) stream.close(unavailableError);
   }
 
-  /** Runs the cheap checks that come before authentication: request size, the connection's rate limit, HTTP method and path. */
+  /** Runs the cheap checks that come before authentication. */
   #checkRequest(response: ServerResponse, resource: Resource): asserts resource is ReadApiResourceName {
     const { limits, clock } = this.#context;
     const { headers, url = '', method, socket } = response.req;
@@ -98,10 +96,7 @@ export class ReadApiRequestHandler {
     this.#send(response, resource, 200, list);
   }
 
-  /**
-   * Authenticates a request. A request with several `Authorization` headers is suspicious, and is rejected; Node would silently use the
-   * first.
-   */
+  /** A request with several `Authorization` headers is suspicious, and is rejected. Node would silently use the first. */
   #authenticate({ req: request }: ServerResponse): Promise<AuthenticatedCaller> {
     const headers = request.headersDistinct['authorization'] ?? [];
     return this.#authorizer.authenticate(headers.length === 1 ? headers[0] : undefined);

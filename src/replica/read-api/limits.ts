@@ -4,10 +4,9 @@ import type { ConnectionLimits } from '../webhook/limits.ts';
 export type ReadLimits = Readonly<typeof readLimits>;
 
 export const readLimits = {
-  // LIMIT: the maximum length of a request's path and query. The longest namespace, a continue token and all parameter names together are
-  // below 1 KiB.
+  // LIMIT: a request's path and query, with the longest namespace, a continue token and all parameters, are below 1 KiB.
   targetLengthMax: 2_048,
-  // LIMIT: the maximum length of a bearer token. A ServiceAccount token is 1 to 2 KiB, and Node accepts 16 KiB of headers in all.
+  // LIMIT: a ServiceAccount token is 1 to 2 KiB, and Node accepts 16 KiB of headers in all.
   tokenLengthMax: 8_192,
   // LIMIT: the request rates for each connection and for all callers together. A client reads a few pages a second. The process must also
   // answer admission requests, so the read API gets a tenth of its time. Verifying a token takes 0.15 ms and a page of 500 rejections 1 ms;
@@ -18,37 +17,32 @@ export const readLimits = {
   // also for open streams. The worst case adds up this cache time, `reauthorizeMs` plus one second until the stream's next check, and
   // `reviewTimeoutMs` for each of that check's two requests.
   allowedTtlMs: 20_000,
-  // LIMIT: a denial is cached for this long. A newly granted permission then takes effect soon, and a denied caller causes a request to the
-  // API server at most every five seconds.
+  // LIMIT: a denial is cached only briefly, so that a new permission takes effect soon, but a denied caller cannot cause a request to the
+  // API server each time.
   deniedTtlMs: 5_000,
   // LIMIT: the maximum number of entries in each cache of TokenReview or SubjectAccessReview results. An entry takes a few hundred bytes.
   // INVARIANT: only responses of the API server are cached, and only for tokens that it has signed.
   cacheEntriesMax: 1_000,
-  // LIMIT: the maximum number of concurrent TokenReviews and SubjectAccessReviews. Each takes the API server some milliseconds, and API
-  // Priority and Fairness would only queue more of them.
+  // LIMIT: a TokenReview or SubjectAccessReview takes some milliseconds. API Priority and Fairness would only queue more of them.
   reviewsInFlightMax: 16,
   reviewTimeoutMs: 5_000,
-  // LIMIT: how long the cluster's token signing keys are cached. The API server allows an hour, but a removed key should stop working
-  // sooner.
+  // LIMIT: the API server allows caching its token signing keys for an hour, but a removed key should stop working sooner.
   keysTtlMs: 300_000,
   // The minimum time between two early refreshes of the signing keys, which a token with an unknown key triggers.
   keysCooldownMs: 30_000,
-  // LIMIT: the maximum number of open watch streams, at one stream for each person who watches. Every second, each stream is checked and
-  // may be written to.
+  // LIMIT: each person who watches needs one stream. Every second, each stream is checked and may be written to.
   streamsMax: 32,
   streamsPerUserMax: 4,
-  // LIMIT: the maximum duration of a watch stream. It is similar to the API server's watch timeout, and shorter than the lifetime of most
-  // tokens.
+  // LIMIT: a watch stream lasts about as long as a watch at the API server, and less than most tokens are valid.
   streamMs: 1_800_000,
   reauthorizeMs: 25_000,
   // LIMIT: an idle watch stream gets a bookmark this often, well within the 60 s after which load balancers drop a silent connection.
   heartbeatMs: 15_000,
   stalledMs: 10_000,
-  // LIMIT: the maximum number of events queued for a slow watch client. It equals the number of recent rejections that a replica keeps.
+  // LIMIT: the queue of events for a slow watch client holds as many as the recent rejections that a replica keeps.
   queuedMax: 1_000,
 };
 
-/** The timeouts and the maximum number of connections for the read API's port. */
 export const readConnectionLimits: ConnectionLimits = {
   keepAliveTimeout: 30_000,
   headersTimeout: 5_000,

@@ -10,11 +10,11 @@ type Sources = Pick<ReadApiDependencies, 'recent' | 'sources'>;
 interface Page {
   readonly kind: string;
   readonly items: readonly object[];
-  /** The list position at which the next page starts. Undefined on the last page. */
+  /** Where the next page of the list starts. Undefined on the last page. */
   readonly next: string | undefined;
 }
 
-/** The error for an unusable continue token. It has the same status code and reason as the API server's: 410 Expired. */
+/** The error for an unusable continue token has the same status code and reason as the API server's. */
 const expired = new StatusError(
   410,
   'Expired',
@@ -31,8 +31,7 @@ export function buildListResponsePage(
   query: ReadQuery,
   tokens: ContinueTokenCipher,
 ): object {
-  // A continue token is bound to the query's resource, namespace and start time, but not to `limit`, because the page size may change
-  // between pages.
+  // A continue token is bound to the query, except for `limit`, because the page size may change between pages.
   const scope = JSON.stringify([query.resource, query.namespace, query.sinceMs]);
   const position = query.continueToken === null ? '' : tokens.decrypt(scope, query.continueToken);
   if (position === null) throw expired;
@@ -47,14 +46,10 @@ function rejectionPage({ recent }: Sources, query: ReadQuery, position: string):
   return { kind: 'RejectionList', items: rejections.map(({ record }) => record), next: next?.toString() };
 }
 
-/**
- * Builds one page of locks in key order. The scan keeps only the first `limit` locks, which avoids sorting all locks of a 5,000-node
- * cluster.
- */
+/** The scan for a page of locks keeps only the first `limit` keys, which avoids sorting all locks of a 5,000-node cluster. */
 function lockPage({ sources }: Sources, { namespace, limit }: ReadQuery, position: string): Page {
   const first: { readonly key: string; readonly lock: LockRef }[] = [];
-  // The position for the continue token: the key of the page's last lock so far. Undefined until a lock is found that does not fit on the
-  // page.
+  // The key of the page's last lock so far, for the continue token. Undefined until a lock does not fit on the page.
   let next: string | undefined;
   const trim = (): void => {
     const rest = first.sort((a, b) => (a.key < b.key ? -1 : 1)).splice(limit);

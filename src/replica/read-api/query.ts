@@ -5,10 +5,7 @@
 import { isValidName } from '../../policy/lint/names.ts';
 import { StatusError } from './status-error.ts';
 
-/**
- * The API group that RBAC rules name to grant access to the read API. Its resources are virtual: the API server stores no objects of this
- * group.
- */
+/** The API group that RBAC rules name to grant access to the read API. The API server stores no objects of this group. */
 export const readApiRbacGroup = 'review.lockwarden.dev';
 export const readApiGroupVersion = `${readApiRbacGroup}/v1`;
 
@@ -24,7 +21,7 @@ export interface ReadQuery {
   readonly limit: number;
   /** The encrypted continue token from the previous page. */
   readonly continueToken: string | null;
-  /** The `since` query parameter, in Unix milliseconds: the earliest time of the rejections to return. Null if the parameter is absent. */
+  /** The earliest time of the rejections to return, in Unix milliseconds. Null if the `since` parameter is absent. */
   readonly sinceMs: number | null;
 }
 
@@ -59,14 +56,13 @@ export function parseReadQuery(resource: ReadApiResourceName, query: string): Re
   };
 }
 
-/** The query parameters that each resource of the read API accepts. */
 export const queryParametersByResource: Readonly<Record<ReadApiResourceName, readonly string[]>> = {
   rejections: ['namespace', 'limit', 'continue', 'since', 'watch'],
   // The resource `locks` has no `watch` parameter, because clients can watch the Leases at the API server.
   locks: ['namespace', 'limit', 'continue'],
 };
 
-/** Parses the `limit` parameter into a page size. client-go sends 0 for "no limit", which gets the default page size. */
+/** client-go sends `limit=0` for "no limit", which gets the default page size. */
 function limitOf(text: string | null): number {
   if (text === null || text === '' || text === '0') return limitDefault;
   if (/^\d{1,4}$/.test(text) && Number(text) >= 1 && Number(text) <= limitMax) return Number(text);

@@ -1,4 +1,4 @@
-/** The HTTPS listener of the read API, which serves a replica's locks and recent rejections. The API is off unless `--read-port` is set. */
+/** The HTTPS listener of the read API, which serves locks and recent rejections. The API is off unless `--read-port` is set. */
 import type { RequestListener } from 'node:http';
 import type { Metrics } from '../metrics/metrics.ts';
 import { readApiRoot } from '../../stored/names.ts';
@@ -14,10 +14,7 @@ export interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits' | 'me
   readonly metrics: Pick<Metrics, 'readApi' | 'webhook'>;
 }
 
-/**
- * LIMIT: at shutdown, the read API waits this long for requests in flight. A request takes milliseconds, unless it is waiting for an
- * unresponsive API server.
- */
+/** LIMIT: the shutdown wait for read requests in flight. They take milliseconds, unless the API server is unresponsive. */
 const graceMs = 2_000;
 
 export class ReadApi extends HttpsListener {
@@ -44,9 +41,7 @@ export class ReadApi extends HttpsListener {
   }
 }
 
-/**
- * Routes all requests to the read API's handler, even those with a wrong method or path, because they must count against the rate limits.
- */
+/** Requests with a wrong method or path go to the handler too, because they must count against its rate limits. */
 function routesOf(handler: ReadApiRequestHandler): RequestListener {
   return createRouter(
     (router) => {

@@ -30,10 +30,7 @@ export class RejectionStream {
   readonly #options: Options;
   readonly #output: Writable;
   readonly #subscription: RejectionSubscription;
-  /**
-   * The watch events that wait to be written, keyed by the rejection's sequence number. So a record that groups repeated rejections takes
-   * one slot, however often it is updated.
-   */
+  /** The watch events to write, by the rejection's sequence number, so that a record takes one slot however often it changes. */
   readonly #queue = new Map<number, Line>();
   readonly #ended = Promise.withResolvers<undefined>();
   readonly #endsAt: number;
@@ -53,7 +50,6 @@ export class RejectionStream {
     this.#authorizedAt = now;
   }
 
-  /** Sends the existing rejections and then each new one to the client. Resolves when the stream has ended. */
   async run(): Promise<void> {
     const { recent } = this.#options;
     const { namespace, sinceMs } = this.#subscription;
@@ -76,10 +72,7 @@ export class RejectionStream {
     unsubscribe();
   }
 
-  /**
-   * Ends the stream, with `statusError` as a final ERROR event. A client that has stopped reading would never get to the end, so it is
-   * disconnected instead.
-   */
+  /** Ends the stream with `statusError` as a last ERROR event. A client that has stopped reading is disconnected instead. */
   close(statusError?: StatusError): void {
     if (this.#state === 'blocked') this.#output.destroy();
     if (this.#state === 'flowing') {
@@ -90,7 +83,7 @@ export class RejectionStream {
   }
 
   #enqueue({ sequence, record }: RecentRejection, kind: 'added' | 'modified'): void {
-    // Writing to the stream is deferred to a later turn of the event loop, so that it does not delay the response to an admission request.
+    // Writing to the stream is deferred, so that it does not delay the response to an admission request.
     if (this.#queue.size === 0) setImmediate(() => this.#flush());
     const type = this.#queue.get(sequence)?.type ?? (kind === 'added' ? 'ADDED' : 'MODIFIED');
     this.#queue.set(sequence, { type, object: record });
@@ -114,7 +107,6 @@ export class RejectionStream {
     if (now - this.#wroteAt >= limits.heartbeatMs) this.#bookmark();
   }
 
-  /** Writes the queued watch events to the client, until the connection signals backpressure. */
   #flush(): void {
     for (const [sequence, line] of this.#queue) {
       if (this.#state !== 'flowing') return;

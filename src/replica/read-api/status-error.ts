@@ -1,9 +1,6 @@
 /** Error responses in the API server's format, so that Kubernetes clients understand them. */
 
-/**
- * An HTTP error of the read API, thrown by any check of a request. INVARIANT: the message reveals only what the caller sent or is allowed
- * to know.
- */
+/** An HTTP error of the read API. INVARIANT: the message reveals only what the caller sent or is allowed to know. */
 export class StatusError extends Error {
   override readonly name = 'Rejection';
   readonly code: number;
@@ -17,10 +14,7 @@ export class StatusError extends Error {
     this.retryAfterSeconds = code === 429 || code === 503 ? 1 : null;
   }
 
-  /**
-   * Converts the error to a Kubernetes `Status` object.
-   * SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/status/
-   */
+  /** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/status/ */
   toStatus(): object {
     const { code, reason, message, retryAfterSeconds } = this;
     const details = retryAfterSeconds === null ? undefined : { retryAfterSeconds };
@@ -44,7 +38,7 @@ export const unauthorizedError = new StatusError(
   'give a ServiceAccount’s token for the audience `lockwarden-review` as `Authorization: Bearer TOKEN`',
 );
 
-/** The 503 error for a request whose TokenReview or SubjectAccessReview could not be made. INVARIANT: such a request is never served. */
+/** The error for a request that cannot be checked with the API server. INVARIANT: such a request is never served. */
 export const unavailableError = new StatusError(
   503,
   'ServiceUnavailable',

@@ -11,7 +11,7 @@ export interface IssuerKeys {
   readonly find: JWTVerifyGetKey;
 }
 
-/** Why a bearer token fails the local JWT check. `unknownKey` means that its signing key is not among the cached keys, and may be newer. */
+/** Why a bearer token fails the local JWT check. `unknownKey`: its signing key may be newer than the cached keys. */
 export type TokenRejectionReason =
   'malformed' | 'issuer' | 'audience' | 'expired' | 'notYetValid' | 'unknownKey' | 'signature';
 
@@ -28,7 +28,6 @@ const algorithms: readonly string[] = ['RS256', 'ES256', 'ES384', 'ES512'];
  */
 const toleranceSeconds = 5;
 
-/** Matches a JWT in compact serialization: three non-empty base64url parts, separated by dots. */
 const compact = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 
 export function isWellFormedJwt(token: string, lengthMax: number): boolean {

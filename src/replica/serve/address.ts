@@ -8,10 +8,7 @@ type Config = Pick<ServeConfig, 'namespace' | 'webhookUrl'>;
 const serviceName = 'lockwarden';
 const servicePort = 443;
 
-/**
- * Returns the Service reference or URL for the webhook configuration's `clientConfig`. `port` is the port that the process actually listens
- * on.
- */
+/** Returns the Service reference or URL for the webhook's `clientConfig`. `port` is the one that is really listened on. */
 export function webhookAddress(config: Config & Pick<ServeConfig, 'port'>, port: number): WebhookAddress {
   if (config.webhookUrl === null) {
     return { kind: 'service', namespace: config.namespace, name: serviceName, port: servicePort, path };
@@ -22,10 +19,7 @@ export function webhookAddress(config: Config & Pick<ServeConfig, 'port'>, port:
   return { kind: 'url', url: url.href };
 }
 
-/**
- * The one host name that API servers verify in the webhook's certificate: the host of the webhook URL, or `<name>.<namespace>.svc` for a
- * Service.
- */
+/** The one host name that API servers verify in the webhook's certificate. */
 export function webhookTlsServerName({ webhookUrl, namespace }: Config): string {
   return webhookUrl?.hostname.replace(/^\[(.*)\]$/, '$1') ?? `${serviceName}.${namespace}.svc`;
 }

@@ -1,6 +1,4 @@
-/**
- * Starts and stops the components of a replica in a fixed order. Each component belongs to one group, and the order of the groups decides.
- */
+/** Starts and stops the components of a replica. Each component belongs to one group, and the groups give the order. */
 import type { Logger } from '../../runtime/ports.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 
@@ -24,9 +22,9 @@ const groups = [
 type Group = (typeof groups)[number];
 
 export interface ReplicaComponent {
-  /** Starts the component. If this method returns a promise, the next component starts only after the promise has resolved. */
+  /** If starting the component returns a promise, the next component starts only after it has resolved. */
   start?(stopping: AbortSignal): unknown;
-  /** Stops the component. This method is called even if the component was never started. `hurry` aborts at a second SIGTERM or SIGINT. */
+  /** Stops the component, and is called even if it was never started. `hurry` aborts at a second SIGTERM or SIGINT. */
   stop?(hurry: AbortSignal): unknown;
 }
 
@@ -39,13 +37,11 @@ export class ComponentLifecycleManager {
     return component;
   };
 
-  /** Registers a task that runs only while this replica is lockwarden's elected leader. */
   readonly lead = <T extends LeaderTask>(task: T): T => {
     this.leaderTasks.push(task);
     return task;
   };
 
-  /** Starts all components one after another: group by group, and within a group in the order in which they were added. */
   async start(stopping: AbortSignal): Promise<void> {
     for (const each of [...this.#groups.values()].flat()) if (!stopping.aborted) await each.start?.(stopping);
   }

@@ -17,10 +17,7 @@ type Options = PickDependencies<
   'election' | 'namespace' | 'port' | 'replicaName' | 'webhookUrl'
 >;
 
-/**
- * LIMIT: the longest pause between attempts to reach the API server at startup. An administrator who has fixed the problem should not wait
- * longer than this.
- */
+/** LIMIT: at startup, an administrator who has fixed the access to the API server should not wait longer than this for a retry. */
 const retryCapMs = 10_000;
 
 /**
@@ -66,23 +63,18 @@ async function connectOnce(options: Options, signal: AbortSignal): Promise<void>
   });
 }
 
-/**
- * Creates lockwarden's namespace. A process that runs alone, without replicas, is not installed from manifests, so nothing else creates it.
- */
+/** A process that runs alone is not installed from manifests, so it creates lockwarden's namespace itself. */
 async function createNamespace({ config, client, logger }: Options, signal: AbortSignal): Promise<void> {
   try {
     await create(client, namespaces, { metadata: { name: config.namespace } }, { signal });
     logger.info({ namespace: config.namespace }, 'namespace created');
   } catch (error) {
-    // A Forbidden error is ignored, because the namespace may exist anyway. If it does not, the webhook's self-test reports that later.
+    // Forbidden is ignored, because the namespace may exist anyway. If it does not, the webhook's self-test reports that later.
     if (!isKubeErrorOfKind(error, 'already-exists') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
   }
 }
 
-/**
- * Whether this process runs in a pod. The kubelet sets `KUBERNETES_SERVICE_HOST` in every container.
- * SOURCE: https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables
- */
+/** SOURCE: https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables (every pod has it) */
 const isInPod = (): boolean => process.env['KUBERNETES_SERVICE_HOST'] !== undefined;
 
 /**
@@ -91,14 +83,13 @@ const isInPod = (): boolean => process.env['KUBERNETES_SERVICE_HOST'] !== undefi
  */
 async function otherInstallation({ config, client }: Options, signal: AbortSignal): Promise<string | null> {
   const { webhookUrl, namespace, port, election, replicaName } = config;
-  // A Forbidden error is ignored here. A process that may not read the webhook configuration cannot write it either, and logs that later.
+  // Forbidden is ignored: a process that may not read the webhook configuration cannot write it either, and logs that later.
   const configuration = await get(client, webhookConfigurationPlace, { signal }).catch(
     nullOnErrorKind('forbidden'),
   );
   const { service, url = '' } = configuration?.webhooks?.[0]?.clientConfig ?? {};
   if (service?.name) {
-    // The registered Service belongs to this installation only if this process runs in a pod, and the Service is in its namespace. A
-    // process outside the cluster cannot be behind a Service.
+    // The registered Service is this installation's own only if it is in this namespace, and this process runs in a pod.
     if (isInPod() && service.namespace === namespace) return null;
     return `the Service ${service.name} in namespace ${service.namespace ?? ''}`;
   }

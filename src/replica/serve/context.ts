@@ -25,15 +25,9 @@ export interface ReplicaDependencies {
   readonly logger: Log;
   readonly metrics: Metrics;
   readonly config: ServeConfig;
-  /**
-   * Whether this process runs alone, without a leader election. It then always acts as the leader, and unregisters the webhook when it
-   * stops.
-   */
+  /** Whether this process runs alone, without an election. It then always leads, and unregisters the webhook when it stops. */
   readonly isStandalone: boolean;
-  /**
-   * Values that are filled in during startup: the cluster's identity, this process's user name, and the port that the webhook listens on.
-   * Null means not known.
-   */
+  /** Filled in at startup: the cluster's identity, this process's user name, and the webhook's port. Null means not known. */
   readonly identity: { cluster: string | null; username: string | null; port: number };
   readonly ownNamespace: string;
   /** An estimate of the API server's time, in Unix milliseconds. */
@@ -64,7 +58,6 @@ export type PickDependencies<Parts extends Part, Settings extends keyof ServeCon
 > &
   ([Settings] extends [never] ? unknown : { readonly config: Pick<ServeConfig, Settings> });
 
-/** The names of the shared dependencies that every component with a watch on the API server needs. */
 export type CommonDependencyKeys = 'client' | 'clock' | 'logger' | 'sleep';
 export type KubernetesEventSink = Pick<EventRecorder, 'record'>;
 type Environment = PickDependencies<'client' | 'clock' | 'logger' | 'metrics'>;

@@ -18,10 +18,7 @@ import type { Metrics } from '../metrics/metrics.ts';
 import { printable } from '../../text/print/text.ts';
 import { classifyOwnObjectRequest, requestOutcomeOf } from '../../stored/own-objects.ts';
 
-/**
- * LIMIT: a transient error is reported as a task failure only if it persists for this long. A retry after a lost request or a broken
- * connection succeeds sooner.
- */
+/** LIMIT: a transient error counts as a task failure only after this time. A retry after a lost request succeeds sooner. */
 const lastingMs = 4_000;
 /**
  * LIMIT: a reopened watch counts as working only after this time without an error. An API server that cannot serve a watch may accept it,
@@ -57,10 +54,7 @@ export class TaskFailureTracker {
       metrics.failing.follow(() => Number(this.current.some((each) => each.task === task)), { task });
   }
 
-  /**
-   * The background tasks that are failing on this replica, with their reasons. Each task appears at most once, in the order of
-   * `replicaTaskNames`.
-   */
+  /** The failing background tasks of this replica. Each appears at most once, in the order of `replicaTaskNames`. */
   get current(): readonly ReplicaTaskFailure[] {
     const now = this.#clock.monotonicMs();
     const all = [...this.#entries.values()].map(({ failure, endsAt }) => (now < endsAt ? failure : null));
@@ -78,10 +72,7 @@ export class TaskFailureTracker {
     return [...this.#overheard.values()].flatMap(({ failures }) => failures);
   }
 
-  /**
-   * Records the task failures that another replica has listed in its response to a webhook probe. All failures in one call belong to the
-   * same replica.
-   */
+  /** Records the task failures that a replica has listed in its response to a webhook probe. All belong to that replica. */
   overhear(failures: readonly ReplicaTaskFailure[]): void {
     const endsAt = this.#clock.monotonicMs() + overheardMs;
     if (failures[0] !== undefined) this.#overheard.set(failures[0].replica, { endsAt, failures });
@@ -101,7 +92,6 @@ export class TaskFailureTracker {
     });
   }
 
-  /** Registers the listener that is called when a task begins to fail, or is reported to work again. */
   onChange(listener: () => void): void {
     this.#onChange = listener;
   }

@@ -22,7 +22,7 @@ type Sources = PickDependencies<'client' | 'clock' | 'memories'>;
 export class FenceLeaseStateReader {
   readonly #sources: Sources;
   readonly #locksIn: (namespace: string) => readonly LockRef[];
-  /** The ServiceAccount of each holder's pod, cached for the holder's leadership term, so that the pod is read only once. */
+  /** The ServiceAccount of each holder's pod, cached by leadership term, so that the pod is read only once. */
   readonly #accounts = new WeakMap<object, PodServiceAccountInfo>();
 
   constructor(sources: Sources, locksIn: (namespace: string) => readonly LockRef[]) {
@@ -41,8 +41,7 @@ export class FenceLeaseStateReader {
         const shown = each.kind === 'Lease' ? memories.shown(each, at) : null;
         return shown === null ? [] : leaseIfLive(each.name, shown.state, { ...shown, now });
       });
-    // The Lease's state and the time of its last renewal are read together, before the request for the pod, so that they describe the same
-    // moment.
+    // The Lease's state and last renewal are read together, before the request for the pod, so that they describe one moment.
     const [memory, observation] = [memories.memoryOf(lock), memories.shown(lock, at)?.observation ?? null];
     const account = await this.#accountOf(lock, signal);
     return { holder: fenceLockHolderOf(memory, account, { observation, now }), liveLeases };

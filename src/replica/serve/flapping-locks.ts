@@ -17,17 +17,11 @@ import type { KubernetesEventSink, PickDependencies } from './context.ts';
 import type { LockChange } from './tracked-lock.ts';
 
 const losing: readonly LeadershipTermEndKind[] = ['expired', 'taken', 'freed', 'replaced'];
-/** LIMIT: the recent holder changes of at most this many locks are kept. Each lock takes about 300 bytes. */
+/** LIMIT: the recent holder changes of one lock take about 300 bytes. */
 const locksMax = 10_000;
-/**
- * LIMIT: a lock that keeps flapping gets a new Event twice in each flapping window (ten minutes), because CLI commands show an Event for
- * only one window.
- */
+/** LIMIT: a lock that keeps flapping gets two Events in each flapping window, because the CLI shows an Event for only one. */
 const periodMs = flappingWindowMs / 2;
-/**
- * LIMIT: the rate limit for Events about flapping locks. An unhealthy control plane makes every lock flap, and Events on twenty locks are
- * enough to show that.
- */
+/** LIMIT: an unhealthy control plane makes every lock flap, and Events on a few locks are enough to show that. */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 15 };
 
 interface Options extends PickDependencies<'clock'> {
@@ -36,10 +30,7 @@ interface Options extends PickDependencies<'clock'> {
 
 export class FlappingLockReporter {
   readonly #options: Options;
-  /**
-   * The times of recent holder changes, by lock. `reported` is the number of the five-minute period in which the lock last got an Event
-   * about flapping.
-   */
+  /** The times of recent holder changes, by lock. `reported` is the number of the `periodMs` period of the lock's last Event. */
   readonly #recent = new Map<
     string,
     { readonly changedAt: readonly MonotonicMs[]; reported: number | null }
@@ -66,10 +57,7 @@ export class FlappingLockReporter {
     this.#report(lock, after.state.uid, period);
   }
 
-  /**
-   * Records the Event about a flapping lock. The Event's name derives from the lock's UID and the time period, so all replicas write the
-   * same Event instead of duplicates.
-   */
+  /** The Event's name derives from the lock's UID and the period, so that all replicas write the same Event. */
   #report(lock: LockRef, uid: string, period: number): void {
     this.#options.events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },

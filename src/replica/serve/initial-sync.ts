@@ -28,7 +28,7 @@ export class InitialSync {
     this.#sleep = sleep;
   }
 
-  /** Whether the watches have delivered all the first lists that readiness waits for. INVARIANT: once true, it stays true. */
+  /** Whether all the first lists that readiness waits for have arrived. INVARIANT: once true, it stays true. */
   get isDone(): boolean {
     return this.#required.size === 0 && (this.#optional.size === 0 || !this.#waitsForOptional);
   }
@@ -51,7 +51,7 @@ export class InitialSync {
     this.#report();
   }
 
-  /** Records that a resource's first list has arrived, or that the resource does not exist, so that readiness stops waiting for it. */
+  /** Stops readiness from waiting for a resource, because its first list has arrived, or the resource does not exist. */
   listed(name: string): void {
     this.#required.delete(name);
     this.#optional.delete(name);

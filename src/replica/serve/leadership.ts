@@ -15,20 +15,14 @@ import { lockWithWatchCachedReads } from '../../election/watched-lock.ts';
 import { ownElectionLeaseName } from '../../stored/names.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 
-/**
- * LIMIT: a replica that has lost the leadership rejoins the election after this pause. It equals client-go's default retry period, so it
- * adds no extra delay.
- */
+/** LIMIT: a replica that has lost the leadership rejoins after client-go's default retry period, so without extra delay. */
 const rejoinMs = 2_000;
 
 interface Options extends PickDependencies<
   CommonDependencyKeys | 'isStandalone' | 'metrics' | 'readiness',
   'election' | 'namespace' | 'replicaName'
 > {
-  /**
-   * A separate API client for lockwarden's own leader election, so that other traffic cannot starve the renewals. The client is closed when
-   * the replica leaves the election.
-   */
+  /** A separate API client for the replicas' election, so that other traffic cannot starve its renewals. It is closed at the end. */
   readonly electionClient: KubeClient;
   readonly events: KubernetesEventSink;
 }
@@ -48,9 +42,7 @@ export class Leadership {
     return this.#elector?.isLeader ?? this.#options.isStandalone;
   }
 
-  /**
-   * Joins the leader election, and runs `tasks` whenever this replica leads. A process that runs without an election leads from the start.
-   */
+  /** Joins the election, and runs `tasks` whenever this replica leads. A process without an election leads from the start. */
   start(tasks: readonly LeaderTask[]): void {
     const { election } = this.#options.config;
     const { signal } = this.#resigning;
@@ -58,12 +50,11 @@ export class Leadership {
     this.#running = election === null ? this.#lead(standaloneTerm(signal)) : this.#campaign(election, signal);
   }
 
-  /** Makes each background task of the leading replica reconcile at once. */
   wakeTasks(): void {
     for (const task of this.#tasks) task.wake();
   }
 
-  /** Stops the leader's background tasks and releases the election's Lease, so that another replica can take over at once. */
+  /** Stops the leader's tasks and releases the election's Lease, so that another replica can take over at once. */
   resign(): Promise<void> {
     this.#resigning.abort();
     return this.#running;

@@ -1,17 +1,11 @@
-/**
- * The metrics about held locks, distinct holders, flapping locks and watch lag. They are updated on each watch event, so that a scrape need
- * not scan all locks.
- */
+/** The metrics about held locks, holders, flapping and watch lag. Each watch event updates them, so a scrape scans no locks. */
 import { flappingWindowMs, withObservedHolder, isFlapping, type HolderChanges } from '../../core/flapping.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
 import type { PickDependencies } from './context.ts';
 
-/**
- * LIMIT: recent holder changes are kept for at most this many locks, at about 300 bytes each. Beyond this number, the metric of flapping
- * locks undercounts.
- */
+/** LIMIT: the recent holder changes of a lock take about 300 bytes. Beyond this many locks, flapping is undercounted. */
 const recentMax = 10_000;
 
 interface Options extends PickDependencies<'clock' | 'metrics' | 'serverTime'> {
@@ -21,13 +15,12 @@ interface Options extends PickDependencies<'clock' | 'metrics' | 'serverTime'> {
 
 export class LockStatistics {
   readonly #options: Options;
-  /** The number of locks that each holder identity holds, for each kind of lock. */
   readonly #holders: Readonly<Record<LockKind, Map<string, number>>> = {
     Lease: new Map(),
     ConfigMap: new Map(),
     Endpoints: new Map(),
   };
-  /** The recent holder changes of each lock, for the metric of flapping locks. The least recently changed lock comes first. */
+  /** The recent holder changes of each lock, for the flapping metric. The least recently changed lock comes first. */
   readonly #recent = new Map<string, { kind: LockKind; changes: HolderChanges; at: number }>();
 
   constructor(options: Options) {
@@ -40,10 +33,7 @@ export class LockStatistics {
     }
   }
 
-  /**
-   * Updates the counts of holders and holder changes after a change of a lock. `before` or `after` is null if the lock is absent or
-   * unknown.
-   */
+  /** Updates the counts of holders and holder changes. `before` or `after` is null if the lock is absent or unknown. */
   record(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const previous = before?.holder ?? null;
     const holder = after?.holder ?? null;
@@ -79,7 +69,6 @@ export class LockStatistics {
     const key = describeLock(lock);
     const known = this.#recent.get(key)?.changes;
     const last = previous ?? known?.last;
-    // The first holder that this replica sees on a lock does not count as a change of holder.
     if (last === undefined) return;
     const at = this.#options.clock.monotonicMs();
     const changes = withObservedHolder(known ?? { last, changedAt: [] }, holder ?? last, at);

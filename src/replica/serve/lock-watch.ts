@@ -28,16 +28,13 @@ const resources: Readonly<Record<WatchName, WatchedResource<LockObject>>> = {
   NodeLease: { ...lockResources.Lease, namespace: nodeLeaseNamespace },
 };
 
-/**
- * LIMIT: the log warns about at most ten locks of other programs in lockwarden's own namespace, where locks are not protected. `lockwarden
- * locks` shows all of them.
- */
+/** LIMIT: the log warns of only this many unprotected locks in lockwarden's own namespace. `lockwarden locks` shows all. */
 const neighboursMax = 10;
 
 const limitAdvice =
   'the quietest locks are forgotten, and checked only with the times in their managedFields: a higher memory limit makes room for more (docs/performance.md)';
 
-/** A callback that receives each watch event about a lock. If `isDeleted` is true, `state` is the lock's last state before the deletion. */
+/** Receives a watch event about a lock. If `isDeleted` is true, `state` is the lock's last state before the deletion. */
 export type LockEventListener = (
   lock: LockRef,
   before: ObservedStoredLock | null,
@@ -55,7 +52,6 @@ export class LockWatches {
   readonly #watches = new Map<WatchName, Watch<LockObject>>();
   /** The error message of each lock watch that is disconnected, for `/readyz`. */
   readonly #problems = new Map<WatchName, string>();
-  /** The locks of other programs in lockwarden's own namespace that the log has already warned about. */
   readonly #neighbours = new Set<string>();
   #onEvent: LockEventListener = () => undefined;
   #hasWarnedOfLimit = false;
@@ -65,10 +61,7 @@ export class LockWatches {
     this.#options = options;
   }
 
-  /**
-   * Registers a listener that receives each watch event before the replica's in-memory lock state is updated. The listener does not receive
-   * the items of a list or relist.
-   */
+  /** Registers a listener that gets each watch event before the replica's lock state is updated. It gets no items of a list. */
   onEvent(listener: LockEventListener): void {
     this.#onEvent = listener;
   }
@@ -80,10 +73,7 @@ export class LockWatches {
     }
   }
 
-  /**
-   * Starts watching node Leases, because a policy names them. The watch then runs until shutdown, since such a policy may be deleted and
-   * created again.
-   */
+  /** Starts watching node Leases. The watch runs until shutdown, because a policy that names them may come and go. */
   includeNodes(): void {
     if (this.#watches.has('NodeLease') || this.#isStopped) return;
     this.#options.sync.addOptional('NodeLease');
@@ -148,8 +138,7 @@ export class LockWatches {
         if (this.#problems.delete(watchName)) this.#reportProblems();
       },
       disconnected: (error, retryInMs) => {
-        // The watched lock state is marked as stale only if the watch has timed out. A watch whose connection was merely closed was current
-        // until a moment ago.
+        // The watched lock state is stale only after a timeout. A watch whose connection was merely closed was current a moment ago.
         if (error.kind === 'timeout') memories.watched(watchName, false);
         metrics.watch.connected.set({ kind: watchName }, 0);
         failures.failed(`${kind}Watch`, error, watchName);

@@ -28,9 +28,7 @@ import { ConfigMapPublisher, type ConfigMapPublisherOptions } from './publisher.
  */
 const trackedMax = 1_000;
 const publishedMax = 20;
-/**
- * LIMIT: the list of locks whose candidates are rejected is written to its ConfigMap at most this often, even during a flood of rejections.
- */
+/** LIMIT: even during a flood of rejections, the list of locked-out locks is written to its ConfigMap at most this often. */
 const intervalMs = 1_000;
 /**
  * LIMIT: if a lock's candidate was rejected only once, the lock counts in the lockout metric for only this long. A client that does not
@@ -53,7 +51,6 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
    * long the lock has gone unrenewed if the lock itself does not reveal that.
    */
   readonly #contested = new Map<string, { version: ResourceVersion; sinceMs: number }>();
-  /** For each lock whose candidates are being rejected, the report that was logged last. */
   readonly #logged = new Map<string, Lockout>();
   #published = { locks: '', atMs: -Infinity };
 
@@ -124,10 +121,7 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
     );
   }
 
-  /**
-   * Writes this replica's list of locked-out locks to the ConfigMap when the list has changed. An unchanged list is also rewritten before
-   * readers would consider it outdated.
-   */
+  /** Publishes the list of locked-out locks when it has changed, and before readers would consider the last one outdated. */
   async #publish(signal: AbortSignal): Promise<number> {
     const atMs = this.options.nowMs();
     const all = this.#current().filter(({ sinceMs = 0 }) => atMs - sinceMs >= confirmMs);
@@ -141,8 +135,7 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
       await this.write(all.length === 0 ? null : all.slice(-publishedMax), signal);
       this.#published = { locks, atMs };
     }
-    // The loop goes idle only if no locked-out lock is left. That is checked again here, because the list may have changed during the
-    // ConfigMap write.
+    // The list of locked-out locks is checked again before the loop goes idle, because it may have changed during the write.
     return all.length === 0 && this.#lockouts.size === 0 ? Infinity : intervalMs;
   }
 

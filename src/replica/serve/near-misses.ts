@@ -19,10 +19,7 @@ import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from './context.ts';
 import type { LockChange, LongRenewalGap } from './tracked-lock.ts';
 
-/**
- * LIMIT: the rate limit for reports of nearly lost locks. One pause of etcd delays the renewals of every lock. Twenty reports show that,
- * and leave room in the Event queue for rejections.
- */
+/** LIMIT: one pause of etcd delays the renewals of every lock. A few reports show that, and leave room for Events about rejections. */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 30 };
 
 interface Options extends PickDependencies<'clock' | 'logger' | 'metrics', 'namespace'> {

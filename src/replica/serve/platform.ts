@@ -18,7 +18,7 @@ import type { Readiness } from '../webhook/readiness.ts';
 export type WebhookListener = Pick<HttpsListener, 'listen' | 'reload' | 'withhold' | 'drain'>;
 
 export interface Platform {
-  /** Creates a client for the API server. Clients do not share connections. */
+  /** Creates a client for the API server, with connections of its own. */
   readonly createClient: () => KubeClient;
   readonly createWebhookListener: (app: AdmissionAppOptions, readiness: Readiness) => WebhookListener;
   readonly createHealthServer: (readiness: Readiness, registry: Registry) => HealthServer;
@@ -26,10 +26,7 @@ export interface Platform {
   readonly issuer: CertificateIssuer;
 }
 
-/**
- * Creates the production implementation of the platform interface, with real sockets, timers and WebCrypto.
- * @throws LockwardenError when the kubeconfig or the client CA file cannot be used
- */
+/** Uses real sockets, timers and WebCrypto. @throws LockwardenError when the kubeconfig or the client CA file cannot be used */
 export function createNodeJsPlatform(
   config: Pick<ServeConfig, 'kubeconfig' | 'context' | 'clientCaFile'>,
 ): Platform {

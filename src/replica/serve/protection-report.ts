@@ -46,10 +46,7 @@ interface Options extends PickDependencies<
   readonly canary: Pick<ApiServerProber, 'isProven' | 'servers'>;
 }
 
-/**
- * LIMIT: the leader checks this often whether the locks need to be counted again. That is enough, because Prometheus scrapes the gauges
- * only every fifteen seconds or so.
- */
+/** LIMIT: the locks need not be counted more often, because Prometheus scrapes the gauges only every fifteen seconds or so. */
 const intervalMs = 5_000;
 /**
  * LIMIT: the locks are counted again at least this often, because some changes of protection trigger no count: a lease expires, a holder's
@@ -64,15 +61,9 @@ const restMsPerLock = 0.4;
 
 export class LockProtectionReporter implements LeaderTask {
   readonly #options: Options;
-  /**
-   * The number of locks at each level of protection against theft, for the metrics. Null on a follower, and while the protection cannot be
-   * determined.
-   */
+  /** The number of locks at each level of protection. Null on a follower, and while the protection cannot be determined. */
   #counts: ProtectionCounts | null = null;
-  /**
-   * A fingerprint of the inputs to the last count of protected locks, to skip a count if nothing has changed. Null if a lock has changed
-   * since.
-   */
+  /** The inputs of the last count of protected locks, to skip a count if nothing has changed. Null if a lock has changed since. */
   #counted: string | null = null;
   #loop: Loop | null = null;
 
@@ -83,11 +74,10 @@ export class LockProtectionReporter implements LeaderTask {
   }
 
   get installation(): InstallationState {
-    // The failing tasks of all replicas are included, because a thief can retry until its write reaches the replica that is impaired.
+    // The failing tasks of all replicas count, because a thief can retry until its write reaches the impaired replica.
     return { ...installationStateOf(this.#facts()), failures: this.#options.roster.failures() };
   }
 
-  /** Returns how well a lock is protected against theft: at present, and if lockwarden were down. */
   of(
     lock: LockRef,
     installation = this.installation,
@@ -118,10 +108,7 @@ export class LockProtectionReporter implements LeaderTask {
     return [{ lock, memory: memories.memoryOf(lock), now, holder }, settings];
   }
 
-  /**
-   * Marks the counts of protected locks as outdated after a change of a lock. A plain renewal is ignored, because it does not change the
-   * lock's protection.
-   */
+  /** Marks the counts of protected locks as outdated, unless the change is a plain renewal, which changes no protection. */
   shown(before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const [was, is] = [lockRecordOf(before?.state ?? null), lockRecordOf(after?.state ?? null)];
     const isSame =

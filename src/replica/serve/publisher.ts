@@ -9,9 +9,7 @@ import { messageOf } from '../../runtime/errors.ts';
 import type { PickDependencies } from './context.ts';
 
 interface Topic extends Omit<ConfigMapRef, 'namespace'>, Omit<LoopOptions, 'sleep'> {
-  /**
-   * Returns the ConfigMap's keys that are outdated, so that this replica deletes them. A replica that was killed cannot remove its own key.
-   */
+  /** Returns the ConfigMap's outdated keys, for this replica to delete. A replica that was killed cannot remove its own. */
   readonly outdatedIn: (configMap: ConfigMap) => readonly string[];
 }
 

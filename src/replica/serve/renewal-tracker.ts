@@ -32,15 +32,12 @@ export interface RenewalTrackerOptions {
   readonly nowMs: () => number;
   /** Whether a policy asks lockwarden to release this lock before its lease expires, if the holder's pod dies. */
   readonly isCovered: (lock: LockRef) => boolean;
-  /**
-   * Whether a policy test is running on a lock. Such a lock is not a real election, so no lost leaders or shared holder identities are
-   * reported for it.
-   */
+  /** Whether a policy test is running on a lock. No lost leaders or shared holder identities are reported for such a lock. */
   readonly isTested?: (lock: LockRef) => boolean;
 }
 
 export class RenewalTracker implements LocksTrackedForEarlyRelease {
-  /** Tracks when the API server was available. Each lock write that the watch delivers proves that it was working at that time. */
+  /** Tracks when the API server was available, which each lock write from the watch proves. */
   readonly contact = new ApiServerAvailability({ isAudited: false, periodsMax: 256 });
   readonly covered = new Set<TrackedLock>();
   lastLeaseWriteAt = -Infinity;
@@ -102,10 +99,7 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
     }
   }
 
-  /**
-   * Processes a change of a lock that the watch has delivered, and notifies the listeners. `before` or `after` is null if the lock is
-   * absent or unknown.
-   */
+  /** Processes a watch's change of a lock, and notifies the listeners. `before` or `after` is null if the lock is absent or unknown. */
   shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const entry = this.#options.memories.entryOf(lock);
     const tracked = entry && (entry.notes ??= after && new TrackedLock(entry));
@@ -153,13 +147,12 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
       withTrouble(this.#withPod(event, tracked), tracked, before),
     );
     const { term, changes } = tracked.history;
-    // If the write is a release or a mere edit, the leadership term keeps the record of its last renewal. Such a write does not show that
-    // anybody leads.
+    // A release or a mere edit does not show that anybody leads, so the leadership term keeps the record of its last renewal.
     if (term?.record !== event.record) return null;
     if (term.writes === 1) tracked.reviewed = emptyLeadershipHistory;
     const renewed = tracked.renewed ?? after;
     tracked.renewed = null;
-    // Only the first change of leadership is used. A watch event does not name the writing client, so it can reveal at most one change.
+    // A watch event does not name the writing client, so it reveals at most one change of leadership.
     return {
       loss: changes[0] === undefined ? null : lockLossFromTermChange(describeLock(lock), changes[0]),
       renewed,
@@ -175,8 +168,7 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
     const goesOn = term?.release === null && term.record?.holder === holder;
     if (holder === null || (goesOn && (term.pod !== null || term.renewals >= 3))) return event;
     const pod = this.#options.memories.holderPod(lock);
-    // The pod that wrote the lock counts as the holder's pod only if the holder identity belongs to that pod. A pod may also write a lock
-    // on behalf of somebody else.
+    // The writing pod counts as the holder's only if the identity is its own, because a pod may write a lock for somebody else.
     return pod !== null && isIdentityOfOnePod(holder, pod)
       ? { ...event, pod: `${pod.namespace}/${pod.name}` }
       : event;

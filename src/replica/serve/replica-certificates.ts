@@ -40,7 +40,6 @@ interface Options extends PickDependencies<
   CommonDependencyKeys | 'failures' | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'serverTime',
   'certificates' | 'namespace' | 'webhookUrl'
 > {
-  /** The HTTPS listeners that present the serving certificate: the webhook and, if enabled, the read API. */
   readonly servers: readonly CertificateServer[];
   readonly leadership: Pick<Leadership, 'leads' | 'wakeTasks'>;
   readonly roster: Pick<ReplicaRoster, 'living' | 'unheard' | 'report'>;
@@ -58,7 +57,7 @@ export class ReplicaCertificates implements LeaderTask {
   readonly #source: ServingCertificateSource;
   readonly #repair: CaBundleRepair;
   readonly #firstTrust: StartupCaPropagationWait;
-  /** The state of this replica's serving certificate at the last check, as reported to the other replicas. Null before the first check. */
+  /** The state of this replica's serving certificate, as reported to the other replicas. Null before the first check. */
   #state: ReplicaState | null = null;
   /** The next step of the certificate rotation, which this replica publishes while it leads. Null on a follower. */
   #plan: ReportedCertRotationPlan | null = null;
@@ -126,10 +125,9 @@ export class ReplicaCertificates implements LeaderTask {
       await this.#source.refresh().catch(nullOnErrorKind('forbidden'));
   }
 
-  /** Learns which CAs the API servers trust, from the `caBundle` fields of the stored webhook configuration. */
   observe(configuration: WebhookConfiguration | null): void {
     this.#view.observe(configuration);
-    // Only replicas behind a Service delay their readiness until API servers have loaded the CA. A process that runs alone is called at its
+    // Only a process with a leader election stays unready until API servers have loaded the CA. A process that runs alone is called at its
     // own URL, whether it is ready or not.
     if (!this.#options.isStandalone) this.#firstTrust.observe(configuration);
     this.#changed();
@@ -213,8 +211,8 @@ export class ReplicaCertificates implements LeaderTask {
     this.#repair.check(isWaiting && !isCaInEveryBundle(facts.bundles, required) ? required : null);
     if (served !== null) return;
     const replicas = this.#options.roster.living();
-    // If some replica uses a user-supplied certificate and no replica reports a rotation plan, the leader does not manage lockwarden's own
-    // CA. This follower then issues its certificate itself.
+    // If a replica has a user-supplied certificate and none reports a rotation plan, the leader does not manage lockwarden's own CA. This
+    // follower then takes the rotation steps itself.
     if (replicas.some(({ brought }) => brought) && !replicas.some(({ plan }) => plan))
       this.#rotator?.stepAsFollower();
   }
@@ -222,8 +220,7 @@ export class ReplicaCertificates implements LeaderTask {
   #planned(plan: RotationPlan | null): void {
     const { isStandalone, metrics, serverTime } = this.#options;
     metrics.certificates.nextStep.set((plan?.next.atMs ?? 0) / 1000);
-    // A process that runs alone does not publish its rotation plan. It has no other replicas to tell, and the report would only trigger its
-    // own reconciliation again.
+    // A process that runs alone has nobody to tell of its rotation plan, and publishing it would only wake the process itself.
     if (isStandalone) return;
     this.#plan = plan && certRotationPlanToReport(this.#plan, plan, serverTime.atLeastMs ?? 0);
     this.#report();

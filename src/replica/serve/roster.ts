@@ -1,6 +1,4 @@
-/**
- * Publishes this replica's state in a ConfigMap that lists all replicas (the roster), and watches the states of the other replicas there.
- */
+/** Publishes this replica's state in a ConfigMap that lists all replicas (the roster), and watches the others' states there. */
 import type { ConfigMap } from '../../api-server/objects.ts';
 import { SingleObjectWatch } from '../../api-server/single-object-watch.ts';
 import { configMaps } from '../../api-server/resources.ts';
@@ -23,7 +21,7 @@ import {
   type ReplicaState,
 } from '../../stored/presence.ts';
 
-/** LIMIT: each replica rewrites its key in the ConfigMap of replicas this often. With five replicas, that is one small write a second. */
+/** LIMIT: five replicas that each rewrite their key in the ConfigMap this often make one small write a second. */
 const intervalMs = 5_000;
 /**
  * LIMIT: a replica that has stopped reporting stays listed for this long. So an administrator can see it until Kubernetes evicts the pods
@@ -38,9 +36,7 @@ type Options = ConfigMapPublisherOptions &
     readonly leadership: Pick<Leadership, 'wakeTasks' | 'leads'>;
   };
 
-/**
- * The list of lockwarden's replicas and their states, shared through a ConfigMap. A process that runs alone lists only itself, in memory.
- */
+/** The list of lockwarden's replicas and their states. A process that runs alone lists only itself, in memory. */
 export class ReplicaRoster extends ConfigMapPublisher<Options> {
   readonly #name: string;
   readonly #observed: SingleObjectWatch<ConfigMap>;
@@ -85,14 +81,14 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     this.#observed.start();
   }
 
-  /** Stops reporting, and removes this replica's key from the ConfigMap, so that the leader does not wait for this replica. */
+  /** Stops reporting, and removes this replica's key from the ConfigMap, so that the leader does not wait for it. */
   override async stop(): Promise<void> {
     if (this.options.isStandalone) return;
     await Promise.all([super.stop(), this.#observed.stop()]);
     await this.write(null, abortAfter(removeTimeoutMs, this.options.sleep)).catch(() => undefined);
   }
 
-  /** Sets the state that this replica publishes to the other replicas. A changed state is written to the ConfigMap at once. */
+  /** Sets the state that this replica publishes to the others. A change is written at once. */
   report(state: ReplicaState): void {
     if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
     this.#state = state;
@@ -100,10 +96,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     else this.wake();
   }
 
-  /**
-   * The reports of all replicas in the ConfigMap. The parsed result is cached, because it is read several times a second, and changes less
-   * often.
-   */
+  /** The reports of all replicas in the ConfigMap. They are cached, because they are read more often than they change. */
   get #replicas(): readonly ReplicaReport[] {
     const { object } = this.#observed;
     if (this.#parsed?.object !== object) {
@@ -115,7 +108,6 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     return this.#parsed.replicas;
   }
 
-  /** Returns the replicas that have reported their state recently, including this replica. */
   living(): readonly ReplicaReport[] {
     if (!this.options.isStandalone)
       return recentlyReportingReplicas(
@@ -125,7 +117,6 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
-  /** Returns the background tasks that are failing on any live replica, including this one. */
   failures(): readonly ReplicaTaskFailure[] {
     const others = this.living().filter(({ name }) => name !== this.#name);
     return [...this.#failuresToReport(), ...others.flatMap(({ failures }) => failures ?? [])];
@@ -141,7 +132,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     return [...this.options.failures.current, ...this.options.failures.overheardExcept(reporting)];
   }
 
-  /** Returns the replicas that have stopped reporting without announcing a shutdown. They are dropped from the list after five minutes. */
+  /** Returns the replicas that have stopped reporting without announcing a shutdown, for `forgottenMs` after their last report. */
   unheard(): readonly ReplicaReport[] {
     const names = new Set(this.living().map(({ name }) => name));
     return [...this.#replicas, ...this.#lost].filter(
@@ -156,7 +147,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   async leave(signal: AbortSignal): Promise<boolean> {
     if (this.options.isStandalone) return true;
     this.#isLeaving = true;
-    // Wait for the periodic ConfigMap write in flight. If it arrived later, it would overwrite the announcement of the shutdown.
+    // A periodic ConfigMap write in flight must end first, or it could overwrite the announcement of the shutdown.
     await Promise.race([this.#reporting.catch(() => undefined), untilAborted(signal)]);
     let list = this.#observed.object;
     try {
@@ -184,30 +175,22 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     return this.#nowMs - saidAtMs > forgottenMs;
   }
 
-  /**
-   * A lower bound on the API server's time, in Unix milliseconds. While that time is unknown the value is 0, so that all listed replicas
-   * count as live.
-   */
+  /** A lower bound on the API server's time. While that is unknown the value is 0, so that all listed replicas count as live. */
   get #nowMs(): number {
     return this.options.serverTime.atLeastMs ?? 0;
   }
 
   #changed(): void {
-    // If somebody has deleted the ConfigMap or this replica's key in it, the key is written again at once. Until then, the leader would not
-    // wait for this replica.
+    // If this replica's key in the ConfigMap was deleted, it is written again at once, or the leader would not wait for it.
     if (!Object.hasOwn(this.#observed.object?.data ?? {}, this.#name)) this.wake();
     this.options.leadership.wakeTasks();
   }
 
-  /**
-   * Builds the value for this replica's key in the ConfigMap of replicas. Null if there is nothing to report yet, or the API server's time
-   * is not known.
-   */
+  /** The value for this replica's key in the ConfigMap. Null if there is nothing to report yet, or the server's time is unknown. */
   #line(): object | null {
     const saidAtMs = this.options.serverTime.atLeastMs;
     const failures = this.#failuresToReport();
-    // Task failures are published even without a certificate state. A replica that cannot read its certificate has no such state, and must
-    // still report why.
+    // A replica that cannot read its certificate has no certificate state, and must still publish its task failures.
     const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
     if (state === null || saidAtMs === null) return null;
     const brought = describeExternal(this.options.config.certificates);

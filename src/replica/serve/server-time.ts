@@ -5,25 +5,16 @@ import type { ApiServerTimeBounds } from '../../core/server-clock.ts';
 import type { KubeClient } from '../../api-server/client.ts';
 import { sampleServerTime, type ServerTimeSample } from '../../api-server/server-time.ts';
 
-/**
- * LIMIT: the minimum time between two samples of the API server's clock. Only the latest samples are kept, and several from the same moment
- * are no more precise than one.
- */
+/** LIMIT: only the latest samples of the API server's clock are kept, and several from one moment are no more precise than one. */
 const sampleGapMs = 500;
 
-/**
- * Estimates the API server's time from the `Date` headers of its responses. The samples are passed to `LockMemories`, which computes the
- * error bounds.
- */
+/** Estimates the API server's time from the `Date` headers of its responses. `LockMemories` computes the error bounds. */
 export class ApiServerTimeEstimator {
   readonly #client: KubeClient;
   readonly #memories: LockMemories;
   readonly #clock: Clock;
   #sampledAt = -Infinity;
-  /**
-   * Whether the API server's responses lack a `Date` header. The local clock is then used for certificates, but never to decide whether a
-   * lease has expired.
-   */
+  /** Whether the API server sends no `Date` header. The local clock is then used for certificates, but never for leases. */
   #isUndated = false;
 
   constructor(client: KubeClient, memories: LockMemories, clock: Clock) {
@@ -45,7 +36,7 @@ export class ApiServerTimeEstimator {
     this.#memories.addClockSample(sample);
   }
 
-  /** The earliest and the latest time that the API server's clock can show now, in Unix milliseconds. Null if that is not known. */
+  /** The earliest and the latest time that the API server's clock can show now, in Unix milliseconds. Null if not known. */
   get bounds(): ApiServerTimeBounds | null {
     return this.#memories.serverTimeAt(this.#clock.monotonicMs());
   }
@@ -55,10 +46,7 @@ export class ApiServerTimeEstimator {
     return this.bounds?.min ?? (this.#isUndated ? this.#clock.wallMs() : null);
   }
 
-  /**
-   * The API server's estimated time, or the local time if there is no estimate. Use this only where no guarantee is needed, such as for
-   * timestamps in reports.
-   */
+  /** The API server's estimated time, or else the local time. Use it only where no guarantee is needed, such as in reports. */
   get estimateMs(): number {
     return this.atLeastMs ?? this.#clock.wallMs();
   }

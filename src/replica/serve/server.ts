@@ -62,13 +62,9 @@ export interface ServerOptions {
   readonly platform?: Platform;
 }
 
-/**
- * LIMIT: the interval of periodic housekeeping, which also refreshes gauges and policy statuses. Prometheus scrapes the gauges only every
- * fifteen seconds or so.
- */
+/** LIMIT: housekeeping need not refresh the gauges more often, because Prometheus scrapes them every fifteen seconds or so. */
 const tickMs = 5_000;
 
-/** Adds the components that maintain the replica's knowledge of locks and policies, mostly watches and caches. */
 function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManager) {
   const { memories, serverTime, metrics, clock, sleep } = context;
   const sweep = periodicTask(tickMs, sleep, () => {
@@ -78,8 +74,7 @@ function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManag
   });
   const pulse = periodicTask(pauseCheckEveryMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
   for (const each of [context.sync, sweep, pulse]) add('background', each);
-  // There are two Event recorders with separate queues, so that a flood of rejections cannot displace the Events about lockwarden itself,
-  // such as its leader election.
+  // Two Event recorders have separate queues, so that a flood of rejections cannot displace the Events about lockwarden itself.
   const events = add('background', adapters.createEventRecorder(context));
   const lockEvents = add('background', adapters.createEventRecorder(context));
   const locks = add('background', new LockWatches(context));
@@ -107,7 +102,6 @@ function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManag
   };
 }
 
-/** Adds the listeners for the health port, the webhook and the read API, and the first requests to the API server. */
 function addPorts(
   context: ReplicaDependencies,
   { add }: ComponentLifecycleManager,
@@ -146,7 +140,6 @@ function addPorts(
   return { webhook, servers: readApi === null ? [webhook] : [webhook, readApi] };
 }
 
-/** Adds lockwarden's own leader election, the leader's background tasks, and the probes that test whether API servers call the webhook. */
 function addTasks(
   context: ReplicaDependencies,
   components: ComponentLifecycleManager,
@@ -200,8 +193,7 @@ function addTasks(
   add('background', periodicTask(tickMs, context.sleep, refreshStatuses));
   policies.on('update', refreshStatuses);
 
-  // An administrator can disable lockwarden in two ways: by suspending it, or by deleting its webhook configuration. Either makes the
-  // leader's tasks reconcile, and refreshes the policy statuses.
+  // An administrator can disable lockwarden in two ways: by suspending it, or by deleting its webhook configuration.
   const onChange = (): void => {
     leadership.wakeTasks();
     refreshStatuses();
@@ -215,7 +207,7 @@ function addTasks(
   return { roster, webhookWriter, renewals, canary, protection };
 }
 
-/** Adds the components that report on locks in logs, Events, metrics and ConfigMaps. None of them can change an admission decision. */
+/** Adds the components that report on locks. None of them can change an admission decision. */
 function addReports(
   context: ReplicaDependencies,
   { add }: ComponentLifecycleManager,
@@ -278,7 +270,7 @@ type State = ReturnType<typeof addState>;
 type Ports = ReturnType<typeof addPorts>;
 type Tasks = ReturnType<typeof addTasks>;
 
-/** One replica of lockwarden, with all its components. `start` and `stop` may be called in any order, and `stop` more than once. */
+/** One replica of lockwarden. `start` and `stop` may be called in any order, and `stop` more than once. */
 export class Server {
   readonly readiness: Readiness;
   readonly #context: ReplicaDependencies;
@@ -288,7 +280,7 @@ export class Server {
   readonly #hurrying = new AbortController();
   #stopped: Promise<void> | null = null;
 
-  /** Creates all components of the replica without starting them. @throws LockwardenError when the kubeconfig cannot be used */
+  /** @throws LockwardenError when the kubeconfig cannot be used */
   constructor(config: ServeConfig, options: ServerOptions) {
     const {
       log: logger,
@@ -316,12 +308,10 @@ export class Server {
     return this.#components.start(this.#stopping.signal);
   }
 
-  /** Returns how well a lock is protected against theft at present, according to this replica's knowledge. */
   protectionOf(lock: LockRef): Protection {
     return this.#protection.of(lock).now;
   }
 
-  /** Returns the latest state of a lock that this replica's watch has delivered, or null if the replica knows no such lock. */
   shown(lock: LockRef): ObservedLock | null {
     const { memories, clock } = this.#context;
     return memories.shown(lock, clock.monotonicMs());

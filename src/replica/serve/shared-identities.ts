@@ -52,10 +52,7 @@ export class SharedHolderIdentityReporter {
     options.metrics.locks.sharedIdentities.follow(() => this.#current().size);
   }
 
-  /**
-   * Checks a write from the watch for signs that several processes use the same holder identity. Locks that are not used for leader
-   * election, such as node Leases, are skipped.
-   */
+  /** Checks a watched write for signs that several processes share a holder identity. Locks that elect nobody are skipped. */
   stored(tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock): void {
     if (tracked.term === null) return;
     const at = this.#options.clock.monotonicMs();
@@ -63,10 +60,7 @@ export class SharedHolderIdentityReporter {
     if (sign !== null) this.#report(tracked.lock, after.state, sign);
   }
 
-  /**
-   * Checks an admission request for signs that several pods use the same holder identity. Rejected renewals do not count, because a pod
-   * that is rejected does not lead.
-   */
+  /** Checks an allowed write for signs that several pods share a holder identity. A pod that is rejected does not lead. */
   decided(write: LockWrite, { outcome }: Decision): void {
     const { lock, after, dryRun } = write;
     const event = outcome === 'Deny' || dryRun ? null : renewalIn(write, this.#options.clock.monotonicMs());

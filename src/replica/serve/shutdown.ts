@@ -10,10 +10,7 @@ import type { PickDependencies } from './context.ts';
 type Shared = PickDependencies<'isStandalone' | 'logger' | 'sleep', 'shutdownGraceMs' | 'webhookUrl'>;
 
 export interface ShutdownOptions extends Shared {
-  /**
-   * The renewer of lockwarden's heartbeat Lease, whose release activates the stand-in. Null if the stand-in is disabled, or if startup did
-   * not get far enough to begin the renewals.
-   */
+  /** The renewer of the heartbeat Lease, whose release activates the stand-in. Null if the stand-in is off, or renewals never began. */
   readonly heartbeat: { stop(): Promise<void>; release(signal: AbortSignal): Promise<void> } | null;
   readonly roster: { leave(signal: AbortSignal): Promise<boolean> };
   readonly leadership: { resign(): Promise<void> };
@@ -32,10 +29,7 @@ const serviceSettleMs = 15_000;
  * replica's readiness directly, so it reacts sooner than kube-proxy.
  */
 const urlSettleMs = 5_000;
-/**
- * LIMIT: a stopping process that runs alone keeps accepting connections only briefly, because no new calls arrive once it has removed the
- * webhook configuration.
- */
+/** LIMIT: a stopping process that runs alone accepts connections only briefly, because it has removed the webhook configuration. */
 const standaloneSettleMs = 200;
 /**
  * LIMIT: after a second SIGTERM or the end of the grace period, components get this much more time to stop. A normal stop takes a tenth of
@@ -54,8 +48,8 @@ const lastWritesShare = 0.05;
 const wakeStandInTimeoutMs = 1_000;
 
 /**
- * Resolves when the shutdown must stop waiting for components: one second after a second termination signal (`hurry`), or after the replica
- * has had its time for the drain and its last writes.
+ * Resolves when the shutdown must stop waiting for components: `hurryMs` after a second termination signal (`hurry`), or after the time for
+ * the drain and the last writes. A process that runs alone has no such time limit.
  */
 export async function shutdownDeadline(options: Shared, hurry: AbortSignal): Promise<void> {
   const { config, isStandalone, sleep } = options;
@@ -93,10 +87,6 @@ function drain({ config, isStandalone, webhook }: ShutdownOptions): Promise<void
   return webhook.drain({ settleMs: Math.min(graceMs, settleMaxMs), graceMs });
 }
 
-/**
- * Tells the other replicas that this replica is shutting down. If it is the last replica, it releases lockwarden's heartbeat Lease, which
- * activates the stand-in.
- */
 async function announce(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
   const { heartbeat, isStandalone, roster, sleep } = options;
   if (heartbeat === null && isStandalone) return;

@@ -121,8 +121,7 @@ export class SuspensionWatch {
     try {
       await this.#observed.poll({ timeoutMs: pollMs, signal });
     } catch (error) {
-      // A failed poll of the RoleBinding is not logged here, because the watch and the webhook probes already log why the API server does
-      // not respond.
+      // A failed poll is not logged, because the watch and the webhook probes already log why the API server does not respond.
       return isKubeErrorOfKind(error, 'forbidden') ? forbiddenMs : Math.max(pollMs, retryAfterOf(error));
     }
     return this.#endIfDue(signal);
@@ -133,8 +132,7 @@ export class SuspensionWatch {
     const until = controls.suspension?.until ?? null;
     const leftMs = until === null ? Infinity : Date.parse(until) - nowMs();
     if (leftMs > 0) return Math.min(leftMs, pollMs);
-    // The RoleBinding is deleted with preconditions on its UID and resourceVersion, so that a suspension that somebody has just extended
-    // survives.
+    // The preconditions on deleting the RoleBinding spare a suspension that somebody has just extended.
     const { uid = '', resourceVersion = '' } = this.#observed.object?.metadata ?? {};
     const body = { preconditions: { uid, resourceVersion } };
     await remove(client, suspensionRoleBindingPlace(config.namespace), { body, signal })

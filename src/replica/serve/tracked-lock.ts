@@ -20,27 +20,21 @@ import type { IntervalBetweenRenewals } from '../../reports/records/near-miss.ts
 import type { SharedIdentityDetector } from '../../reports/records/shared-identity.ts';
 
 export class TrackedLock implements LockTrackedForEarlyRelease {
-  /** The lock's leadership terms, as derived from watch events. The history stays empty if the lock is not used for leader election. */
+  /** The lock's leadership terms, as derived from watch events. Empty if the lock is not used for leader election. */
   history: LockLeadershipHistory = emptyLeadershipHistory;
   /**
    * The renewals in the current leadership term that this replica's webhook has allowed. They are kept apart from the watch's history,
    * because only admission requests name the writing pod.
    */
   reviewed: LockLeadershipHistory = emptyLeadershipHistory;
-  /**
-   * The lock's state at the holder's last renewal, if a later write such as a release has replaced it. Null if the renewal is the latest
-   * write.
-   */
+  /** The lock's state at the holder's last renewal. Null unless a later write, such as a release, has replaced it. */
   renewed: ObservedStoredLock | null = null;
   pace: HolderRenewalTiming | null = null;
   holding: LateHolderInvestigation | null = null;
   declaration: HolderDeclaredDead | null = null;
   trouble: LockLossEvidence | null = null;
   suspect: LongRenewalGap | null = null;
-  /**
-   * The detector for several processes that renew this lock under one holder identity. Null until the watch shows an update of the lock
-   * during a leadership term.
-   */
+  /** Detects several processes that renew under one holder identity. Null until the watch shows an update of a held lock. */
   sharing: SharedIdentityDetector | null = null;
   /** Whether this Lease, which has no holder, seems to belong to a program that never writes a lease duration. */
   isLeaseless = false;
@@ -54,9 +48,7 @@ export class TrackedLock implements LockTrackedForEarlyRelease {
     return this.#entry.lock;
   }
 
-  /**
-   * The leadership term of the lock's most recent holder. Null if the lock never had a holder, or if that holder wrote no lease duration.
-   */
+  /** The leadership term of the lock's most recent holder. Null if there was none, or if it wrote no lease duration. */
   get term(): LeadershipTerm | null {
     const { term } = this.history;
     return term?.leaseMs === Infinity ? null : term;
@@ -67,10 +59,7 @@ export class TrackedLock implements LockTrackedForEarlyRelease {
   }
 }
 
-/**
- * A change of a lock that the renewal tracker passes to its listeners. `before` or `after` is null if the lock is absent or unknown at that
- * point.
- */
+/** A change of a lock, for the renewal tracker's listeners. `before` or `after` is null if the lock is absent or unknown. */
 export interface LockChange {
   readonly lock: LockRef;
   readonly before: ObservedStoredLock | null;
@@ -83,9 +72,8 @@ export interface LockChange {
   readonly leads: { readonly loss: LockLoss | null; readonly renewed: ObservedStoredLock } | null;
 }
 
-/** The evidence that a replica collects about a lock, to explain the cause if the lock loses its leader. */
 export interface LockLossEvidence {
-  /** The writes to this lock that this replica has rejected since the lock was last renewed or acquired. */
+  /** The earliest and the latest writes that this replica has rejected since the lock was last renewed or acquired. */
   rejections: readonly DiagnosisFact[];
   /** The last release or deletion of this lock by somebody other than the holder that this replica's webhook has allowed. */
   foreignEnd: NonHolderReleaseOrDeletion | null;
@@ -103,7 +91,6 @@ export interface NonHolderReleaseOrDeletion {
   readonly version: ResourceVersion | null;
 }
 
-/** The state of an investigation into why a lock has lost its leader. */
 export interface LockLossInvestigation {
   readonly tracked: TrackedLock;
   readonly renewed: ObservedStoredLock;
@@ -115,14 +102,14 @@ export interface LockLossInvestigation {
    */
   dueMs: number;
   looks: number;
-  /** How many direct reads have failed to confirm that the lock has no leader. A loss that only the watch shows is never reported. */
+  /**
+   * How many direct reads have failed to confirm that the lock has no leader. Without that confirmation, the loss is reported only once the
+   * lock has a new holder.
+   */
   doubts: number;
   /** Whether a direct read from the API server has confirmed that the lock has no leader. */
   isConfirmed: boolean;
-  /**
-   * Until this time, the lock counts in the metric of leaderless locks, unless somebody takes it. Null until the loss of its leader has
-   * been reported.
-   */
+  /** Until this time, the lock counts in the metric of leaderless locks, unless it is taken. Null until the loss is reported. */
   countsUntilMs: number | null;
 }
 

@@ -40,7 +40,7 @@ import type { LockChange, TrackedLock } from './tracked-lock.ts';
  * gone by then. A pod that released it and keeps running has used the lock as a mutex.
  */
 const settleMs = defaultTerminationGracePeriodMs + 1_000;
-/** LIMIT: at most this many locks that have moved to another workload wait to be checked. Each takes about 1 KiB. */
+/** LIMIT: each lock that has moved to another workload takes about 1 KiB while it waits to be checked. */
 const movesMax = 1_000;
 /**
  * LIMIT: the rate limit for checking locks that have moved to another workload. A check costs two requests and a short watch on the
@@ -79,8 +79,7 @@ export class RivalWorkloadReporter extends Loop {
   constructor(options: Options) {
     super({
       check: (signal) => this.#checkNext(signal),
-      // Errors are logged only at debug level, because other components already report an unreachable API server, and a missing permission
-      // to read pods.
+      // Other components already report an unreachable API server, and a missing permission to read pods.
       onError: (error) => options.logger.debug({ reason: messageOf(error) }, 'workloads not looked up'),
       sleep: options.sleep,
     });
@@ -114,7 +113,7 @@ export class RivalWorkloadReporter extends Loop {
     return 0;
   }
 
-  /** Returns the lock's current leadership term, or null if no holder is renewing the lock. */
+  /** Null if no holder is renewing the lock. */
   #liveTermOf(tracked: TrackedLock): LockAcquisition | null {
     const { lock, term } = tracked;
     if (term?.release !== null || term.renewals === 0 || hasLeaseOfTermExpiredAt(term, this.#options.nowMs()))
@@ -124,11 +123,7 @@ export class RivalWorkloadReporter extends Loop {
     return { lock: describeLock(lock), ...held, ...times, isElection: true, isLogged: false };
   }
 
-  /**
-   * Reads the pod of the lock's new holder, and a running pod of the workload that held the lock before. The result is empty unless both
-   * exist.
-   * @throws KubeError
-   */
+  /** Reads the new holder's pod and a running pod of the former workload. Empty unless both exist. @throws KubeError */
   async #readPods(formerPod: string, holderPod: string, signal: AbortSignal): Promise<readonly Pod[]> {
     const read = (pod: string) => readPodByName(this.#options.client, placeOf(pod), signal);
     const holder = await read(holderPod);
@@ -138,11 +133,7 @@ export class RivalWorkloadReporter extends Loop {
     return other === null ? [] : [holder, other];
   }
 
-  /**
-   * Finds a running pod of the same workload as `pod`. It uses a watch, because lockwarden has the permission to watch pods, but not to
-   * list them.
-   * @throws KubeError
-   */
+  /** Finds a running pod of `pod`'s workload by a watch, because lockwarden has no permission to list pods. @throws KubeError */
   async #findReplica(pod: string, signal: AbortSignal): Promise<Pod | null> {
     const { client, sleep } = this.#options;
     const watch = await watchRunningPods(client, placeOf(pod).namespace, { timeoutMs: searchMs, signal });
@@ -180,7 +171,6 @@ export class RivalWorkloadReporter extends Loop {
     return describeCompetingWorkloads(loss.lock, candidates.get(loss.lock) ?? []);
   }
 
-  /** Yields the locks in the pod's namespace that any pod of the same workload currently holds. */
   *#holdingsBeside(pod: string): Iterable<DiagnosisFact> {
     const [{ namespace }, workload] = [placeOf(pod), workloadKeyFromPodName(pod)];
     for (const tracked of this.#options.renewals.all()) {

@@ -22,10 +22,7 @@ type Options = PickDependencies<
   'namespace'
 >;
 
-/**
- * Creates the webhook's HTTPS listener with its admission handler. The listener has no serving certificate until its `reload` method is
- * first called.
- */
+/** Creates the webhook's HTTPS listener, which has no serving certificate until its `reload` method is first called. */
 export function createWebhookServer(
   options: Options,
   store: PolicyStore,
@@ -36,8 +33,8 @@ export function createWebhookServer(
 ): WebhookListener {
   const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = options;
   const settingsFor = (lock: LockRef) => {
-    // A lock under a policy test gets its policies fully enforced, even while the cluster is in audit-only mode, so that the test shows
-    // what the policies will do.
+    // A lock under a policy test is checked as if the cluster's default enforcement were `Deny`, so that the test shows what the policies
+    // will do once they are enforced.
     const effective = tested?.has(lock) === true ? store.resolveEnforcing(lock) : store.effectiveFor(lock);
     const settings = effective?.settings ?? null;
     return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;

@@ -40,15 +40,9 @@ interface Options extends PickDependencies<
   };
 }
 
-/**
- * LIMIT: the webhook configuration is reconciled at least once a second, to catch changes that depend only on time. Changes of policies and
- * certificates trigger a reconciliation at once.
- */
+/** LIMIT: changes to the webhook configuration that depend only on time are noticed this often. Others wake its writer at once. */
 const tickMs = 1_000;
-/**
- * LIMIT: the longest back-off after a failed write of the webhook configuration. So the write succeeds within three seconds after the cause
- * is fixed.
- */
+/** LIMIT: a failing write of the webhook configuration succeeds within this time after its cause is fixed. */
 const retryCapMs = 3_000;
 
 const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: repeat the command that installed lockwarden to have locks protected, or let it create one`;
@@ -86,11 +80,8 @@ export class WebhookConfigurationWriter implements LeaderTask {
   } | null = null;
   /** The `caBundle` that this replica has written last in its current leadership term. Null if it has written none yet. */
   #published: string | null = null;
-  /**
-   * Whether this replica has read the CA's Secret and the webhook configuration directly from the API server since it became the leader.
-   */
+  /** Whether this replica has read the CA's Secret and the webhook configuration directly since it became the leader. */
   #isFresh = false;
-  /** Whether the error about a missing webhook configuration has been logged already, so that it is not repeated. */
   #isMissing = false;
 
   constructor(options: Options) {
@@ -129,10 +120,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
     return this.#observed.object;
   }
 
-  /**
-   * Whether the webhook configuration has been deleted. A direct read confirms that, because the watch may have missed its recreation.
-   * @throws KubeError
-   */
+  /** Confirms a deletion of the webhook configuration by a direct read, as the watch may have missed a new one. @throws KubeError */
   async isDeleted(signal: AbortSignal): Promise<boolean> {
     if (!this.#observed.known || this.configuration !== null) return false;
     return (await get(this.#options.client, webhookConfigurationPlace, { signal })) === null;
@@ -176,7 +164,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
    * @throws KubeError; `aborted` if `signal` aborts
    */
   async remove(signal: AbortSignal): Promise<void> {
-    // Wait for the reconciliation loop to end first. A write in flight could otherwise restore the webhook configuration after its removal.
+    // The reconciliation loop must end first, or a write in flight could restore the webhook configuration after its removal.
     await Promise.race([this.#running, untilAborted(signal)]);
     const ours = [this.#desired, this.#kept.applied].filter((each) => each !== null);
     if (ours.length === 0) return;
@@ -202,7 +190,6 @@ export class WebhookConfigurationWriter implements LeaderTask {
     return this.#built?.configuration ?? null;
   }
 
-  /** Whether the stored ValidatingWebhookConfiguration lists any webhooks, so that API servers may be calling lockwarden. */
   get #hasEntries(): boolean {
     return (this.#observed.object?.webhooks ?? []).length > 0;
   }
@@ -277,7 +264,6 @@ export class WebhookConfigurationWriter implements LeaderTask {
   #failed(error: unknown, retryInMs: number): void {
     const { logger, metrics } = this.#options;
     const reason = messageOf(error);
-    // An error that is neither an API error nor a loss of leadership indicates a bug, so it is logged with its stack trace.
     const defect = error instanceof KubeError || error instanceof NotLeading ? {} : { err: error };
     const fields = { reason, ...defect, retryInMs };
     const isRepair = JSON.stringify(this.#desired) === JSON.stringify(this.#kept.applied);

@@ -37,10 +37,7 @@ export interface AdmissionAppOptions {
   readonly metrics: WebhookMetrics;
 }
 
-/**
- * Why a request was rejected as malformed before any write was checked. `uid` is the AdmissionReview's uid, or empty if it could not be
- * read.
- */
+/** Why a request was rejected as malformed. `uid` is the AdmissionReview's uid, or empty if it could not be read. */
 interface Malformed {
   readonly uid: string;
   readonly status: number;
@@ -53,9 +50,7 @@ const bodyFailures = {
   overload: { status: 503, message: 'too many reviews at once' },
 };
 
-/**
- * Creates the webhook's HTTP handler. `POST /validate` accepts admission.k8s.io/v1 AdmissionReviews, and any other request gets 404 or 405.
- */
+/** `POST /validate` accepts admission.k8s.io/v1 AdmissionReviews, and any other request gets 404 or 405. */
 export function createAdmissionApp(options: AdmissionAppOptions): RequestListener {
   const bodies = new BodyReader(options.limits);
   const app = express().disable('x-powered-by').disable('etag').set('query parser', false);
@@ -97,7 +92,7 @@ async function serve(
   }
 }
 
-/** Parses the AdmissionReview in a request body. If the body is incomplete or invalid, it sends an error response and returns null. */
+/** Parses the AdmissionReview in a request body. If it is incomplete or invalid, this sends an error and returns null. */
 function readReview(
   options: AdmissionAppOptions,
   body: BufferedRequestBody,
@@ -120,10 +115,7 @@ function readReview(
   return null;
 }
 
-/**
- * Whether the request's Content-Type is `application/json`, as API servers send it. Parameters such as a charset are ignored, because the
- * body is validated as UTF-8 anyway.
- */
+/** Parameters of the Content-Type, such as a charset, are ignored, because the body is validated as UTF-8 anyway. */
 function isJson({ headers }: IncomingMessage): boolean {
   return /^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '');
 }
@@ -231,7 +223,6 @@ function endAfterBody(response: ServerResponse, lingerMs: number): void {
   response.req.on('end', end).on('close', end).resume();
 }
 
-/** Writes the HTTP status and headers for an AdmissionReview response, and returns the JSON body to send. */
 function writeHead(response: ServerResponse, status: number, answer: AdmissionReviewResponse): string {
   const body = JSON.stringify(answer);
   const length = Buffer.byteLength(body);

@@ -1,15 +1,9 @@
-/**
- * Buffers the body of a webhook request, within limits on size, time and total memory. A streaming JSON parser would not save any work,
- * only spread it out.
- */
+/** Buffers a webhook request's body within limits on size, time and memory. A streaming parser would only spread out the work. */
 import type { IncomingMessage } from 'node:http';
 import type { RequestLimits } from './limits.ts';
 
 export interface BufferedRequestBody {
-  /**
-   * Why the request body could not be read, or null on success. `overload`: the memory budget for all bodies is used up. `gone`: the sender
-   * disconnected.
-   */
+  /** Why the body could not be read, or null. `overload`: the memory for all bodies is used up. `gone`: the sender disconnected. */
   readonly failure: 'size' | 'slow' | 'overload' | 'gone' | null;
   /** The bytes of the request body. If reading failed, only the part that had arrived. */
   readonly bytes: Buffer;
@@ -32,10 +26,7 @@ export class BodyReader {
     this.#limits = limits;
   }
 
-  /**
-   * Reads a request's body, and never throws. The caller must pass the result to `release`, even after a failure, to free its share of the
-   * memory budget.
-   */
+  /** Reads a request's body, and never throws. The caller must `release` the result, even after a failure, to free its memory. */
   read(request: IncomingMessage): Promise<BufferedRequestBody> {
     const { bodyBytesMax, bodyTimeoutMs, bytesInFlightMax } = this.#limits;
     const declared = Number(request.headers['content-length'] ?? 0);

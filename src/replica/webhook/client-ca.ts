@@ -1,7 +1,4 @@
-/**
- * Reads the file given by `--client-ca-file`, and reloads it when it changes. The file holds the CAs that verify the client certificates of
- * the webhook's callers.
- */
+/** Reads and reloads the file given by `--client-ca-file`, which holds the CAs that verify the webhook's callers. */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -19,11 +16,7 @@ export class ClientCaFile {
   readonly #file: string;
   #pem: string;
 
-  /**
-   * Reads and validates the client CA file.
-   * @throws LockwardenError `UsageInvalid`, so that a replica with a wrong file fails at startup, and never replaces a working replica in a
-   * rollout
-   */
+  /** @throws LockwardenError `UsageInvalid`, so that a replica with a wrong client CA file never replaces a working one */
   constructor(file: string) {
     this.#file = file;
     try {
@@ -33,15 +26,12 @@ export class ClientCaFile {
     }
   }
 
-  /** The last valid content of the client CA file, as PEM. INVARIANT: it is never empty, because Node would then trust all public CAs. */
+  /** The last valid content of the client CA file. INVARIANT: it is never empty, because Node would then trust all public CAs. */
   get pem(): string {
     return this.#pem;
   }
 
-  /**
-   * Returns a loop that polls the client CA file, and calls `onChange` whenever the file has new, valid content. The caller starts and
-   * stops the loop.
-   */
+  /** Returns a loop that calls `onChange` whenever the client CA file has new, valid content. The caller starts and stops it. */
   follow(onChange: (pem: string) => void, logger: Logger, sleep: Sleep): Loop {
     const file = this.#file;
     let lastFailure = '';

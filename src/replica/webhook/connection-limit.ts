@@ -4,10 +4,7 @@ import type { Socket } from 'node:net';
 interface Connection {
   readonly socket: Socket;
   answering: number;
-  /**
-   * The sequence number of the latest response on this connection, counted across all connections, to find the one that has been idle
-   * longest. 0 if it has had no response yet.
-   */
+  /** The rank of this connection's latest response among all responses, to find the longest idle one. 0 if it has had none. */
   latestAnswer: number;
 }
 

@@ -10,16 +10,13 @@ import type { Readiness } from './readiness.ts';
 import { createRouter } from './router.ts';
 
 export interface HealthServer {
-  /** Starts listening, and resolves to the actual port. @throws LockwardenError `ListenFailed` */
+  /** Resolves to the actual port. @throws LockwardenError `ListenFailed` */
   listen(port: number, host: string): Promise<number>;
   /** Closes the health server and all its connections at once. May be called more than once. */
   close(): Promise<void>;
 }
 
-/**
- * LIMIT: the health port needs few connections and only short timeouts. Kubelet probes and Prometheus scrapes come every few seconds from a
- * handful of callers, which send their requests at once.
- */
+/** LIMIT: kubelet probes and Prometheus scrapes come every few seconds from a handful of callers, which send requests at once. */
 const connectionsMax = 64;
 const timeouts = { headersTimeout: 5_000, requestTimeout: 5_000, connectionsCheckingInterval: 1_000 };
 /**
@@ -73,10 +70,7 @@ function route(readiness: Readiness, registry: Registry): RequestListener {
   );
 }
 
-/**
- * Formats the body of `/readyz` like kube-apiserver's `/readyz?verbose`. The extra marker `~` means a problem that does not affect
- * readiness.
- */
+/** Formats `/readyz` like kube-apiserver's `/readyz?verbose`. The marker `~` means a problem that does not affect readiness. */
 function describe(readiness: Readiness): string {
   const lines = readiness.states().map(({ name, ready, why }) => `[${ready ? '+' : '-'}]${name} ${why}\n`);
   const details = readiness.details().map(({ name, fine, why }) => `[${fine ? '+' : '~'}]${name} ${why}\n`);

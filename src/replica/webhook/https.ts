@@ -31,12 +31,9 @@ export interface HttpsOptions {
   readonly handler: RequestListener;
   readonly limits: ConnectionLimits;
   readonly metrics: WebhookMetrics;
-  /**
-   * The readiness state on which the listener sets the condition `serving`. Omit it if the replica's readiness does not depend on this
-   * listener.
-   */
+  /** The readiness on which the listener sets the condition `serving`. Omit it if readiness does not depend on this listener. */
   readonly readiness?: Pick<Readiness, 'set'>;
-  /** Builds the body of the error response to input that is not a valid HTTP request. By default the body is an AdmissionReview. */
+  /** Builds the body of the error response to input that is not valid HTTP. By default the body is an AdmissionReview. */
   readonly errorBody?: (httpStatus: number, message: string) => object;
   /** The command-line flag that sets this listener's port, to be named in error messages. Default: `--port`. */
   readonly flag?: '--port' | '--read-port';
@@ -59,10 +56,7 @@ export interface DrainTimes {
   readonly graceMs: number;
 }
 
-/**
- * An HTTPS server whose certificate can be replaced while it runs. It closes all new connections until `reload` has given it a first
- * certificate.
- */
+/** An HTTPS server whose certificate can be replaced while it runs. It closes all new connections until the first `reload`. */
 export class HttpsListener {
   readonly #options: HttpsOptions;
   readonly #server: Server;
@@ -74,7 +68,7 @@ export class HttpsListener {
    * collections.
    */
   readonly #current = new Map<Socket, ServerResponse | null>();
-  /** The SHA-256 fingerprint of the current serving certificate. Null if there is none; new connections are then closed at once. */
+  /** The SHA-256 fingerprint of the serving certificate. Null if there is none, so that new connections are closed at once. */
   #served: string | null = null;
   #tls: SecureContextOptions = {};
   #clientCaPem: string | undefined;
@@ -106,7 +100,7 @@ export class HttpsListener {
     handleProtocolErrors(server, options);
   }
 
-  /** Starts listening, marks the replica as serving, and resolves to the actual port. @throws LockwardenError `ListenFailed` */
+  /** Resolves to the actual port. @throws LockwardenError `ListenFailed` */
   async listen(port: number, host: string): Promise<number> {
     const actual = await listenOn(this.#server, port, host, this.#options.flag ?? '--port');
     this.#options.readiness?.set('serving', true);
@@ -124,10 +118,7 @@ export class HttpsListener {
     this.#retireConnections();
   }
 
-  /**
-   * Replaces the CAs that verify client certificates, for all new TLS handshakes. Each existing connection is closed after its next
-   * response.
-   */
+  /** Replaces the client CAs for all new TLS handshakes. Each existing connection is closed after its next response. */
   trustClients(caPem: string): void {
     this.#server.setSecureContext({ ...this.#tls, ca: caPem });
     this.#clientCaPem = caPem;
@@ -187,7 +178,7 @@ export class HttpsListener {
     });
   }
 
-  /** Marks all existing connections to be closed after their next response, or after their pending responses if requests are pipelined. */
+  /** Closes each existing connection after its next response, or after its pending responses if requests are pipelined. */
   #retireConnections(): void {
     for (const response of this.#current.values()) if (response !== null) response.shouldKeepAlive = false;
     this.#current.clear();
@@ -228,10 +219,7 @@ function tlsOptions(certificate: ServedCertificate): SecureContextOptions {
   return options;
 }
 
-/**
- * Handles the input that never reaches the request handler of node:http, such as malformed HTTP or a CONNECT request. Also counts failed
- * TLS handshakes.
- */
+/** Answers input that never reaches the request handler, such as malformed HTTP or CONNECT, and counts failed handshakes. */
 function handleProtocolErrors(server: Server, { metrics, errorBody, onUnauthenticated }: HttpsOptions): void {
   const reject = (socket: Duplex, status: number, message: string): void => {
     const body = JSON.stringify(errorBody?.(status, message) ?? errorResponse('', status, message));
@@ -246,8 +234,7 @@ function handleProtocolErrors(server: Server, { metrics, errorBody, onUnauthenti
   const established = new WeakSet<Duplex>();
   server.on('secureConnection', (socket) => established.add(socket));
   server.on('clientError', (error, socket: Duplex) => {
-    // Node emits `clientError` for failed TLS handshakes too. Those do not count as malformed requests, and no HTTP response can be written
-    // to them.
+    // Node emits `clientError` for failed TLS handshakes too. Those are not malformed requests, and cannot be answered.
     if (established.has(socket)) metrics.malformed.inc({ cause: 'http' });
     if (!established.has(socket) || systemErrorCodeOf(error) === 'ECONNRESET' || !socket.writable)
       socket.destroy();

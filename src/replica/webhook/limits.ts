@@ -6,21 +6,19 @@ export type RequestLimits = Readonly<typeof requestLimits>;
 
 export const requestLimits = {
   bodyBytesMax: reviewBytesMax,
-  // LIMIT: the timeout for receiving a request body. An API server sends an AdmissionReview in one go, and waits `timeoutSeconds` for the
-  // whole call: 1 or 2 in lockwarden's configuration, and 30 at most. A body that is incomplete after 5 s is a fault or an attack.
+  // LIMIT: an API server sends an AdmissionReview in one go, and waits only two seconds for the whole call. So a request body that is
+  // incomplete after this time is a fault or an attack.
   bodyTimeoutMs: 5_000,
-  // LIMIT: the timeout of an admission decision. A decision may wait up to 800 ms in all for information from other replicas and for a pod
-  // lookup.
+  // LIMIT: an admission decision may wait up to 800 ms in all for information from other replicas and for a pod lookup.
   judgeTimeoutMs: 1_000,
   // LIMIT: the memory budget for all request bodies that are being read or checked. It fits three of the largest AdmissionReviews, or four
   // thousand typical ones. Further requests get 503 at once.
   bytesInFlightMax: 64 * 1024 * 1024,
-  // How long the rest of a rejected request body is read and discarded, so that the caller receives the error response instead of a
-  // connection reset.
+  // How long the rest of a rejected request body is discarded, so that the caller gets the error and not a connection reset.
   lingerMs: 1_000,
 };
 
-/** The connection settings of an HTTPS listener: the timeouts of node:https, in milliseconds, and the maximum number of connections. */
+/** The timeouts of node:https, in milliseconds, and the maximum number of connections. */
 export type ConnectionLimits = ServerOptions & { readonly connectionsMax: number };
 
 /**
@@ -39,8 +37,7 @@ export const connectionLimits: ConnectionLimits = {
   // SOURCE: https://github.com/nodejs/node/blob/v26.12.1/src/node_http_parser.cc (Initialize, ConnectionsList::Expired)
   headersTimeout: idleTimeoutMs,
   requestTimeout: idleTimeoutMs,
-  // LIMIT: the timeout of a TLS handshake. A handshake needs only two round trips and a millisecond of work, and API servers give up on it
-  // after 10 s.
+  // LIMIT: a TLS handshake needs only two round trips and a millisecond of work, and API servers give up on it after 10 s.
   handshakeTimeout: 10_000,
   connectionsCheckingInterval: 1_000,
   // LIMIT: the maximum number of connections to the webhook. By default an API server handles 200 writes at a time, each with one webhook

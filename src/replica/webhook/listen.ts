@@ -10,8 +10,7 @@ import { LockwardenError, messageOf, systemErrorCodeOf } from '../../runtime/err
  */
 export async function listenOn(server: Server, port: number, host: string, flag: string): Promise<number> {
   try {
-    // The host `::` is not passed to Node. Without a host, Node listens on `::` for both IPv4 and IPv6, and falls back to 0.0.0.0 if the
-    // kernel has no IPv6.
+    // Without a host, Node listens on `::` for both IPv4 and IPv6, and falls back to 0.0.0.0 if the kernel has no IPv6.
     await once(server.listen(host === '::' ? { port } : { port, host }), 'listening');
     return (server.address() as AddressInfo).port;
   } catch (cause) {

@@ -8,10 +8,7 @@ export type ReadinessCondition = 'certificate' | 'caches' | 'webhook' | 'serving
  */
 export type InformationalReadyzCheck = 'election' | 'webhook' | 'canary' | 'watch' | 'suspension';
 
-/**
- * The state of one readiness condition. `why` is the explanation that `/readyz` prints after the condition's name, such as `not registered:
- * ...`.
- */
+/** The state of one readiness condition. `/readyz` prints `why` after the condition's name. */
 export interface ReadinessState {
   readonly name: ReadinessCondition;
   readonly ready: boolean;
@@ -24,15 +21,10 @@ export interface InformationalReadyzResult {
   readonly why: string;
 }
 
-/**
- * The readiness of a replica, which is ready when all its conditions hold. Each condition is set by the component that is responsible for
- * it.
- */
 export class Readiness {
   readonly #states = new Map<ReadinessCondition, ReadinessState>();
   readonly #details = new Map<InformationalReadyzCheck, InformationalReadyzResult>();
 
-  /** @param conditions the conditions that the replica's readiness requires. All of them start as false. */
   constructor(conditions: readonly ReadinessCondition[]) {
     for (const name of conditions) this.#states.set(name, { name, ready: false, why: 'not ready yet' });
   }
@@ -49,12 +41,10 @@ export class Readiness {
     return this.states().every((state) => state.ready);
   }
 
-  /** Returns the state of each readiness condition, in the order in which the constructor received them. */
   states(): readonly ReadinessState[] {
     return [...this.#states.values()];
   }
 
-  /** Returns the informational checks of `/readyz`, which do not affect readiness, in the order in which they were first reported. */
   details(): readonly InformationalReadyzResult[] {
     return [...this.#details.values()];
   }

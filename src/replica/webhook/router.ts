@@ -12,7 +12,7 @@ export function createRouter(
 ): RequestListener {
   const router = Router({ caseSensitive: true, strict: true });
   addRoutes(router);
-  // The fallback handler is also mounted as the last middleware. Otherwise the express router would answer OPTIONS requests by itself.
+  // Without this last middleware, the express router would answer OPTIONS requests by itself.
   router.use(otherwise);
   return (request, response) =>
     void router(request as Request, response as Response, () => otherwise(request, response));

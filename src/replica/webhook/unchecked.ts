@@ -44,10 +44,7 @@ export function responseForUncheckedWrite(
   }
 }
 
-/**
- * Returns a lock's policy settings, or null if resolving them throws. `settingsFor` may be what made the check of the write fail, so it may
- * throw again.
- */
+/** Returns a lock's settings, or null on an error: `settingsFor` may have made the write's check fail, and may throw again. */
 function settingsOf(lock: LockRef, settingsFor: (lock: LockRef) => Settings | null): Settings | null {
   try {
     return settingsFor(lock);

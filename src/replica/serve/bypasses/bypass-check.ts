@@ -63,7 +63,6 @@ interface Options
  * the snapshots from its own time, however late the watch delivers it.
  */
 interface Snapshot {
-  /** When this snapshot of the webhook's state was taken, on the monotonic clock. */
   readonly at: number;
   readonly isReady: boolean;
   readonly covers: (lock: LockRef) => boolean;
@@ -76,16 +75,13 @@ interface Snapshot {
  */
 const settleMs = 10_000;
 /**
- * LIMIT: the snapshots of the webhook's state, one a second, are kept for three minutes. No watch event arrives later than that, because a
- * watch that is silent for 150 s is replaced by a list.
+ * LIMIT: three minutes of snapshots, one a second, are enough to check a late watch event. A watch that is silent for 150 s is replaced by
+ * a list.
  */
 const snapshotsMax = 180;
-/**
- * LIMIT: a replica rewrites its key in the ConfigMap of webhook bypasses this often. If the ConfigMap is deleted or damaged, `lockwarden
- * status` misses a bypass for about this long.
- */
+/** LIMIT: if the ConfigMap of webhook bypasses is deleted or damaged, `lockwarden status` misses a bypass for about this long. */
 const repairMs = 10_000;
-/** LIMIT: the webhook's timeout. The API server waits this long for the response to an admission request. */
+/** LIMIT: the API server waits this long for the webhook's response. */
 const callMs = 2_000;
 /**
  * LIMIT: an allowed write that looks like a theft is published to the other replicas within this time. So a tenant whose policy allows
@@ -122,10 +118,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     void repeatUntilAborted(() => this.#takeSnapshot(), 1_000, this.options.sleep, this.#stopping.signal);
   }
 
-  /**
-   * Stops the check, and publishes the writes that this replica has allowed last. Otherwise the other replicas would suspect those writes
-   * of bypassing the webhook.
-   */
+  /** Stops, and publishes this replica's last allowed writes. The others would otherwise suspect them of bypassing the webhook. */
   override async stop(): Promise<void> {
     this.#stopping.abort();
     await super.stop();
@@ -179,10 +172,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     this.wake();
   }
 
-  /**
-   * Returns the recent writes to a lock that bypassed the webhook, whichever replica has reported them. Null while the replicas are still
-   * checking a write to that lock.
-   */
+  /** Returns the recent writes to a lock that bypassed the webhook. Null while the replicas are still checking a write to it. */
   recentOf(lock: string): readonly WriteThatBypassedWebhook[] | null {
     return this.#lists.recentOf(lock, this.options.clock.monotonicMs());
   }
@@ -224,8 +214,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
 
   #takeSnapshot(): void {
     const { clock, readiness, sync, protection, roster } = this.options;
-    // A starting replica does not know the webhook configuration until its initial sync is done. Until then, it assumes that the webhook
-    // covers every lock.
+    // Until its initial sync is done, a replica does not know the webhook configuration, and assumes that it covers every lock.
     const installation = sync.isDone ? protection.installation : null;
     const covers = (lock: LockRef) =>
       !installation || (!installation.isSuspended && installation.failurePolicyFor(lock) !== null);
@@ -256,9 +245,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     return isExpected ? [...new Set(since.flatMap(({ replicas }) => replicas))] : null;
   }
 
-  /**
-   * Runs one round of comparing allowed writes with the other replicas, and resolves to the delay until the next round. @throws KubeError
-   */
+  /** Compares allowed writes with the other replicas once, and resolves to the delay until the next round. @throws KubeError */
   async #compare(signal: AbortSignal): Promise<number> {
     if (!(await this.#publish(signal))) return this.#lists.isBusy ? webhookBypassCheckIntervalMs : Infinity;
     if (this.#lists.hasClaims) await this.#publish(signal);

@@ -1,7 +1,4 @@
-/**
- * Reports a write that ended a lease without passing the webhook: in the log, in an Event, in the metrics, and in the ConfigMap that
- * summarizes what replicas have seen.
- */
+/** Reports a write that ended a lease without passing the webhook: in the log, an Event, the metrics and the summary ConfigMap. */
 import { createHash } from 'node:crypto';
 import { parseLockRef } from '../../../core/lock.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';

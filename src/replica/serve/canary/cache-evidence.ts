@@ -11,14 +11,11 @@ import {
 import { heartbeatLeaseDurationSeconds } from '../../../enforcement/stand-in/heartbeat-record.ts';
 
 export interface LeaseCacheProbeRound {
-  /** When this round of checks for stale Lease caches began, on the monotonic clock. */
+  /** When this round of checks began, on the monotonic clock. */
   readonly at: number;
-  /**
-   * The renewTime that lockwarden's heartbeat Lease had before this round of checks. An API server that reports an earlier time has a stale
-   * cache.
-   */
+  /** The renewTime of lockwarden's heartbeat Lease before this round. An API server with an earlier time has a stale cache. */
   readonly stored: string;
-  /** The renewTime of lockwarden's heartbeat Lease in the API server's cache, for each connection that answered in this round. */
+  /** The renewTime of lockwarden's heartbeat Lease in the API server's cache, for each connection that answered. */
   readonly seen: readonly CachedHeartbeatRenewTime[];
 }
 
@@ -36,10 +33,7 @@ interface Suspect {
 
 export interface StaleLeaseCacheEvidence {
   readonly suspects: readonly Suspect[];
-  /**
-   * The number of consecutive rounds of checks in which no API server reported a stale Lease cache, apart from caches that are already
-   * known to be frozen.
-   */
+  /** The number of consecutive rounds in which no API server reported a stale Lease cache, apart from known frozen ones. */
   readonly calmRounds: number;
 }
 
@@ -97,7 +91,7 @@ export function heartbeatsInFrozenLeaseViews({
   return suspects.flatMap(({ seen, isFrozen }) => (isFrozen ? [seen] : [])).slice(0, frozenLeaseViewsMax);
 }
 
-/** Whether further checks are unlikely to change soon which API server caches count as frozen, so that the checks can slow down. */
+/** Whether further checks are unlikely to change soon which Lease caches count as frozen, so that they can slow down. */
 export function isLeaseCacheEvidenceStable({ suspects, calmRounds }: StaleLeaseCacheEvidence): boolean {
   return calmRounds >= roundsToForget && suspects.every(({ misses }) => misses === 0);
 }

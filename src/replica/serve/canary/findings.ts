@@ -23,10 +23,7 @@ export const successfulProbeValidityMs = 4 * probeRoundIntervalMs;
  * the write two iterations of the probe loop after the read.
  */
 const graceMs = 1.9 * probeLoopIntervalMs;
-/**
- * LIMIT: a lagging Lease watch is reported to the other replicas and the CLI only after this time, which is enough to reconnect the watch
- * to another API server.
- */
+/** LIMIT: a lagging Lease watch is reported only after this time, which is enough to reconnect it to another API server. */
 const staleMs = 6_000;
 
 export const apiServerAddressOrName = ({
@@ -55,30 +52,24 @@ export function summarizeApiServerProbes(view: ApiServerProbeState): ApiServerHe
   };
 }
 
-/** Whether a direct read has shown a Lease version that the replica's watch has still not delivered after `forMs`. */
+/** Whether a direct read has shown a Lease version that the watch has still not delivered after `forMs`. */
 export function isLeaseWatchBehindEtcd({ awaited, at }: ApiServerProbeState, forMs = graceMs): boolean {
   return awaited !== null && at - awaited.since >= forMs;
 }
 
-/**
- * Whether the `Date` headers of API servers disagree, but clock skew is not confirmed yet. Further probes must show whether all clocks have
- * jumped together, or only one.
- */
+/** Whether the `Date` headers of API servers disagree, and further probes must show if all clocks have jumped, or only one. */
 export function hasUnconfirmedClockSkew({ servers, spread, at }: ApiServerProbeState): boolean {
   const recent = servers.filter(({ answeredAt }) => at - answeredAt < 2 * probeRoundIntervalMs);
   return spread === null && clockSkewOf(recent.map(({ offsetMs }) => offsetMs)) !== null;
 }
 
-/**
- * Whether webhook calls fail through one API server and succeed through another, but the failing server is not confirmed as the cause yet.
- * Further probes must settle that.
- */
+/** Whether webhook calls fail through one API server and work through another, and further probes must confirm the cause. */
 export const hasUnconfirmedApiServerFailure = (view: ApiServerProbeState): boolean =>
   view.servers.some(isApiServerSuspectedOfFailing) && apiServersReachingWebhook(view).length > 0;
 
 /**
- * Returns the name that all known API servers report, if they share one name and none was reached at its own address; otherwise null. In
- * that case the name does not tell which server a new connection has reached.
+ * Returns the name that all known API servers share, in which case the name does not tell which server a new connection has reached. Null
+ * if their names differ, or if any server was reached at its own address.
  */
 export function nameSharedByAllApiServers({ servers }: ApiServerProbeState): string | null {
   const name = servers[0]?.name ?? null;

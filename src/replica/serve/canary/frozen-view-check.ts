@@ -33,10 +33,7 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'metrics' | 'n
  * metrics. So checks are frequent only while the result is uncertain.
  */
 const gapMs = { inDoubt: 2_500, settled: 60_000 };
-/**
- * LIMIT: the loop can look this often whether a check for frozen Lease caches is due, because looking reads only local state and costs no
- * request.
- */
+/** LIMIT: looking whether a check for frozen Lease caches is due costs no request, so it can be done this often. */
 const tickMs = 500;
 /**
  * The number of connections that each check opens through the load balancer, in addition to one for each known API server address. `quiet`

@@ -1,14 +1,11 @@
-/**
- * Finds the addresses of the individual API servers in the Endpoints of the Service `kubernetes`. Many managed clusters list only a load
- * balancer there.
- */
+/** Finds the individual API servers in the Endpoints of the Service `kubernetes`. Many managed clusters list only a load balancer. */
 import { isIP } from 'node:net';
 import type { Endpoints } from '../../../api-server/objects.ts';
 import { SingleObjectWatch } from '../../../api-server/single-object-watch.ts';
 import { endpoints } from '../../../api-server/resources.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 
-/** LIMIT: a replica tracks at most this many API servers. The largest control planes have five or seven. */
+/** LIMIT: the largest control planes have five or seven API servers. */
 export const trackedApiServersMax = 16;
 
 export function watchApiServerEndpoints(
@@ -22,10 +19,7 @@ export function watchApiServerEndpoints(
   });
 }
 
-/**
- * Returns the API server addresses in an Endpoints object, each as `IP:PORT`. The list is empty if there is only one address, because that
- * leads to the same place as the Service.
- */
+/** Returns the API server addresses as `IP:PORT`. A single address is omitted, because it leads where the Service does. */
 export function apiServerAddressesInEndpoints(listed: Endpoints | null): readonly string[] {
   const addresses = (listed?.subsets ?? []).flatMap((subset) => {
     const port = subset.ports?.[0]?.port;

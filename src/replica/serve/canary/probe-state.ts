@@ -16,7 +16,7 @@ import {
 } from '../../probe/canary-path.ts';
 import { trackedApiServersMax } from './listed-servers.ts';
 
-/** An API server's response to a webhook probe, or to a request for the server's name and time. All times are on the monotonic clock. */
+/** An API server's response to a webhook probe, or to a request for its name and time. Times are on the monotonic clock. */
 export interface ApiServerProbeResponse extends Pick<
   CanaryProbeResult,
   'address' | 'name' | 'offsetMs' | 'outcome'
@@ -42,13 +42,10 @@ export type ProbeStateEvent =
   | { readonly kind: 'read'; readonly at: number; readonly stored: ResourceVersion };
 
 export interface ProbedApiServer extends Pick<ApiServerProbeResponse, 'address' | 'name' | 'outcome'> {
-  /** The id of the probe connection to this API server. Null if the connection has since turned out to lead to a different server. */
+  /** The id of the probe connection to this API server. Null if that connection now leads to a different server. */
   readonly connection: number | null;
   readonly offsetMs: Interval;
-  /**
-   * The period in which the API server's clock offset has stayed within `offsetMs`: from `offsetSince` until the server's last response, at
-   * `answeredAt`.
-   */
+  /** The API server's clock offset has stayed within `offsetMs` from `offsetSince` until its last response, at `answeredAt`. */
   readonly offsetSince: number;
   readonly answeredAt: number;
   readonly provenAt: number;
@@ -68,9 +65,7 @@ export interface ApiServerProbeState {
   readonly at: number;
   readonly listed: readonly string[];
   readonly servers: readonly ProbedApiServer[];
-  /**
-   * The most recent probe response that says something about the webhook as a whole. Failures that affect only one API server are skipped.
-   */
+  /** The latest probe response about the webhook as a whole. Failures that affect only one API server are skipped. */
   readonly latest: ApiServerProbeResponse | null;
   readonly provenAt: number;
   /**
@@ -98,7 +93,7 @@ export const probeRoundIntervalMs = 3 * probeLoopIntervalMs;
  * random load balancer and five servers, all 48 miss it only once in 45,000 times.
  */
 const forgetMs = 12 * probeRoundIntervalMs;
-/** LIMIT: the maximum drift that is assumed between an API server's clock and the local clock. NTP slews a clock by 500 ppm at most. */
+/** LIMIT: the assumed drift between an API server's clock and the local one. NTP slews a clock by 500 ppm at most. */
 const driftMax = 0.0005;
 
 export const initialApiServerProbeState: ApiServerProbeState = {
@@ -141,7 +136,6 @@ export function nextApiServerProbeState(
 export const isApiServerSuspectedOfFailing = ({ failures, blamed, connection }: ProbedApiServer): boolean =>
   failures > 0 && blamed === null && connection !== null;
 
-/** Returns the API servers that have successfully called the webhook in the last probe round. */
 export function apiServersReachingWebhook({ servers, at }: ApiServerProbeState): readonly ProbedApiServer[] {
   return servers.filter(
     ({ outcome, provenAt }) =>
@@ -186,7 +180,7 @@ function afterClock(
   if (offsetMs === null || name === null) return known;
   const untried = { provenAt: -Infinity, proofs: 0, workingSince: Infinity, failures: 0, blamed: null };
   const server = known ?? { connection, address, name, outcome, ...untried };
-  // If the new `Date` header contradicts the earlier ones from this API server, a clock has jumped, and the offset estimate starts afresh.
+  // A `Date` header that contradicts this API server's earlier ones means that a clock has jumped, so the estimate starts afresh.
   return (known && narrowed(known, offsetMs, at)) ?? { ...server, offsetMs, offsetSince: at, answeredAt: at };
 }
 

@@ -120,12 +120,11 @@ export class ApiServerProber {
     this.#loop = new Loop({ check, onError, sleep: options.sleep });
   }
 
-  /** The report on the health of the API servers: this replica's own, or the one that another replica has published, whichever is worse. */
+  /** The report on the health of the API servers: this replica's own or another replica's, whichever is worse. */
   get servers(): ApiServerHealthReport | null {
     return worseApiServerReportOf(this.#report, this.#options.heartbeat?.report ?? null);
   }
 
-  /** The addresses at which individual API servers have answered probes directly, without the load balancer. */
   get addresses(): readonly string[] {
     return this.#view.servers.flatMap(({ address }) => address ?? []);
   }

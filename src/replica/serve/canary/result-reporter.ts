@@ -39,7 +39,7 @@ export class ProbeResultReporter {
   #view = initialApiServerProbeState;
   #report = summarizeApiServerProbes(initialApiServerProbeState);
   #firstProbeAt = Infinity;
-  /** The cause and time of the last failed webhook probe that was logged. Null again once a probe succeeds. */
+  /** The last failure of a webhook probe that was logged. Null again once a probe succeeds. */
   #logged: { readonly cause: string; readonly at: number } | null = null;
 
   constructor(options: Options) {
@@ -55,11 +55,7 @@ export class ProbeResultReporter {
     watch.stale.follow(() => Number(isLeaseWatchBehindEtcd(this.#view)), { kind: 'Lease' });
   }
 
-  /**
-   * Updates the log, the metrics and `/readyz` from the latest results of probing the API servers.
-   *
-   * @param answer the probe response that caused this update, if any
-   */
+  /** @param answer the probe response that has led to this state of the probes, if any */
   show(view: ApiServerProbeState, answer?: ApiServerProbeResponse): void {
     const { attempts } = this.#options.metrics.canary;
     if (answer !== undefined && answer.outcome !== 'met') {

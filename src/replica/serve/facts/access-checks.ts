@@ -31,20 +31,13 @@ const timeoutMs = 2_000;
 /** LIMIT: only every third permission check also opens a watch on pods, because only the lookup of a deleted pod needs a watch. */
 const watchEvery = 3;
 
-/** The name of the nonexistent pod and namespace that the permission check reads. Only a cluster-wide permission covers that namespace. */
+/** The nonexistent pod and namespace that the permission check reads. Only a cluster-wide permission covers them. */
 const missingName = 'lockwarden-access-check';
 const missingPod = { ...pods, namespace: missingName, name: missingName };
 
-/**
- * The key under which a permission check records its result, separately from the task's real requests. So a successful check does not hide
- * a failure of those requests.
- */
+/** The key for the result of a permission check, so that its success does not hide a failure of the task's real requests. */
 export const accessCheckFailureKey = 'check';
 
-/**
- * Creates a loop that runs the permission check `attempt` periodically, and records each result as a success or failure of the background
- * task `task`.
- */
 export function createAccessCheckLoop(
   { failures, sleep }: PickDependencies<'failures' | 'sleep'>,
   task: ReplicaTask,

@@ -35,7 +35,7 @@ interface Known {
   readonly podUid: string;
 }
 
-/** LIMIT: the users of at most this many lock holders are cached. Each takes about 500 bytes. */
+/** LIMIT: caching the user of one lock's holder takes about 500 bytes. */
 const knownMax = 10_000;
 /**
  * LIMIT: the Kubernetes user of a lock's holder is looked up in advance for up to this many locks. For further locks, it is looked up only
@@ -47,7 +47,7 @@ const inAdvanceMax = 1_000;
  * 100,000 a quarter of an hour.
  */
 const [batchMax, pauseMs] = [10, 100];
-/** LIMIT: one pass examines at most this many queued locks in memory, which blocks admission requests for only a few milliseconds. */
+/** LIMIT: examining this many queued locks in one pass blocks admission requests for only a few milliseconds. */
 const scanMax = 500;
 /**
  * LIMIT: the lookup of a new holder's pod is delayed by this long. If another replica has admitted the takeover, it has shared the pod's
@@ -68,10 +68,7 @@ export class HolderPodResolver extends Loop {
   readonly #queue = new Map<string, { lock: LockRef; dueAt: number; isNew: boolean }>();
   /** The locks whose holder's pod is looked up only after the next renewal, usually because the lease has expired. */
   readonly #dormant = new Set<string>();
-  /**
-   * LIMIT: lookups of only a holder's Kubernetes user get five requests a second, however fast locks change hands. No admission decision
-   * depends on them.
-   */
+  /** LIMIT: no admission decision depends on a holder's Kubernetes user, so its lookups stay slow however fast locks change hands. */
   readonly #userLookups = new TokenBucket({ burst: inAdvanceMax, perSecond: 5 });
   /**
    * LIMIT: failed pod lookups back off for at most five seconds, so they resume soon after a missing permission is granted. This back-off
@@ -155,13 +152,13 @@ export class HolderPodResolver extends Loop {
     const failure = (await Promise.allSettled(lookups)).find((each) => each.status === 'rejected');
     if (failure !== undefined) throw failure.reason;
     if (lookups.length > 0) this.#backoff.reset();
-    // The pause between batches of lookups is a plain sleep, so that waking the loop cannot shorten it and exceed the rate limit.
+    // The pause between batches of lookups is a plain sleep, so that waking the loop cannot exceed the rate limit.
     if (lookups.length > 0) await this.#options.sleep(pauseMs, signal);
     const [next] = this.#queue.values();
     return next === undefined ? Infinity : Math.max(1, next.dueAt - clock.monotonicMs());
   }
 
-  /** Starts looking up the pod and the Kubernetes user of a lock's holder. Returns null if no request to the API server is needed. */
+  /** Looks up the pod and the Kubernetes user of a lock's holder. Returns null if that needs no request. */
   #lookUp(lock: LockRef, isNew: boolean, signal: AbortSignal): Promise<void> | null {
     const { client, memories, clock } = this.#options;
     const [at, holder] = [clock.monotonicMs(), memories.memoryOf(lock).stored?.holder ?? null];
@@ -172,7 +169,7 @@ export class HolderPodResolver extends Loop {
     if (unknown !== null) {
       const { verdict } = expiryOf(unknown.state, null, memories.serverTimeAt(at), 0);
       if (verdict !== 'expired') return this.#search(lock, unknown, signal);
-      // Most clusters have many abandoned locks, so the holder's pod of an expired lock is not looked up until the lock is renewed.
+      // Most clusters have many abandoned locks, so the holder of an expired lock is not looked up until the lock is renewed.
       this.#dormant.add(describeLock(lock));
     }
     const isWanted = !isNew || (this.#known.size < inAdvanceMax && (pod.uid !== '' || unknown !== null));
@@ -182,10 +179,7 @@ export class HolderPodResolver extends Loop {
     );
   }
 
-  /**
-   * Searches for the holder's pod by reading each pod whose name the holder identity may contain.
-   * @throws KubeError, after queueing the lock again
-   */
+  /** Reads each pod whose name the holder identity may contain. @throws KubeError, after queueing the lock again */
   async #search(lock: LockRef, stored: ObservedStoredLock, signal: AbortSignal): Promise<void> {
     const { client, memories } = this.#options;
     const tenancy = holderAcquireAndRenewTimesOf(stored.state);
@@ -210,8 +204,7 @@ export class HolderPodResolver extends Loop {
   #failed(error: unknown): void {
     const { logger } = this.#options;
     const fields = { reason: messageOf(error) };
-    // Only the first Forbidden error is logged as a warning. Other errors are logged at debug level, because other components already
-    // report an unreachable API server.
+    // Only the first Forbidden error is a warning. Other components already report an unreachable API server.
     if (this.#hasWarned || !isKubeErrorOfKind(error, 'forbidden'))
       logger.debug(fields, 'holder not looked up');
     else logger.warn(fields, 'pods cannot be read, so leaders that were there first are not fully protected');

@@ -16,20 +16,14 @@ type Options = PickDependencies<'client' | 'clock' | 'memories' | 'sleep', 'name
 
 export class LockFactsConfigMapReader {
   readonly #options: Options;
-  /**
-   * The ConfigMap reads in flight, by ConfigMap name. Concurrent admission requests share a read, so even a flood of them causes only one
-   * read of each ConfigMap at a time.
-   */
+  /** The ConfigMap reads in flight, by name. Admission requests share them, so a flood causes only one read of each at a time. */
   readonly #inFlight = new Map<string, Promise<ConfigMap | null>>();
 
   constructor(options: Options) {
     this.#options = options;
   }
 
-  /**
-   * Reads from the API server what replicas have shared about a lock, such as its holder's pod. Null if the read fails or misses the
-   * deadline. Never throws.
-   */
+  /** Reads what replicas have shared about a lock, such as its holder's pod. Null if the read fails or is late. Never throws. */
   read(lock: LockRef, deadlineMs = admissionLookupDeadlineMs): Promise<SharedLockFacts | null> {
     const answered = new AbortController();
     const overdue = this.#options.sleep(deadlineMs, answered.signal).then(() => null);
@@ -41,8 +35,8 @@ export class LockFactsConfigMapReader {
     const facts =
       lockFactsInConfigMap(await this.#shard(factsConfigMapNameOf(lock)), lock) ?? noSharedLockFacts;
     memories.addSharedFacts(lock, facts, clock.monotonicMs());
-    // The ConfigMap names a different holder pod than this replica knows, for example because somebody has deleted the ConfigMap. So the
-    // holder's pod, and nothing else, is published again. Until then no replica rejects a second pod with the holder's identity.
+    // The ConfigMap lacks the holder's pod that this replica knows, for example because somebody has deleted the ConfigMap. So what is
+    // known about this one lock is published again. Until then no replica rejects a second pod with the holder's identity.
     if (holderPodInSharedFacts(memories.memoryOf(lock).known)?.uid !== holderPodInSharedFacts(facts)?.uid)
       memories.publishAgain(lock);
     return facts;

@@ -60,11 +60,9 @@ const burstMs = 128_000;
  * change holders in a minute. At a kilobyte for each lock, that is 32 MiB.
  */
 const batchMax = 512;
-/**
- * LIMIT: a stopping replica has this long to write its queued lock state, out of the thirty seconds that Kubernetes gives a pod to stop.
- */
+/** LIMIT: a stopping replica has this long to write its queued lock state, out of its pod's grace period of thirty seconds. */
 const flushMs = 1_500;
-/** LIMIT: the timeout of a request for a ConfigMap of shared lock state. It is some twenty times as long as a write usually takes. */
+/** LIMIT: this timeout is some twenty times as long as a write of a shared ConfigMap usually takes. */
 const timeoutMs = 5_000;
 /**
  * LIMIT: the ConfigMaps of shared lock state are listed in pages of four. Parsing a full ConfigMap takes 30 ms, so all 64 in one page would
@@ -76,15 +74,11 @@ const notWrittenYet = 'shared facts not written yet';
 const cannotWrite =
   'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
 
-/**
- * What this replica has learned about one lock and has yet to write to the shared ConfigMap. `since` is when the oldest part of it was
- * queued.
- */
+/** What this replica has yet to share about one lock. `since` is when the oldest part of it was queued. */
 interface Queued extends LockWithSharedFacts {
   readonly since: MonotonicMs;
 }
 
-/** The lock updates that wait to be written to one shared ConfigMap, by lock. */
 type Batch = Map<string, Queued>;
 
 interface Shard {
@@ -93,7 +87,6 @@ interface Shard {
   lines: FactLinesByLock;
   marks?: LabelsAndAnnotations;
   broken: number;
-  /** The ConfigMap's resourceVersion in the latest watch event. */
   watchedVersion: string;
   /**
    * This replica's last write to the ConfigMap, until the watch delivers it: its resourceVersion, and when its updates were queued. Used
@@ -117,21 +110,17 @@ export class LockFactsConfigMapSyncer {
   readonly #watch: Watch<ConfigMap>;
   readonly #loop: Loop;
   readonly #accessCheck: Loop;
-  /** Aborts the final ConfigMap writes of a shutdown when their time (`flushMs`) is up. */
   readonly #flushTimeout = new AbortController();
   #isStopped = false;
-  /**
-   * The ConfigMaps whose last write the API server rejected. Their updates stay queued, without holding up writes to the other ConfigMaps.
-   */
+  /** The ConfigMaps whose last write the API server rejected. Their updates stay queued, and do not hold up the others. */
   readonly #rejected = new Set<string>();
-  /** The earliest time, on the monotonic clock, to retry a ConfigMap whose last write the API server rejected. */
+  /** When to retry a ConfigMap whose last write the API server rejected, on the monotonic clock. */
   #retryAt = -Infinity;
-  /** The ConfigMap write in flight. It is remembered so that its own watch event is not mistaken for news from another replica. */
+  /** The ConfigMap write in flight, so that its watch event is not mistaken for news from another replica. */
   #sending: { readonly name: string; readonly lines: FactLinesByLock } | null = null;
-  /** The earliest time at which the byte rate limit allows the next ConfigMap write. */
   #nextWriteAt = -Infinity;
   #lastBytes = 0;
-  /** The last logged warning about failing ConfigMap writes, kept so that it is not repeated. Null once writes succeed again. */
+  /** The last logged warning about failing ConfigMap writes, so that it is not repeated. Null once writes succeed again. */
   #lastWarning: string | null = null;
 
   constructor(options: Options) {
@@ -162,7 +151,6 @@ export class LockFactsConfigMapSyncer {
     this.#accessCheck.start();
   }
 
-  /** Writes the lock updates that are still queued, for at most `flushMs`, and stops the watch and the loops. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     const flushed = new AbortController();
@@ -188,7 +176,6 @@ export class LockFactsConfigMapSyncer {
     }
   }
 
-  /** Adds a lock's update to the write queue of the ConfigMap that stores the lock. Returns false if that queue is full. */
   #enqueue({ lock, facts, since }: Queued): boolean {
     const name = factsConfigMapNameOf(lock);
     const batch = this.#queue.get(name) ?? new Map<string, Queued>();
@@ -203,10 +190,6 @@ export class LockFactsConfigMapSyncer {
     return true;
   }
 
-  /**
-   * One iteration of the write loop: writes the queued updates of the ConfigMap that the scheduler picks, and then pauses for the rate
-   * limits.
-   */
   async #check(signal: AbortSignal): Promise<number> {
     const { clock, failures } = this.#options;
     if (this.#queue.size === 0) {
@@ -220,7 +203,7 @@ export class LockFactsConfigMapSyncer {
     );
     if (next === undefined) return retryInMs;
     const [name, batch] = next;
-    // The batch of lock updates is dequeued before it is written, so that updates that arrive during the write start a new batch.
+    // The batch is dequeued before it is written, so that lock updates that arrive during the write start a new batch.
     this.#queue.delete(name);
     try {
       await this.#write(name, batch);
@@ -235,8 +218,7 @@ export class LockFactsConfigMapSyncer {
   }
 
   async #tryWrites(signal: AbortSignal): Promise<void> {
-    // The dry-run permission check is skipped while real writes are backing off. They report their own failure, and a struggling API server
-    // needs no further requests.
+    // The dry run is skipped while real writes back off. They report their own failure, and the API server needs no more load.
     if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
     await dryRunSharedLockFactsWrites(
       this.#options.client,
@@ -376,7 +358,7 @@ export class LockFactsConfigMapSyncer {
     const drop = ({ name }: { readonly name: string }): void => void this.#shards.delete(name);
     return {
       restored: () => {
-        // etcd was restored from a backup, so the queued updates are dropped: they describe writes that the restore undid.
+        // The queued updates describe writes that the restore of etcd undid.
         this.#queue.clear();
         this.#shards.clear();
         this.#rejected.clear();

@@ -4,7 +4,7 @@
  */
 import type { LockWithSharedFacts } from '../../../stored/fact-shard.ts';
 
-/** LIMIT: the pause between two ConfigMap writes. It allows 40 writes a second, which is less than the renewals of a hundred elections. */
+/** LIMIT: this pause allows 40 ConfigMap writes a second, which is less than the renewals of a hundred elections. */
 const gapMs = 25;
 /**
  * LIMIT: after a quiet period, this many ConfigMap writes may follow each other without a pause. More could not be stored anyway within the
@@ -15,23 +15,19 @@ const burstWrites = 32;
 type NamedBatch = readonly [name: string, batch: ReadonlyMap<string, LockWithSharedFacts>];
 
 export class LockFactsWriteScheduler {
-  /** The round-robin state: for each namespace with queued updates, the sequence number of the last ConfigMap write that served it. */
+  /** For each namespace with queued updates, the sequence number of the last ConfigMap write that served it. */
   #turns = new Map<string, number>();
   #turn = 0;
   #nextWriteAt = -Infinity;
 
-  /**
-   * Chooses the next batch of updates to write: the oldest batch of the namespace that was served longest ago. `batches` must be sorted
-   * oldest first.
-   */
+  /** Chooses the oldest batch of the namespace that was served longest ago. `batches` must be sorted oldest first. */
   choose<Batch extends NamedBatch>(batches: readonly Batch[]): Batch | undefined {
     const turns = new Map<string, number>();
     let chosen: Batch | undefined;
     let earliest = Infinity;
     for (const batch of batches)
       for (const { lock } of batch[1].values()) {
-        // A namespace that is new in the queue ranks behind the namespaces that are already waiting, but ahead of the one that was served
-        // last.
+        // A namespace that is new in the queue ranks behind those that are already waiting, but ahead of the one served last.
         const turn = this.#turns.get(lock.namespace) ?? this.#turn - 0.5;
         turns.set(lock.namespace, turn);
         if (turn < earliest) [chosen, earliest] = [batch, turn];
@@ -42,7 +38,7 @@ export class LockFactsWriteScheduler {
     return chosen;
   }
 
-  /** Charges a ConfigMap write, which lasted from `startedAt` to `at`, to the rate limit. Returns the pause before the next write. */
+  /** Charges a ConfigMap write, from `startedAt` to `at`, to the rate limit. Returns the pause before the next write. */
   pauseMs(startedAt: number, at: number): number {
     this.#nextWriteAt =
       Math.max(this.#nextWriteAt, startedAt - burstWrites * gapMs) + (at - startedAt) + gapMs;

@@ -24,7 +24,7 @@ type Options = PickDependencies<'client' | 'nowMs' | 'sleep'>;
  * second, and five by default.
  */
 const timeoutMs = 2_000;
-/** LIMIT: a watch that replays a pod's past events is closed after this time. The API server sends past events at once. */
+/** LIMIT: a watch that replays a pod's past events is closed after this time, because the API server sends them at once. */
 const replayMs = 1_000;
 /**
  * LIMIT: a pod younger than this may have replaced a deleted pod of the same name, so the past watch events for that name are replayed. The
@@ -34,7 +34,6 @@ const youngMs = 300_000;
 
 type PodPlace = ObjectApiLocation<Pod> & { readonly namespace: string };
 
-/** Parses `NAMESPACE/NAME` into a reference to a pod. */
 function placeOf(pod: string): PodPlace {
   const [namespace = '', name = ''] = pod.split('/');
   return { ...pods, namespace, name };
@@ -127,7 +126,7 @@ export class LockLossEvidenceReader {
     return states;
   }
 
-  /** Reads an object from the API server, with a short timeout. Null if the object does not exist. */
+  /** Null if the object does not exist. */
   async #get<T>(place: ObjectApiLocation<T>, signal: AbortSignal): Promise<T | null> {
     try {
       return await getOrThrow(this.#options.client, place, { timeoutMs, signal });

@@ -66,9 +66,7 @@ const tickMs = 1_000;
  * The lease duration is no useful bound, because it may be hours.
  */
 const sampledMaxMs = 120_000;
-/**
- * LIMIT: if the watch has shown a write to any lock this recently, the API server evidently works, and no request is needed to test that.
- */
+/** LIMIT: if the watch has shown a write to any lock this recently, the API server works, and need not be tested. */
 const quietMs = 1_000;
 /**
  * LIMIT: the rate at which lost locks are investigated. One investigation step takes at most seven requests. At this rate, the leaders of a
@@ -76,21 +74,16 @@ const quietMs = 1_000;
  */
 const lookRate: RateLimit = { burst: 50, perSecond: 5 };
 const looksAtOnce = 8;
-/**
- * LIMIT: a lost lock is examined every three seconds, up to twelve times. That covers the 24 s after which a node that does not renew its
- * Lease counts as failed.
- */
+/** LIMIT: the repeated examinations of a lost lock cover the 24 s after which a node that is silent counts as failed. */
 const [lookEveryMs, looksMax] = [3_000, 12];
 /**
  * LIMIT: if direct reads keep failing to confirm that a lock is lost, it is read again only once a minute. A lagging watch makes every lock
  * look lost, and may lag for a long time.
  */
 const unconfirmedEveryMs = 60_000;
-/** LIMIT: at most this many lost locks are under investigation at once, as many as a large cluster has locks. Each takes about 1 KiB. */
+/** LIMIT: as many lost locks can be under investigation as a large cluster has locks. Each takes about 1 KiB. */
 const casesMax = 20_000;
-/**
- * LIMIT: at most this many lost locks are classified in each pass. That takes a few milliseconds, so admission requests are not held up.
- */
+/** LIMIT: classifying this many lost locks in one pass takes a few milliseconds, so admission requests are not held up. */
 const casesPerTick = 200;
 /**
  * LIMIT: a lost lock counts in the metric of leaderless locks for at most a day, or an hour if the holder's pod was deleted. An uninstalled
@@ -108,7 +101,7 @@ export class LockLossInvestigator extends Loop {
   readonly #options: Options;
   readonly #lookups: LockLossEvidenceReader;
   readonly #surroundings: ControlPlaneSampler;
-  /** The lost locks that are still being investigated and are not reported yet. The lock that has waited longest comes first. */
+  /** The lost locks that are being investigated, and are not reported yet. The longest waiting comes first. */
   readonly #cases = new Set<LockLossInvestigation>();
   readonly #contact: ApiServerAvailability;
   readonly #looks = new TokenBucket(lookRate);
@@ -159,9 +152,7 @@ export class LockLossInvestigator extends Loop {
     else this.#options.reporter.recovered(withPod(loss));
   }
 
-  /**
-   * Remembers a rule violation on a lock that this replica has logged. If the lock's leader is lost later, the violation may explain why.
-   */
+  /** Remembers a rule violation that this replica has logged, because it may explain why the lock later loses its leader. */
   refused(record: LoggedViolatingWrite): void {
     const tracked = this.#options.renewals.get(parseLockRef(lockNameInLogRecord(record)));
     const facts = failedRequestsFromRejection(record);
@@ -170,10 +161,7 @@ export class LockLossInvestigator extends Loop {
     trouble.rejections = [...trouble.rejections.slice(0, 2), ...facts];
   }
 
-  /**
-   * Remembers that the webhook has allowed somebody other than the holder to release or delete a lock. If the lock's leader is lost later,
-   * that write may explain why.
-   */
+  /** Remembers an allowed release or deletion by a non-holder, because it may explain why the lock loses its leader. */
   decided({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
     const by = first === undefined ? null : foreignReleaserOrDeleterKind({ ...first, dryRun });
     if (by === null || before === null) return;
@@ -236,10 +224,7 @@ export class LockLossInvestigator extends Loop {
     return isForeign ? { ...loss, ending: 'freed', releaser: 'stranger' } : loss;
   }
 
-  /**
-   * Adds the writes that bypassed the webhook to the evidence about a lost lock. Returns false while the replicas are still checking a
-   * write to that lock.
-   */
+  /** Adds the writes that bypassed the webhook to a lost lock's evidence. Returns false while one is still being checked. */
   #addBypasses(open: LockLossInvestigation): boolean {
     const facts = this.#options.bypasses
       .recentOf(open.loss.lock)
@@ -248,10 +233,7 @@ export class LockLossInvestigator extends Loop {
     return facts !== undefined;
   }
 
-  /**
-   * Awaits a diagnostic read, and returns null if the request fails. If the error suggests that the API server is overloaded, all
-   * diagnostic reads pause.
-   */
+  /** Awaits a diagnostic read, and returns null if it fails. If the error suggests overload, all diagnostic reads pause. */
   async #orNull<Found>(lookup: Promise<Found>): Promise<Found | null> {
     try {
       return await lookup;
@@ -285,8 +267,7 @@ export class LockLossInvestigator extends Loop {
       if (term.release !== null || term.renewals === 0 || silentMs > 2 * term.leaseMs) continue;
       const isLate = silentMs > lateRenewalThresholdMs(term);
       peers[isLate ? 'late' : 'onTime'] += 1;
-      // The list of pods with late renewals keeps one pod more than will be looked up, because it also includes the pod whose lost lock is
-      // being explained.
+      // One more late pod is kept than will be looked up, because the list includes the pod whose lost lock is being explained.
       if (!isLate || peers.latePods.length > lateLeaderPodLookupsMax) continue;
       const lock = describeLock(ref);
       peers.latePods.push({
@@ -297,9 +278,7 @@ export class LockLossInvestigator extends Loop {
     return peers;
   }
 
-  /**
-   * Opens an investigation for each lock that has expired or was released, and has no new holder. Also returns whether any renewal is late.
-   */
+  /** Opens an investigation for each expired or released lock without a new holder, and returns whether any renewal is late. */
   async #findVacancies(signal: AbortSignal): Promise<Lateness> {
     const nowMs = this.#options.nowMs();
     const found = new Set<Lateness>();
@@ -318,8 +297,8 @@ export class LockLossInvestigator extends Loop {
     if (term === null || latest === null || term.renewals === 0) return 'none';
     if (trouble?.vacancy?.countsUntilMs != null) return 'none';
     const renewed = tracked.renewed ?? latest;
-    // The lease must also have expired by the time since the watch delivered the last renewal. The managedFields timestamp alone makes the
-    // renewal look too old if the API server's clock was behind.
+    // A lock counts as expired only if a whole lease has also passed since the watch delivered its last renewal. The managedFields
+    // timestamp alone makes the renewal look too old if the API server's clock was behind.
     const seenMs =
       renewed.stampedAt === null ? Infinity : this.#options.clock.monotonicMs() - renewed.since.max;
     const mayBeVacant = trouble?.vacancy == null && (term.release !== null || seenMs >= term.leaseMs);
@@ -362,10 +341,7 @@ export class LockLossInvestigator extends Loop {
       this.#report(open);
   }
 
-  /**
-   * Confirms with a direct read that a lock really has no leader. A lagging watch makes healthy leaders look as if they had stopped
-   * renewing.
-   */
+  /** Confirms with a direct read that a lock has no leader, because a lagging watch makes healthy leaders look dead. */
   async #confirm(open: LockLossInvestigation, signal: AbortSignal): Promise<boolean> {
     const { lock, term, latest } = open.tracked;
     if (term === null || latest === null) return false;
@@ -392,10 +368,7 @@ export class LockLossInvestigator extends Loop {
     return new DiagnosisFactIndex(this.#factsOf(open)).circumstancesOf(open.loss);
   }
 
-  /**
-   * Looks for a newer lock in the same namespace that the workload holds instead of the leaderless lock. That happens when a rollout
-   * renames the lock.
-   */
+  /** Looks for a newer lock in the namespace that the workload holds instead, as after a rollout that renames the lock. */
   #replacementOf({ loss, tracked, renewed }: LockLossInvestigation): readonly DiagnosisFact[] {
     if (loss.next !== null) return [];
     for (const { lock, term, latest } of this.#options.renewals.all()) {
@@ -435,9 +408,7 @@ function withPod(loss: LockLoss): LockLoss {
   return { ...loss, pod: loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder ?? '') };
 }
 
-/**
- * Removes duplicates from the observations about a lost lock. Of observations that differ only in when they were made, the last is kept.
- */
+/** Removes duplicate observations about a lost lock. Of those that differ only in when they were made, the last is kept. */
 function distinct(facts: readonly DiagnosisFact[]): readonly DiagnosisFact[] {
   const keyOf = (fact: DiagnosisFact): string => `${fact.kind} ${'fromMs' in fact ? fact.fromMs : fact.atMs}`;
   return [...new Map(facts.map((fact) => [keyOf(fact), fact])).values()];

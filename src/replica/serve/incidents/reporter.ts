@@ -1,4 +1,4 @@
-/** Reports each time that a leader loses its lock, with a metric, a log line and an Event. The log lines and Events are rate-limited. */
+/** Reports each time that a leader loses its lock, with a metric and with a rate-limited log line and Event. */
 import { createHash } from 'node:crypto';
 import type { LockRef } from '../../../core/lock.ts';
 import type { LockLoss } from '../../../reports/diagnosis/evidence.ts';
@@ -17,29 +17,17 @@ import { setInLruMap } from '../../../reports/records/lru.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../context.ts';
 
-/**
- * LIMIT: the rate limit for log lines about one lock's lost leaders. A lock that is lost more often than once a minute is unhealthy, and
- * ten lines are enough to show why.
- */
+/** LIMIT: a lock that loses its leader more often than once a minute is unhealthy, and a few log lines show why. */
 const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
 const locksMax = 10_000;
-/**
- * LIMIT: the rate limit for all log lines about lost locks. A line has 2 KiB and a kubelet keeps 10 MiB of a log, so one outage must not
- * push out all earlier lines.
- */
+/** LIMIT: a log line about a lost lock has 2 KiB, and a kubelet keeps 10 MiB. One outage must not push out all earlier lines. */
 const lines: RateLimit = { burst: 1_000, perSecond: 2 };
-/**
- * LIMIT: the rate limit for Events about lost locks. An API server that has just recovered should not receive an Event for every lock in
- * the cluster.
- */
+/** LIMIT: an API server that has just recovered should not receive an Event about every lost lock in the cluster. */
 const events: RateLimit = { burst: 100, perSecond: 0.5 };
 
 interface Options extends PickDependencies<'clock' | 'logger' | 'metrics'> {
   readonly events: KubernetesEventSink;
-  /**
-   * The writer of the ConfigMap that summarizes what replicas have seen. It receives every loss of a leader and every recovery, even those
-   * that the log's rate limit drops.
-   */
+  /** The writer of the summary ConfigMap. It gets every lost leader and recovery, even those that the log's rate limit drops. */
   readonly summary: { observed(incident: LockLossWithFacts): void };
 }
 

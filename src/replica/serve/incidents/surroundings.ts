@@ -38,10 +38,6 @@ export class ControlPlaneSampler {
     this.#options = options;
   }
 
-  /**
-   * Measures how long the request `read` takes, and stores the latency together with the counts of late and punctual leaders. Resolves to
-   * the request's result.
-   */
   async sample<Result>(peers: OnTimeAndLateLeaders, read: Promise<Result>): Promise<Result> {
     const [atMs, startedAt] = [this.#options.nowMs(), this.#options.clock.monotonicMs()];
     const result = await read;
@@ -63,8 +59,7 @@ export class ControlPlaneSampler {
   ): Promise<DiagnosisFactOfKind<'meanwhile'> | null> {
     const { lock, atMs, leaseMs, next } = loss;
     const period = { fromMs: atMs, toMs: Math.min(atMs + (leaseMs ?? usualLeaseMs), next?.atMs ?? Infinity) };
-    // Latency samples from a time when this replica was cut off from the API server are ignored, because they say nothing about the control
-    // plane.
+    // Latency samples from while this replica was cut off are ignored, because they say nothing about the control plane.
     const samples = this.#samples.filter((each) => !this.#options.contact.wasCutOffAt(each.atMs));
     const found = controlPlaneHealthDuringPeriod(samples, lock, period);
     if (found === null || holderNode === '' || !asksPeers || found.peers.late === 0) return found;

@@ -40,12 +40,9 @@ export interface WatchedPolicy {
   latest: WatchedObject<LockPolicyObject>;
   /** The generation of the policy that this replica last saved in `status.lastValid`, the copy of the last valid spec. */
   offeredGeneration?: number;
-  /** The number of writes that this replica has rejected under the policy, and has not yet added to the count in the policy's status. */
+  /** How many writes this replica has rejected under the policy, and has not yet added to the policy's status. */
   unwrittenRejections: number;
-  /**
-   * A status update that got no response, and so may or may not be stored: how many rejections it added to the policy's count, and the
-   * resulting total.
-   */
+  /** A status update that got no response, and so may be stored: how many rejections it added, and the resulting total. */
   unconfirmed?: { readonly added: number; readonly total: number } | undefined;
 }
 
@@ -60,15 +57,9 @@ const debounceMs = 100;
  */
 const sustainedMs = 1_000;
 const burstMs = 30 * sustainedMs;
-/**
- * LIMIT: a failed watch on policies is retried at least every five seconds, so that the first policy takes effect soon after the CRDs are
- * installed.
- */
+/** LIMIT: the policy watch backs off only briefly, so that the first policy takes effect soon after the CRDs are installed. */
 const backoff = { capMs: 5_000 };
-/**
- * LIMIT: the policy CRDs count as removed only after 404 responses for this long. A starting API server answers 404 for custom resources
- * for a few seconds.
- */
+/** LIMIT: the policy CRDs count as removed only after 404s for this long. A starting API server answers 404 for a few seconds. */
 const startingMs = 10_000;
 /**
  * LIMIT: how often policies and namespaces are listed again, to catch changes that a watch has missed. A missed policy change is noticed
@@ -91,16 +82,13 @@ interface Options extends PickDependencies<
  */
 export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
   readonly store: PolicyStore;
-  /** The policy objects that the watches have delivered, keyed by the name that `describePolicy` returns. */
+  /** The policy objects from the watches, keyed by `describePolicy`. */
   readonly watched = new Map<string, WatchedPolicy>();
   readonly #options: Options;
   readonly #watches: (Watch<LockPolicyObject> | Watch<Namespace>)[];
   #emittedVersion = 0;
   #isDebouncing = false;
-  /**
-   * The state of the rate limit on `change` events: the time by which all policy changes so far would have been emitted at the sustained
-   * rate.
-   */
+  /** For the rate limit on `change` events: when all policy changes so far would have been emitted at the sustained rate. */
   #caughtUpAt = 0;
   readonly #stopping = new AbortController();
   readonly #rereading: Loop;
@@ -137,10 +125,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     await Promise.all([...this.#watches, this.#rereading].map((each) => each.stop()));
   }
 
-  /**
-   * Counts a rejected write, to be added to the status of the policy that caused the rejection. `policy` is the policy's name as it appears
-   * in the admission decision.
-   */
+  /** Counts a rejected write for the status of the policy that caused it. `policy` is the name in the admission decision. */
   countRejection(policy: string): void {
     const watched = this.watched.get(policy);
     if (watched !== undefined) watched.unwrittenRejections += 1;
@@ -215,7 +200,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     const known = this.watched.get(policy);
     const latest = withoutContent(whole);
     const isReplaced = known !== undefined && known.latest.uid !== latest.uid;
-    // A policy that was deleted and recreated under the same name must not fall back on the last valid spec of its predecessor.
+    // A policy that was deleted and recreated must not fall back on the last valid spec of its predecessor.
     if (isReplaced) this.store.delete(ref);
     if (known === undefined || isReplaced) this.watched.set(policy, { latest, unwrittenRejections: 0 });
     else known.latest = latest;
@@ -251,8 +236,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
       const { ref } = stored;
       const collection = { ...policyResources.LockPolicy, namespace: ref.namespace };
       const take = (found: WatchedObject<LockPolicyObject>): void => {
-        // The fetched policy is used only if its UID and generation are still the expected ones. If the policy has changed meanwhile, the
-        // watch delivers the new version.
+        // If the policy's UID or generation has changed meanwhile, the fetched copy is ignored, and the watch delivers the new one.
         const isSame =
           this.watched.get(describePolicy(ref))?.latest.uid === found.uid &&
           generationOf(found.object) === stored.generation;
@@ -271,8 +255,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
   }
 
   #synced(kind: string): void {
-    // The watch on node Leases must start before the policies are marked as listed, so that readiness also waits for the first list of node
-    // Leases.
+    // The watch on node Leases starts before the policies count as listed, so that readiness also waits for its first list.
     if (isNamespaceNamedByLeasePolicy(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
     this.#options.sync.listed(kind);
     this.#emitSoon();

@@ -82,7 +82,6 @@ export class PolicyMistakeChecker {
     });
   }
 
-  /** Returns the errors that `lockwarden lint` would report for a policy. */
   mistakesIn(policy: Policy): readonly string[] {
     const mistakes =
       this.#mistakes.get(policy) ??
@@ -94,10 +93,7 @@ export class PolicyMistakeChecker {
     return mistakes;
   }
 
-  /**
-   * Returns the `lockwarden lint` warnings about a policy's values that do not have the effect they seem to have. These warnings do not
-   * depend on which locks exist.
-   */
+  /** Returns the lint warnings about policy values that do not do what they seem to. They do not depend on which locks exist. */
   async warningsAbout(policy: Policy, pacer: WorkTimeSlicer): Promise<readonly string[]> {
     const among = this.#options.store.policiesFor(policy.ref.namespace);
     const known = this.#warnings.get(policy);

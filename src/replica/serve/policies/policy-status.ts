@@ -61,7 +61,6 @@ interface Options extends PickDependencies<
   >;
 }
 
-/** The totals over all locks that one policy covers, from which the policy's status is built. */
 class LockTally {
   locksMatched = 0;
   readonly protection = emptyProtectionCounts();
@@ -85,13 +84,10 @@ class LockTally {
  * time, however often a tenant edits its policies.
  */
 const restFactor = 19;
-/** LIMIT: the longest pause between two rounds of status updates, so that a policy's status is at most about this stale. */
+/** LIMIT: the longest pause between two rounds of status updates, and so about how stale a policy's status can be. */
 const restMsMax = 60_000;
 
-/**
- * LIMIT: the back-off after a status update fails because the API server is overloaded. It lasts at least until the next periodic round of
- * updates.
- */
+/** LIMIT: after a status update meets an overloaded API server, the writer waits at least until the next periodic round. */
 const afterOverload = { baseMs: 10_000, capMs: 30_000 };
 
 export class PolicyStatusWriter {
@@ -105,7 +101,7 @@ export class PolicyStatusWriter {
     this.#options = options;
   }
 
-  /** Updates the status of each policy whose status has changed. A call during a running update joins that update. Never throws. */
+  /** Writes the policy statuses that have changed. A call during a running update joins that update. Never throws. */
   refresh(): Promise<void> {
     return (this.#running ??= this.#writeAll().finally(() => (this.#running = null)));
   }
@@ -131,8 +127,7 @@ export class PolicyStatusWriter {
       const coverage = coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally());
       if (coverage && checks && policy.inForce)
         coverage.warnings = await checks.warningsAbout(policy.inForce, pacer);
-      // Updating thousands of policy statuses takes a while. If this replica loses the leadership meanwhile, it stops, and the next leader
-      // writes the rest.
+      // Thousands of status updates take a while. If this replica loses the leadership meanwhile, the next leader writes the rest.
       if (signal.aborted || (coverages !== null && !leadership.leads)) return;
       const error = await this.#write(policy, coverage, pacer);
       if (error !== null) failures.failed('PolicyStatus', error);
@@ -196,7 +191,7 @@ export class PolicyStatusWriter {
 
   /**
    * Writes one policy's status, and resolves to the error if the write failed, or else to null. `coverage` holds the totals over the
-   * policy's locks. It is null on a follower, which leaves those totals to the leader.
+   * policy's locks. It is null on a follower, which writes only its count of rejections and, rarely, `status.lastValid`.
    */
   async #write(policy: StoredPolicy, coverage: LockTally | null, pacer: WorkTimeSlicer): Promise<unknown> {
     const { client, logger } = this.#options;
@@ -226,7 +221,7 @@ export class PolicyStatusWriter {
       });
       await pacer.waitFor(request);
       if (lastValid !== undefined) watched.offeredGeneration = lastValid.generation;
-      // Only the rejections that this status update included are subtracted. Those counted during the request remain for the next update.
+      // Rejections that were counted during the request remain for the next status update.
       watched.unwrittenRejections -= unwrittenRejections;
       watched.unconfirmed = undefined;
       return null;
@@ -235,8 +230,7 @@ export class PolicyStatusWriter {
       // the stored count has reached at least that total.
       if (isOutcomeUnknownError(error) && unwrittenRejections > 0)
         watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
-      // A conflict or 404 means that the policy was changed or deleted meanwhile, and is no failure. The watch delivers the new state, and
-      // the next round of status updates tries again.
+      // The policy was changed or deleted meanwhile. The watch delivers the new state, and the next round tries again.
       if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'not-found')) return null;
       logger.warn({ policy: name, reason: messageOf(error) }, 'status of lock policy not written');
       return error;

@@ -1,17 +1,11 @@
-/**
- * Watches the names of all ServiceAccounts, to detect policies that name a ServiceAccount that does not exist. Readiness does not wait for
- * this watch.
- */
+/** Watches the names of all ServiceAccounts, to find policies that name a nonexistent one. Readiness does not wait for it. */
 import type { ServiceAccount } from '../../../api-server/objects.ts';
 import { serviceAccounts } from '../../../api-server/resources.ts';
 import type { ObjectDeletedUnseen } from '../../../api-server/resource.ts';
 import { Watch } from '../../../api-server/watch.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 
-/**
- * LIMIT: a failed watch on ServiceAccounts backs off to one attempt a minute. So an installation whose RBAC rules were not upgraded causes
- * only one Forbidden request a minute.
- */
+/** LIMIT: an installation whose RBAC rules do not allow watching ServiceAccounts causes one Forbidden request in this time. */
 const backoff = { capMs: 60_000 };
 
 export class ServiceAccountNameWatch extends Watch<ServiceAccount> {
@@ -44,7 +38,7 @@ export class ServiceAccountNameWatch extends Watch<ServiceAccount> {
     );
   }
 
-  /** Whether the ServiceAccount `namespace/name` exists. Null if it has not been seen and the watch is not synced. */
+  /** Whether the ServiceAccount `namespace/name` exists. Null if it is unknown while the watch is not synced or not connected. */
   has(account: string): boolean | null {
     if (this.#names.has(account)) return true;
     return this.#isListed && this.#isConnected ? false : null;

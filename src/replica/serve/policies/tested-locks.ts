@@ -21,10 +21,7 @@ export class LocksUnderPolicyTest {
     this.#options = options;
   }
 
-  /**
-   * Returns when the label that marks a lock as being under a policy test expires, in Unix milliseconds. Null if no test is running on the
-   * lock.
-   */
+  /** When the label that marks a lock as under a policy test expires, in Unix milliseconds. Null if no test is running on it. */
   untilMs(lock: LockRef): number | null {
     const { store, config, nowMs } = this.#options;
     const labels = store.labelsOf(config.namespace);

@@ -18,19 +18,13 @@ export interface UnsavedSummaryBatch extends ActivitySummaryRows {
   readonly run: ReplicaProcessRun;
   readonly watched: readonly TimePeriod[];
   readonly suspended?: readonly TimePeriod[];
-  /** For each other replica, the times of the first and the last liveness report that this replica has seen from it since the last save. */
+  /** For each other replica, the times of its first and last liveness report since this replica's last save. */
   readonly peers: ReadonlyMap<string, TimePeriod>;
 }
 
-/**
- * LIMIT: the summary ConfigMap keeps its records for thirty days. Users collect a week of evidence before they enforce, and may decide some
- * weeks later.
- */
+/** LIMIT: the summary keeps records this long, as users collect a week of evidence before they enforce, and may decide weeks later. */
 const keptMs = 30 * 86_400_000;
-/**
- * LIMIT: the summary ConfigMap lists at most this many replica processes. That covers a hundred rollouts of two replicas, and takes 40 KiB
- * with typical pod names.
- */
+/** LIMIT: the summary's list of replica processes covers a hundred rollouts of two replicas, in 40 KiB with typical pod names. */
 const runsMax = 200;
 /**
  * LIMIT: the summary ConfigMap keeps at most this many periods in which lockwarden was checking writes, which take 25 KiB. Only an outage
@@ -54,7 +48,7 @@ export function mergeBatchIntoSummary(
   const known = summary.runs.find(({ id }) => id === batch.run.id);
   if (known !== undefined && known.batch >= batch.run.batch) return null;
   const own = { ...known, ...batch.run, fromMs: known?.fromMs ?? batch.run.fromMs };
-  // Before this process first saved, other replicas may have listed it in the summary without its id. Such a placeholder is replaced too.
+  // Before this process first saved, other replicas may have listed it without its id. Such a placeholder is replaced too.
   const isOwn = (run: ReplicaProcessRun): boolean =>
     run === known || (run.id === '' && run.replica === own.replica && run.fromMs >= own.fromMs - leavingMs);
   const runs = [...batch.peers]

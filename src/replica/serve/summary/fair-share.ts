@@ -31,7 +31,7 @@ export function trimRowsFairlyToByteLimit<Row>(
   return { kept, dropped: end < 0 ? [] : kept.splice(end) };
 }
 
-/** Sorts items as in fair queueing: by the bytes that the earlier items of the same owner take up. Ties keep their original order. */
+/** Sorts items as in fair queueing: by the bytes of the same owner's earlier items. Ties keep their original order. */
 function inTurns<Item extends { readonly bytes: number }>(
   items: readonly Item[],
   ownerOf: (item: Item) => string,

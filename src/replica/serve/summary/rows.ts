@@ -1,7 +1,4 @@
-/**
- * Pure functions that merge the rows of the summary ConfigMap (violations, holder changes and lost leaders), and keep them within their
- * size limits.
- */
+/** Pure functions that merge the summary's rows (violations, holder changes and lost leaders) within their size limits. */
 import { parseLockRef } from '../../../core/lock.ts';
 import {
   periodSpanningAll,
@@ -44,10 +41,7 @@ const sameIncidentMs = 1_000;
  * are merged into ones that apply to all namespaces.
  */
 const droppedMax = 200;
-/**
- * LIMIT: the summary keeps this many separate periods in which writes bypassed the webhook, which take 4 KiB. All older periods are merged
- * into one.
- */
+/** LIMIT: this many periods in which writes bypassed the webhook take 4 KiB of the summary. Older ones are merged into one. */
 const bypassPeriodsMax = 50;
 
 /**

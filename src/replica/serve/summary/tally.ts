@@ -8,15 +8,9 @@ import {
   type WriteCountInPeriod,
 } from '../../../stored/summary.ts';
 
-/**
- * LIMIT: a count over time has at most this many time buckets. They take 400 bytes, and are enough to tell the last hour from the last day
- * and the last week.
- */
+/** LIMIT: this many time buckets take 400 bytes, and are enough to tell the last hour from the last day and the last week. */
 const partsMax = 12;
-/**
- * LIMIT: when time buckets are merged, newer buckets keep more precision than older ones. Within the last hour, all buckets are treated as
- * about equally recent.
- */
+/** LIMIT: when time buckets are merged, newer ones keep more precision, but all within this time count as about equally recent. */
 const recentMs = 3_600_000;
 
 export function mergeTimeBucketedCounts(a: WriteCountsOverTime, b: WriteCountsOverTime): WriteCountsOverTime {
@@ -30,9 +24,7 @@ export function mergeTimeBucketedCounts(a: WriteCountsOverTime, b: WriteCountsOv
   return parts;
 }
 
-/**
- * Merges the two adjacent time buckets that together span the least time relative to their age, so that recent counts keep precise times.
- */
+/** Merges the two adjacent time buckets that span the least time relative to their age, so that recent times stay precise. */
 function joinClosest(parts: WriteCountInPeriod[]): void {
   const newestMs = periodOfWriteCounts(parts).toMs;
   const pairs = parts.slice(1).map((next, index) => {

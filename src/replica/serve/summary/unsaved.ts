@@ -11,19 +11,13 @@ import type { UnsavedSummaryBatch } from './batch.ts';
 import { mergeSummaryRows, type ActivitySummaryRows } from './rows.ts';
 import { mergeTimeBucketedCounts } from './tally.ts';
 
-/**
- * LIMIT: the buffer is compacted whenever this many new rows have accumulated. Sorting them takes a few milliseconds, and they take 3 MiB
- * at most.
- */
+/** LIMIT: the buffer is compacted after this many new rows. Sorting them takes a few milliseconds, and they take 3 MiB at most. */
 const freshMax = 500;
 /** LIMIT: the buffer holds no more time periods and replicas than the summary ConfigMap itself keeps. */
 const [periodsMax, peersMax] = [500, 200];
 
 export class UnsavedSummaryBuffer {
-  /**
-   * Whether the buffer holds a violation, a lost leader or a write that bypassed the webhook. These should be saved to the summary
-   * ConfigMap soon.
-   */
+  /** Whether the buffer holds a violation, a lost leader or a write that bypassed the webhook, which should be saved soon. */
   hasNews = false;
   /** The start and the end of the period that the buffered, unsaved records cover, in Unix milliseconds. */
   #fromMs: number;

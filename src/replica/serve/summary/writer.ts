@@ -40,24 +40,13 @@ interface Options extends PickDependencies<
  * precision of the recorded uptime, and the longest delay before a first violation or lost leader is saved.
  */
 const tickMs = 1_000;
-/**
- * LIMIT: if the one-second timer fires this late, the process was paused and not just busy. It has missed webhook calls, so that time is
- * not recorded as observed.
- */
+/** LIMIT: a timer this late means that the process was paused and has missed webhook calls, so the time is not recorded as observed. */
 const stalledMs = 10_000;
-/**
- * LIMIT: the rate limit for saving the summary ahead of schedule. A single theft is saved at once, and a flood of thefts causes one write a
- * minute.
- */
+/** LIMIT: a single theft is saved to the summary at once, and a flood of thefts causes one write a minute. */
 const earlySaves: RateLimit = { burst: 5, perSecond: 1 / 60 };
-/**
- * LIMIT: the pause after a failed write of the summary ConfigMap. A struggling API server should not get large writes in quick succession.
- */
+/** LIMIT: after a failed write of the summary, a struggling API server should not get another large write at once. */
 const retryMs = 15_000;
-/**
- * LIMIT: the timeout for saving the summary at shutdown. The pod has ten seconds left after draining its connections, and a save takes two
- * requests.
- */
+/** LIMIT: the last save of the summary takes two requests, and the pod has ten seconds left after draining its connections. */
 const lastSaveMs = 3_000;
 
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
@@ -91,10 +80,7 @@ export class SummaryConfigMapWriter {
     });
   }
 
-  /**
-   * Starts the periodic saving of the summary. Call this after the API server's time is known, and before the first admission request is
-   * answered.
-   */
+  /** Starts saving the summary. Call this once the API server's time is known, and before any admission request is answered. */
   start(): void {
     this.#unsaved = new UnsavedSummaryBuffer(this.#nowMs);
     this.#id = `${this.#options.config.replicaName}@${this.#nowMs}`;
@@ -147,19 +133,18 @@ export class SummaryConfigMapWriter {
     const isWatching = canary.isProven === true && readiness.ready && controls.suspension === null;
     this.#watching = isWatching ? now : null;
     if (isWatching && before !== null && now.at - before.at < stalledMs) {
-      // If the API server's clock has jumped since the last check, the skipped interval is not recorded as time in which lockwarden
-      // observed writes.
+      // If the API server's clock has jumped, the skipped interval does not count as time in which lockwarden observed writes.
       const isSteady = Math.abs(now.serverMs - before.serverMs) < 2 * stalledMs;
       if (isSteady) this.#unsaved.addWatched({ fromMs: before.serverMs, toMs: now.serverMs });
     }
-    // Each check records a suspended period of two check intervals, so that it overlaps the previous period even if the timer is late.
+    // A suspended period covers two ticks, so that it overlaps the previous one even if the timer is late.
     if (controls.suspension !== null)
       this.#unsaved.addSuspended({ fromMs: now.serverMs - 2 * tickMs, toMs: now.serverMs });
     for (const { name, saidAtMs } of roster.living())
       if (name !== config.replicaName) this.#unsaved.addPeer(name, Math.floor(saidAtMs));
   }
 
-  /** Writes the unconfirmed previous batch, if any, and then the new records to the summary ConfigMap. @throws KubeError */
+  /** Saves the unconfirmed previous batch, if any, and then the new records. @throws KubeError */
   async #save(hasEnded: boolean, signal: AbortSignal): Promise<void> {
     const store = (batch: UnsavedSummaryBatch): Promise<void> =>
       retryOnConflict(() => this.#store(batch, signal), isRaced);
