@@ -21,10 +21,7 @@ export type AbandonedLockFact = DiagnosisFactOfKind<'holds'> | DiagnosisFactOfKi
  */
 const rolloutMs = 600_000;
 
-/**
- * The API resource from which each kind of workload is read. StatefulSets and DaemonSets can share the TypeScript type of a Deployment,
- * because all fields of that type are optional.
- */
+/** StatefulSets and DaemonSets can share the TypeScript type of a Deployment, because all fields of that type are optional. */
 export const apiResourceByWorkloadKind: Readonly<Record<Workload['kind'], Resource<Deployment>>> = {
   Deployment: deployments,
   StatefulSet: statefulSets,
@@ -40,10 +37,7 @@ export function namespacedWorkloadKey(namespace: string, { kind, name }: Workloa
   return `${kind}/${namespace}/${name}`;
 }
 
-/**
- * Returns `KIND/NAMESPACE/NAME` of the workload that a pod belongs to, guessed from the form of the pod's name; null if the name suggests
- * no workload. `pod` is `NAMESPACE/NAME`.
- */
+/** Guesses `KIND/NAMESPACE/NAME` of a pod's workload from the pod's `NAMESPACE/NAME`; null if the name suggests no workload. */
 export function workloadKeyFromPodName(pod: string | null): string | null {
   const [namespace = '', name = ''] = pod?.split('/') ?? [];
   const workload = workloadOf(name);
@@ -61,10 +55,7 @@ export function arePodsOfDifferentDeployments(a: string | null, b: string | null
   return keys.every((key) => key?.startsWith('Deployment/') === true) && ofA !== ofB;
 }
 
-/**
- * Whether the names of two pods show that they belong to different ReplicaSets. False for pods of workloads other than Deployments, whose
- * names contain no revision hash.
- */
+/** Whether two pods' names show different ReplicaSets. Only a Deployment's pods have a revision hash in their names. */
 export function arePodsOfDifferentReplicaSets(a: string, b: string): boolean {
   const [ofA = '', ofB = ''] = [a, b].map((pod) => pod.slice(pod.indexOf('/') + 1));
   const randomLength = 5;
@@ -73,10 +64,7 @@ export function arePodsOfDifferentReplicaSets(a: string, b: string): boolean {
   );
 }
 
-/**
- * Builds the piece of evidence that `pod`, and so its workload, holds an unexpired lock. Returns an empty list if the pod's name suggests
- * no workload.
- */
+/** Builds the evidence that `pod`'s workload holds an unexpired lock; empty if the pod's name suggests no workload. */
 export function workloadHoldsLockFact(
   pod: string | null,
   known: Pick<DiagnosisFactOfKind<'holds'>, 'lock' | 'atMs' | 'earlierPods'>,

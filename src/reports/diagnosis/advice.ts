@@ -20,10 +20,7 @@ import { webhookOrPolicyNamedInError, connectFailureMessagePattern } from './fai
 import { isLockNameIncomplete, describePartlyNamedLock } from './lock-names.ts';
 import { slowEtcdReadThresholdMs } from './meanwhile.ts';
 
-/**
- * Returns an extra sentence of advice if the Lease belongs to Apache Camel. The evidence has no labels, so Camel's Leases are recognised by
- * their default name prefix.
- */
+/** Extra advice for Apache Camel's Leases, which are recognised by their default name, because the evidence has no labels. */
 function ifCamel({ lock }: LockLoss): string {
   return /^lease\/[^/]+\/leaders-/.test(lock)
     ? ' Camel does this on purpose if the holder is not ready.'
@@ -161,10 +158,7 @@ function previousLog({ loss, end }: LockLossCircumstances): string {
   return `: \`kubectl logs --previous -n ${namespace ?? ''} ${name} -c ${end.container}\``;
 }
 
-/**
- * Whether the only evidence of an API server outage is a period without writes in an audit log. A missing piece of the audit log would look
- * the same.
- */
+/** Whether the only evidence of an API server outage is a pause in an audit log, which may just be a missing piece of the log. */
 export function isOutageOnlyAuditLogSilence({
   outage,
   failures,
@@ -192,10 +186,7 @@ function checkControlPlane(around: LockLossCircumstances): string {
     : 'Check the API server and etcd at that time.';
 }
 
-/**
- * Returns the advice to remove a leader annotation that cannot be parsed. Once the annotation is removed, the next candidate can take the
- * lock.
- */
+/** Returns the advice to remove a leader annotation that cannot be parsed, which frees the lock for the next candidate. */
 export function unparsableLeaderAnnotationAdvice(lock: string): string {
   const [kind = '', namespace = '', name = ''] = lock.split('/');
   const object = annotationLockKinds.some((each) => each.toLowerCase() === kind) ? kind : 'configmap';
@@ -233,15 +224,11 @@ function missing(around: LockLossCircumstances): string {
   return wouldTell(around, holderLog, 'the status of its pod', auditLog);
 }
 
-// The advice names `diagnose` together with its flag, because the same advice also appears in Events and in the output of `replay` and
-// `review`.
+// The advice names `diagnose` with its flag, because it also appears in Events and in the output of `replay` and `review`.
 const holderLog = 'the holder’s log (diagnose --log)';
 const auditLog = 'the audit log (diagnose --audit-log)';
 
-/**
- * Returns a sentence that tells the user which sources of evidence would reveal why the lock was lost, leaving out the logs that were read
- * already.
- */
+/** Returns a sentence that names the sources that would reveal why the lock was lost, except logs that were read already. */
 function wouldTell({ isAudited, loss }: LockLossCircumstances, ...sources: readonly string[]): string {
   const read = [isAudited && auditLog, loss.process !== null && holderLog];
   const unread = sources.filter((each) => !read.includes(each));

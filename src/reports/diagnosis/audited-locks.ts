@@ -46,10 +46,7 @@ type Failure = DiagnosisFactOfKind<'failed'>;
 export interface AuditedRequestTimes {
   readonly arrivedMs: number;
   readonly doneMs: number;
-  /**
-   * How many milliseconds the request spent in the API server's queue, in webhooks and in etcd. The audit log has these figures only for
-   * slow requests.
-   */
+  /** Where the API server spent the request's time. The audit log has these figures only for slow requests. */
   readonly spentMs: Readonly<Record<'queue' | 'webhooks' | 'etcd', number>>;
 }
 
@@ -173,8 +170,7 @@ export class AuditLogEvidenceCollector {
    */
   stored(times: AuditedRequestTimes): void {
     this.#timed(times);
-    // Only a fast write counts as evidence of a working API server: a write that took seconds does not show that a leader could have
-    // renewed in time.
+    // A write that took seconds does not show that a leader could have renewed in time, so only fast writes count.
     if (times.doneMs - times.arrivedMs < slowMs) this.#served(times.doneMs);
   }
 
@@ -195,7 +191,7 @@ export class AuditLogEvidenceCollector {
         withFailures(lockLossFromTermChange(key, change), change.from, followed.failures, change.atMs),
       );
 
-    // Only an acquisition or a renewal ends a run of failed requests: a release or an edit of the lock does not show that anybody can lead.
+    // Only an acquisition or a renewal ends a run of failed requests. A release or an edit does not show that anybody can lead.
     if (term !== null && (term.release !== null || term.renewedMs !== atMs)) return;
     if (!hasLease(before) && followed.failures.some((each) => each.pod === pod)) {
       const blocked = blockedLoss(key, followed.failures);

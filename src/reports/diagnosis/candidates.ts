@@ -20,7 +20,7 @@ import { evidenceWithLockNamesCompleted } from './lock-names.ts';
 import { mergeDuplicateLockLosses } from './merge.ts';
 import { namespacedPodName, defaultTerminationGracePeriodMs } from './pod-facts.ts';
 
-/** A pod that was listed in the cluster, with its workload and node. Its state is `gone` if the pod has finished or is being deleted. */
+/** A pod that was listed in the cluster. Its state is `gone` if the pod has finished or is being deleted. */
 export interface PodWithWorkloadAndState extends Pick<ElectionCandidatePod, 'pod' | 'workload'> {
   readonly state: 'runs' | 'gone';
   /** The name of the pod's node; empty if it is not known. */
@@ -44,9 +44,8 @@ export function workloadOwningPod({
 }: Pod): { readonly kind: string; readonly name: string } | null {
   const { labels = {}, ownerReferences = [] } = metadata ?? {};
   const { kind = 'Node', name = '' } = ownerReferences.find(({ controller }) => controller === true) ?? {};
-  // The ownerReference of a static pod is its Node, which is no workload: the static pods of one node have nothing else in common.
+  // A static pod is owned by its Node, which is no workload: the static pods of one node have nothing else in common.
   if (kind === 'Node') return null;
-  // The Deployment's name is the ReplicaSet's name without the pod-template-hash.
   // SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/ (a ReplicaSet is named DEPLOYMENT-HASH)
   const hash = `-${labels['pod-template-hash'] ?? ''}`;
   return kind === 'ReplicaSet' && name.endsWith(hash)
@@ -138,10 +137,7 @@ interface LockEvidence {
   readonly facts: readonly DiagnosisFact[];
 }
 
-/**
- * LIMIT: at most this many pods of one workload are added as candidates of a lock, because a DaemonSet may have thousands of pods, and a
- * lock for each of them.
- */
+/** LIMIT: caps the pods of one workload that count as a lock's candidates: a DaemonSet may have thousands, each with a lock. */
 const replicasMax = 200;
 
 function candidatesOf(evidence: LockEvidence, census: Census): readonly ElectionCandidatePod[] {
@@ -176,8 +172,7 @@ function signsIn(evidence: LockEvidence): readonly ElectionCandidatePod[] {
     ...taken.map(({ pod, atMs, untilMs }) => signOf(pod ?? '', 'held', untilMs ?? atMs)),
     ...losses.map(({ pod, ending, atMs, next }) => {
       const did = ending === 'blocked' ? 'failed' : ending === 'waiting' ? 'waited' : 'held';
-      // A former holder is dated before its successor's takeover, because a frozen holder notices that it lost the lock only after that
-      // takeover.
+      // A former holder is dated before its successor's takeover, because a frozen holder notices its loss only afterwards.
       return signOf(pod ?? '', did, Math.min(atMs, (next?.atMs ?? Infinity) - 1));
     }),
   ];
@@ -257,7 +252,6 @@ class Census {
    * truncates long names, and operators name pods as they like.
    */
   readonly #owners: ReadonlyMap<string | null, string>;
-  /** The collected evidence about each pod and each workload, by the key of that pod or workload. */
   readonly #facts: ReadonlyMap<string, readonly DiagnosisFact[]>;
   readonly #isListed: (namespace: string) => boolean;
 
@@ -276,7 +270,6 @@ class Census {
     this.#isListed = isListed;
   }
 
-  /** Returns the candidate with the workload that owns its pod, and with the pod's state: running, gone or unknown. */
   placed(sign: ElectionCandidatePod): ElectionCandidatePod {
     const listed = this.#pods.get(sign.pod);
     if (listed !== undefined) return { ...sign, workload: listed.workload, state: listed.state };

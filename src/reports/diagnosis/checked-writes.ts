@@ -18,7 +18,7 @@ import {
 import { holderProtectingRejectionReasons } from './failure.ts';
 import { guessPodFromHolderIdentity } from './pod-facts.ts';
 
-/** The fields that name the lock and its holder in a line of lockwarden's log. docs/review.md describes these fields. */
+/** The fields that name the lock and its holder in a line of lockwarden's log, as docs/review.md describes them. */
 interface Judged {
   readonly lockKind: string;
   readonly namespace: string;

@@ -26,10 +26,9 @@ import {
 
 type Failure = DiagnosisFactOfKind<'failed'>;
 
-/** One holder's loss of its lock, with the related evidence from which the cause is determined. */
 export interface LockLossCircumstances {
   readonly loss: LockLoss;
-  /** The lease duration of the lost lock, or client-go's default of 15 s if it is not known. */
+  /** The lease duration of the lost lock, or client-go's default if it is not known. */
   readonly leaseMs: number;
   /** The time by which a healthy holder would have renewed the lock again; null if the time of the last renewal is not known. */
   readonly dueMs: number | null;
@@ -58,7 +57,7 @@ export interface LockLossCircumstances {
   readonly probeKill: DiagnosisFactOfKind<'probeKill'> | null;
   /** Whether the holder's process still tried to renew as the leader a whole lease after another process had begun to lead. */
   readonly hasLedOn: boolean;
-  /** The most recent failed request for this lock, by any candidate. */
+  /** The most recent failed request for this lock, by any candidate. Conflicts and rejections for a shared identity do not count. */
   readonly lastFailure: Failure | null;
   /**
    * The requests that RBAC or admission rejected while the lock was free, oldest first. Empty unless a candidate has taken the lock since.
@@ -68,11 +67,11 @@ export interface LockLossCircumstances {
   readonly end: DiagnosisFactOfKind<'ended'> | null;
   /** The deletion of the holder's pod, if the pod was deleted before its renewals stopped. */
   readonly deletion: DiagnosisFactOfKind<'deleted'> | null;
-  /** Whether the holder's container was killed so close to the deletion of its pod that the timestamps cannot tell which came first. */
+  /** Whether the holder's container was killed so close to its pod's deletion that either may have come first. */
   readonly isKilledNearDeletion: boolean;
   /** The latest time at which the containers of the holder's pod are known to have still run without a restart. */
   readonly ranUntilMs: number | null;
-  /** The longest period in which the holder's node did not renew its node Lease, starting around the time at which the lock was lost. */
+  /** The longest pause in the renewals of the node Lease of the holder's node that began around the loss of the lock. */
   readonly nodeSilence: DiagnosisFactOfKind<'node'> | null;
   /**
    * Whether the holder's node has renewed its node Lease since the holder's last renewal, which shows that the pod's status is current.
@@ -98,7 +97,7 @@ export interface LockLossCircumstances {
   readonly mayBeUninstalled: boolean;
 }
 
-/** LIMIT: the time allowed for a renewal to reach the API server, or for the container runtime to notice that a process has exited. */
+/** LIMIT: the time allowed for a renewal to reach the API server, or for the container runtime to notice a process's exit. */
 const latencyMs = 750;
 /**
  * LIMIT: a deleted pod may still send requests for this long after its grace period: the API server accepts its token for ten more seconds,
@@ -110,7 +109,7 @@ const afterGraceMs = 15_000;
  * renewals and deletions.
  */
 const nodeSkewMs = 4_000;
-/** LIMIT: the longest CrashLoopBackOff. The kubelet waits at most five minutes before it restarts a container. */
+/** LIMIT: the longest CrashLoopBackOff. */
 const backOffMs = 300_000;
 
 /**
@@ -139,12 +138,9 @@ const timeOf = (fact: DiagnosisFact): number =>
   'atMs' in fact ? fact.atMs : fact.kind === 'served' || fact.kind === 'outage' ? fact.fromMs : fact.toMs;
 const noFacts = new TimeSortedList<DiagnosisFact>([], timeOf);
 
-/** Indexes the evidence of a diagnosis by kind, subject and time, so that the evidence around each of many lost locks is found quickly. */
+/** Indexes evidence by kind, subject and time, so that the evidence around each of many lost locks is found quickly. */
 export class DiagnosisFactIndex {
-  /**
-   * Time-sorted lists of evidence, under the keys `KIND` and `KIND SUBJECT`. The kind is the type of evidence, and the subject is a lock, a
-   * pod or a workload.
-   */
+  /** Lists of evidence under the keys `KIND` and `KIND SUBJECT`, where the subject is a lock, a pod or a workload. */
   readonly #timelines = new Map<string, TimeSortedList<DiagnosisFact>>();
 
   constructor(facts: readonly DiagnosisFact[]) {
@@ -179,8 +175,7 @@ export class DiagnosisFactIndex {
   circumstancesOf(loss: LockLoss): LockLossCircumstances {
     const leaseMs = loss.leaseMs ?? usualLeaseMs;
     const everyMs = loss.everyMs ?? leaseMs / 5;
-    // The allowance for jitter in the renewal interval is capped so that it stays below the renew deadline, at which a leader exits by
-    // itself.
+    // The allowance for jitter in the renewal interval must stay below the renew deadline, at which a leader exits by itself.
     const waitMs = Math.min(1.2 * everyMs + latencyMs, Math.max(leaseMs / 2, everyMs + latencyMs));
     const ofPod = <Kind extends DiagnosisFact['kind']>(kind: Kind): readonly DiagnosisFactOfKind<Kind>[] =>
       loss.pod === null ? [] : this.#of(kind, loss.pod).near(loss.atMs, neighboursMax);
@@ -290,7 +285,7 @@ export class DiagnosisFactIndex {
   ): Pick<LockLossCircumstances, 'othersFailed' | 'aftermath' | 'signs' | 'meanwhile'> {
     if (fromMs >= toMs) return { othersFailed: [], aftermath: [], signs: [], meanwhile: null };
     const untilMs = Math.min(toMs + aftermathMs, Math.max(toMs, loss.next?.atMs ?? Infinity));
-    // Without timestamps, only failures of the same process are compared, because all such logs begin at the same made-up time.
+    // Logs without timestamps all begin at the same made-up time, so only failures of the same process can be compared.
     const isOther = (each: Failure): boolean =>
       !isOfHolder(each, loss) &&
       !wasRejectedForDuplicateIdentity(each) &&
@@ -316,8 +311,8 @@ export class DiagnosisFactIndex {
           10 * nearMax,
         )
         .filter(isOfCluster),
-      // Of the replicas' latency measurements, the fastest is used. Each replica asks one API server, and one fast answer shows that the
-      // control plane as a whole was not slow.
+      // A measurement that includes the API server's debug data is preferred. Otherwise the fastest is used: each replica asks one API
+      // server, and one fast answer shows that the control plane as a whole was not slow.
       meanwhile:
         seen.find(({ server }) => server !== null && wasRequestDelayedInApiServer(server)) ??
         seen.find(({ server }) => server !== null) ??
@@ -328,12 +323,10 @@ export class DiagnosisFactIndex {
 
   #outageOf(loss: LockLoss, fromMs: number, stoppedMs: number): LockLossCircumstances['outage'] {
     const near = this.#of('outage').near(stoppedMs, nearMax);
-    // An outage counts only if it began before the next holder took the lock, which may have been before the old holder's next renewal was
-    // due.
+    // An outage counts only if it began before the takeover, which may precede the time at which the next renewal was due.
     const endedMs = Math.min(stoppedMs, loss.next?.atMs ?? Infinity);
     const outages = near.filter((each) => each.fromMs <= endedMs && each.toMs > fromMs);
-    // Of several reports of the same API server outage, the report that ends last is used, because only that report has seen the outage's
-    // end.
+    // Of several reports of one API server outage, only the one that ends last has seen the outage's end.
     return outages.sort((a, b) => b.toMs - a.toMs).find((each) => !this.#isRefuted(each, loss)) ?? null;
   }
 
@@ -412,8 +405,7 @@ function troubleOf(
     ];
   }
   const endMs = end === null ? null : end.atMs + kubernetesTimestampResolutionMs;
-  // The period for failed requests ends a second after the holder gave up, because the API server logs a request that hung only after the
-  // client has abandoned it.
+  // A second is added after the holder gave up, because the API server logs a hung request only after the client abandons it.
   const limits = [
     gaveUpMs && gaveUpMs + kubernetesTimestampResolutionMs,
     next?.atMs,

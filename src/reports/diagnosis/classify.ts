@@ -62,7 +62,7 @@ export function causesOfLockLoss(around: LockLossCircumstances): readonly LockLo
   // After a late renewal, the same identity still holds the lock. The lock counts as lost only if the process logged that it gave up, or if
   // its container was restarted.
   if (loss.ending === 'paused' && loss.gaveUpMs === null && end?.isOnly !== true) return [];
-  // A second pod with the holder's identity, which a policy keeps from taking the lock, is a healthy standby and no incident.
+  // A second pod with the holder's identity, which a policy keeps from taking the lock, is a healthy standby.
   if (loss.ending === 'blocked' && isSecondPod(around)) return [];
   const cause = rootCauseOfLockLoss(around);
   const isFinished = cause === 'Crashed' && end?.exitCode === 0;
@@ -73,7 +73,7 @@ export function causesOfLockLoss(around: LockLossCircumstances): readonly LockLo
   return ['Released', 'HolderStalled', 'Unknown'].includes(cause) ? [later] : [cause, later];
 }
 
-/** Returns the reason why the holder's term ended, as opposed to a later reason why the lock then stayed without a leader. */
+/** Returns why the holder's term ended, as opposed to why the lock then stayed without a leader. */
 export function rootCauseOfLockLoss(around: LockLossCircumstances): LockLossCause {
   for (const rule of rules) {
     const cause = rule(around);
@@ -178,16 +178,14 @@ function deletion(around: LockLossCircumstances): LockLossCause | null {
     end.atMs + kubernetesTimestampResolutionMs < deletion.fromMs
   )
     return null;
-  // The evidence does not show how the holder's term ended. But if the successor did not wait for a whole lease, the successor must have
-  // found the lock released.
+  // The end of the holder's term was not seen. But a successor that did not wait for a whole lease found the lock released.
   const nextMs = loss.next?.atMs ?? Infinity;
   if (loss.isLastRenewal) {
     if (nextMs - loss.atMs >= (2 / 3) * leaseMs) return 'PodDeleted';
     // If the holder wrote nothing after its pod was deleted, somebody else may have released the lock, so the cause is unknown.
     return mayDeletedPodHaveReleasedLock(around) ? 'Released' : 'Unknown';
   }
-  // Less than a whole lease may have been left when the pod was deleted, because the last renewal may have come a whole retry period
-  // earlier.
+  // The last renewal may have come a whole retry period before the pod's deletion, so less than a lease may have been left.
   const leftMs = leaseMs - Math.max(leaseMs / 3, (loss.everyMs ?? 0) + leaseExpiryToleranceMs);
   return nextMs - deletion.fromMs < leftMs ? 'Released' : 'PodDeleted';
 }
@@ -283,20 +281,19 @@ function containerEnd(around: LockLossCircumstances): LockLossCause | null {
   const isOom = end.reason === 'OOMKilled';
   const cause = isOom ? 'OutOfMemory' : around.isKilledNearDeletion ? 'Unknown' : 'Crashed';
   if (dueMs === null) {
-    // A process that exited by itself counts as crashed only if its log was read and its exit code is abnormal. Otherwise the process may
-    // have released its lock, or have given up after failed renewals.
+    // If the last renewal's time is unknown, a process that exited by itself may have released its lock or given up. It counts as crashed
+    // only if its log was read and its exit code is abnormal.
     const isAbrupt = isOom || (loss.isLogged && end.exitCode !== 0 && end.exitCode !== 143);
     return end.isOnly && isAbrupt && loss.ending === 'replaced' ? cause : null;
   }
   if (loss.isClockOff && !isOom && !wasContainerKilledBySignal(end)) return null;
-  // An OOM kill counts as the cause up to a whole lease after the last renewal, because a process stalls for a while before the kernel
-  // kills it.
+  // An OOM kill counts for a whole lease after the last renewal, because a process stalls for a while before it is killed.
   return end.atMs <= (isOom ? loss.atMs + leaseMs : dueMs) ? cause : null;
 }
 
 /**
- * LIMIT: a node counts as late after 0.3 of its node Lease's duration without a renewal, and as lost after 0.6. A kubelet renews four times
- * per lease, and one renewal may be late, but two missed renewals mean that the node is gone.
+ * LIMIT: the shares of a node Lease's duration without a renewal after which the node counts as late and as lost. A kubelet renews four
+ * times per lease: one renewal may be late, but two missed renewals mean that the node is gone.
  */
 const [nodeLate, nodeLost] = [0.3, 0.6];
 
@@ -349,7 +346,7 @@ function stall(around: LockLossCircumstances): LockLossCause | null {
     : null;
 }
 
-/** Whether the holder's requests timed out without reaching the API server, while leaders on other nodes were not affected. */
+/** Whether the holder's requests timed out without reaching the API server, and only the holder's node was affected. */
 function neverArrived({ meanwhile, failures }: LockLossCircumstances): boolean {
   if (
     meanwhile?.server == null ||
@@ -389,29 +386,21 @@ function whyVacant(around: LockLossCircumstances): LockLossCause | null {
     loss.next !== null ||
     loss.vacantMs === null ||
     loss.ending === 'silent' ||
-    // If a candidate's requests are failing, there is no need to wait until a takeover is overdue: waiting will not let that candidate take
-    // the lock.
+    // If a candidate's requests are failing, the cause is reported before a takeover is overdue, because waiting will not help.
     (loss.vacantMs < latestExpectedTakeoverTimeMs(around) && !around.isBlocked)
   )
     return null;
   const openMs = loss.releasedMs ?? loss.atMs + leaseMs;
   if (lastFailure !== null && lastFailure.atMs > Math.max(openMs, loss.vacantMs - retryMaxMs))
     return lossCauseProvenByFailedRequest(lastFailure);
-  // The cause is "no candidate" only if the former holder's process has run all along. A process that was restarted may be trying to take
-  // the lock and failing.
+  // "No candidate" needs a former holder that has run all along: a restarted one may be trying to take the lock and failing.
   return ranAt(around, latestExpectedTakeoverTimeMs(around)) ? 'NoCandidate' : null;
 }
 
-/**
- * LIMIT: rejections explain a late takeover only if they lasted ten seconds, because an API server that has just started rejects requests
- * for a few seconds.
- */
+/** LIMIT: shorter rejections do not explain a late takeover: a starting API server rejects requests for a few seconds. */
 const lockoutMinMs = 10_000;
 
-/**
- * Returns the reason why a free lock was taken late, if RBAC or admission rejected its candidates until shortly before the takeover;
- * otherwise null.
- */
+/** Returns why a free lock was taken late, if RBAC or admission rejected its candidates until shortly before; otherwise null. */
 function whyTakenLate({ loss, rejections }: LockLossCircumstances): LockLossCause | null {
   const last = rejections.at(-1);
   if (last === undefined || last.atMs < (loss.next?.atMs ?? Infinity) - retryMaxMs) return null;
@@ -421,9 +410,7 @@ function whyTakenLate({ loss, rejections }: LockLossCircumstances): LockLossCaus
   return isLong ? lossCauseProvenByFailedRequest(last) : null;
 }
 
-/**
- * Whether the diagnosed cause of a lost lock is final. False while a later read of the holder's pod and node could still change the cause.
- */
+/** False while a later read of the holder's pod and node could still change the diagnosed cause of the lost lock. */
 export function isLockLossCauseFinal(around: LockLossCircumstances, nowMs: number): boolean {
   const { loss, leaseMs, end, ranUntilMs } = around;
   if (end !== null || !['Unknown', 'HolderStalled'].includes(rootCauseOfLockLoss(around))) return true;

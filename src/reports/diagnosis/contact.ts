@@ -44,7 +44,7 @@ export class ApiServerAvailability {
     return this.#served.at(-1)?.toMs ?? null;
   }
 
-  /** Whether the API server seems to be down: the last request to it failed, and it has not been seen to serve any request since. */
+  /** Whether the API server seems to be down: the last request to it failed, and it has served none since. */
   get isAway(): boolean {
     return this.#isAway;
   }
@@ -57,10 +57,7 @@ export class ApiServerAvailability {
     return this.#refuted?.wasPrompt === true && atMs >= this.#refuted.fromMs && atMs <= this.#refuted.toMs;
   }
 
-  /**
-   * Records that the API server worked at `atMs`. If the evidence is a write to a known lock, `previousMs` is the time of the previous
-   * write to that lock.
-   */
+  /** Records that the API server worked at `atMs`. For a write to a known lock, `previousMs` dates the lock's previous write. */
   served(atMs: number, previousMs = 0): void {
     const outage = this.#outages.at(-1);
     if (outage !== undefined && atMs > outage.fromMs) {

@@ -22,7 +22,6 @@ import {
 
 export interface EarlyLeaseEnd {
   readonly change: LeaseEndingWriteKind;
-  /** The identity of the holder whose unexpired lease the write ended. */
   readonly holder: string;
   /** How much longer the holder's lease would have lasted without the write. */
   readonly leftMs: number;

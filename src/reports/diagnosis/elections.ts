@@ -11,10 +11,7 @@ import { truncatedIdentity, lockLossWithDefaults, type DiagnosisEvidence } from 
 import { guessPodFromHolderIdentity } from './pod-facts.ts';
 import { kubernetesTimestampResolutionMs } from './timing.ts';
 
-/**
- * Whether a Lease is a node's or an API server's sign of life, and so no leader-election lock.
- * SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/
- */
+/** SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/ */
 export function isNodeOrApiServerLease({ namespace, name }: Pick<LockRef, 'namespace' | 'name'>): boolean {
   return (
     namespace === nodeLeaseNamespace || (namespace === 'kube-system' && /^(kube-)?apiserver-/.test(name))

@@ -20,15 +20,14 @@ import {
   defaultTerminationGracePeriodMs,
 } from './pod-facts.ts';
 
-/** Adds the evidence in one Kubernetes Event to a diagnosis. `isGone` tells from a pod's uid whether the pod is known to be deleted. */
+/** Adds the evidence in a Kubernetes Event. `isGone` tells from a pod's uid whether the pod is known to be deleted. */
 export function addEvidenceFromKubernetesEvent(
   evidence: DiagnosisEvidence,
   event: CoreEvent,
   isGone: (uid: string) => boolean = () => false,
 ): void {
   const { kind = '', namespace = '', name = '', uid = '' } = event.involvedObject ?? {};
-  // An Event about an object in another namespace is ignored: a user who may write Events in one namespace must not be able to make up
-  // incidents in another.
+  // A user who may write Events in one namespace must not be able to make up incidents about objects in another.
   if (namespace !== (event.metadata?.namespace ?? '')) return;
   const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
   const observed = parseLockLossWithFacts(
@@ -80,7 +79,7 @@ function addStop({ facts }: DiagnosisEvidence, event: CoreEvent, atMs: number, i
   const [reason, message] = [event.reason, printable(event.message ?? '', evidenceTextMaxLength)];
   const pod = `${event.involvedObject?.namespace ?? ''}/${event.involvedObject?.name ?? ''}`;
   if (reason === 'Killing' && /failed (?:liveness|startup) probe/.test(message)) {
-    // Kubernetes merges repeated kills of a container into one Event, which has timestamps only for the first and the last kill.
+    // Kubernetes merges repeated kills of a container into one Event, which dates only the first and the last kill.
     const times = [
       atMs,
       parseOptionalTimestampMs(event.firstTimestamp),
@@ -89,7 +88,7 @@ function addStop({ facts }: DiagnosisEvidence, event: CoreEvent, atMs: number, i
     for (const each of new Set(times))
       if (each !== null) facts.push({ kind: 'probeKill', atMs: each, pod, message });
   }
-  // "Stopping container" shows a deletion only if the pod is gone, because the kubelet uses the same message when it restarts a container.
+  // The kubelet also says "Stopping container" when it restarts a container, so that shows a deletion only if the pod is gone.
   const isDeleted = isGone && reason === 'Killing' && message.startsWith('Stopping container');
   const period = { fromMs: atMs - 1_000, toMs: atMs + defaultTerminationGracePeriodMs };
   if (isDeleted || reason === 'Evicted')

@@ -39,14 +39,11 @@ export const lockLossCauses = [
 
 export type LockLossCause = (typeof lockLossCauses)[number];
 
-/**
- * LIMIT: text in the evidence is truncated to this many characters, enough for a namespace and a name, or for an error message of the API
- * server.
- */
+/** LIMIT: enough for a namespace and a name, or for an error message of the API server. Longer text is truncated. */
 export const evidenceTextMaxLength = 400;
 
 const text = z.string().transform((each) => printable(each, evidenceTextMaxLength));
-/** LIMIT: times in the evidence are accepted up to the year 9999, so that every time can be printed as a date. */
+/** LIMIT: times are accepted up to the year 9999, so that every time can be printed as a date. */
 const ms = z.number().min(0).max(253_402_300_799_000);
 
 const period = { fromMs: ms, toMs: ms };
@@ -63,16 +60,10 @@ export const lockLossSchema = z.object({
     .pipe(text),
   holder: text.nullable(),
   pod: text.nullable(),
-  /**
-   * Whether the holder's pod is known from a ServiceAccount token or a lookup in the cluster, rather than guessed from the holder's
-   * identity.
-   */
+  /** Whether `pod` is known from a ServiceAccount token or a lookup in the cluster, and not guessed from the holder's identity. */
   isPodKnown: z.boolean().optional(),
   process,
-  /**
-   * The client that wrote the lock, as a pod name or as a user and address. Reports name this client where an audit log lacks the holder's
-   * identity.
-   */
+  /** The pod, or the user and address, that wrote the lock. Reports show it where an audit log lacks the holder's identity. */
   writer: text.optional(),
   /**
    * The next three keys come from the process's own log: its election library (see logs/wordings.ts), its container, and whether the
@@ -139,9 +130,7 @@ export const lockLossSchema = z.object({
    * or a timer, and may expire by design.
    */
   isElection: z.boolean(),
-  /**
-   * Whether the holder's clock disagrees with the API server's. If so, the timestamps in the status of its containers may be wrong as well.
-   */
+  /** Whether the holder's clock disagrees with the API server's, so that the times in its pod's status may be wrong too. */
   isClockOff: z.boolean(),
   releasedMs: ms.nullable(),
   /**
@@ -153,10 +142,7 @@ export const lockLossSchema = z.object({
   gaveUpMs: ms.nullable(),
   /** The period from the first to the last of the consecutive failed requests that the process logged. */
   failing: z.object(period).nullable().default(null),
-  /**
-   * Whether the holder's own log was read. If so, the evidence has all of the holder's failed requests, and their absence means that no
-   * request failed.
-   */
+  /** Whether the holder's own log was read, so that the evidence has every one of the holder's failed requests. */
   isLogged: z.boolean(),
   next: z
     .object({
@@ -172,10 +158,7 @@ export const lockLossSchema = z.object({
 
 export type LockLoss = Readonly<z.infer<typeof lockLossSchema>>;
 
-/**
- * Builds the record of a lost lock from the fields that are known, with defaults for the other fields. Holder identities are truncated
- * here, because any tenant can make them arbitrarily long.
- */
+/** Builds the record of a lost lock. Holder identities are truncated here, because any tenant can make them arbitrarily long. */
 export function lockLossWithDefaults(
   known: Pick<LockLoss, 'lock' | 'ending' | 'atMs'> & Partial<LockLoss>,
 ): LockLoss {
@@ -219,10 +202,7 @@ export function truncatedIdentity(holder: string | null): string | null {
 }
 
 export const diagnosisFactSchema = z.discriminatedUnion('kind', [
-  /**
-   * Evidence that a request for a lock failed. failure.ts explains the values of `error`. `isAfterRead` marks a write that failed right
-   * after a successful read.
-   */
+  /** A request for a lock failed. failure.ts explains `error`. `isAfterRead` marks a write right after a successful read. */
   z.object({
     kind: z.literal('failed'),
     atMs: ms,
@@ -246,18 +226,14 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
       'noNamespace',
       'noLock',
       'brokenRecord',
-      // Only the CLI produces the error kind `invalid`. Replicas never log it, so an older CLI, which does not know the value, never has to
-      // parse it.
+      // Only the CLI produces `invalid`, so an older CLI, which does not know the value, never meets it in a replica's log.
       'invalid',
       'conflict',
       'other',
     ]),
     message: text,
   }),
-  /**
-   * Evidence from a pod's log that the pod waits for the lock, and perhaps for which holder. Only the CLI produces this evidence; replicas
-   * never do.
-   */
+  /** A pod's log shows that the pod waits for the lock, and perhaps for which holder. Only the CLI produces this kind. */
   z.object({
     kind: z.literal('stands'),
     atMs: ms,
@@ -266,10 +242,7 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     process: text.nullable().optional(),
     waitsFor: text.nullable(),
   }),
-  /**
-   * Evidence from a log line that etcd, a webhook or the API server had a fault. logs/wordings.ts has the patterns of such lines. `pod` is
-   * null if the line comes from a log file rather than from the cluster.
-   */
+  /** A log line shows a fault of etcd, a webhook or the API server (see logs/wordings.ts). `pod` is null for a log file. */
   z.object({
     kind: z.literal('sign'),
     atMs: ms,
@@ -278,16 +251,13 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     message: text,
   }),
   /**
-   * Evidence that a write ended an unexpired lease although no lockwarden replica had allowed the write. Only the CLI produces this kind,
-   * because an older CLI could not parse it in a replica's report.
+   * A write ended an unexpired lease although no lockwarden replica had allowed the write. Only the CLI produces this kind, because an
+   * older CLI could not parse it in a replica's report.
    */
   webhookBypassSchema.extend({ kind: z.literal('bypass') }),
-  /** Evidence that the kubelet began to kill a container, because its liveness or startup probe had failed. */
+  /** The kubelet began to kill a container, because its liveness or startup probe had failed. */
   z.object({ kind: z.literal('probeKill'), atMs: ms, pod: text, message: text }),
-  /**
-   * Evidence of the control plane's health, as a lockwarden replica measured it while the renewal of `lock` was late. meanwhile.ts explains
-   * the keys.
-   */
+  /** The control plane's health, as a lockwarden replica measured it while the renewal of `lock` was late (see meanwhile.ts). */
   z.object({
     kind: z.literal('meanwhile'),
     lock: text,
@@ -296,7 +266,7 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     peers: z.object({ onTime: ms, late: ms, areLateOnNode: z.boolean() }),
     server: z.object({ queuedIn: text.nullable(), fullLevel: text.nullable(), writeMs: ms }).nullable(),
   }),
-  /** Evidence that a container terminated. `isOnly` means that the pod has no other container that could be running the election. */
+  /** A container terminated. `isOnly` means that the pod has no other container that could be running the election. */
   z.object({
     kind: z.literal('ended'),
     atMs: ms,
@@ -308,15 +278,15 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     restarts: z.number(),
     memoryLimit: text.nullable(),
   }),
-  /** Evidence from a pod's status that all its containers ran without a restart from `fromMs` to `toMs`. */
+  /** A pod's status shows that all its containers ran without a restart from `fromMs` to `toMs`. */
   z.object({ kind: z.literal('running'), pod: text, ...period }),
-  /** Evidence that a pod was deleted or evicted at `fromMs`, with a grace period that lasted until `toMs`. */
+  /** A pod was deleted or evicted at `fromMs`, with a grace period that lasted until `toMs`. */
   z.object({ kind: z.literal('deleted'), pod: text, reason: text, ...period }),
-  /** Evidence about the pod's node: when its node Lease was read at `toMs`, the kubelet had last renewed that Lease at `fromMs`. */
+  /** When the Lease of the pod's node was read at `toMs`, the kubelet had last renewed it at `fromMs`. */
   z.object({ kind: z.literal('node'), pod: text, node: text, leaseMs: ms, ...period }),
   /**
-   * Evidence that a pod of `workload` holds an unexpired lock. `atMs` is when the lock was created (0 if unknown), and `earlierPods` are
-   * the previous holders (null if unknown).
+   * A pod of `workload` holds an unexpired lock. `atMs` is when the lock was created (0 if unknown), and `earlierPods` are the previous
+   * holders (null if unknown).
    */
   z.object({
     kind: z.literal('holds'),
@@ -331,37 +301,26 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
      */
     seenMs: ms.optional(),
   }),
-  /**
-   * Evidence that a workload was deleted or scaled to zero. `workload` is a key of the form `KIND/NAMESPACE/NAME`, as abandoned.ts builds
-   * it.
-   */
+  /** A workload was deleted or scaled to zero. `workload` is `KIND/NAMESPACE/NAME`, as abandoned.ts builds it. */
   z.object({ kind: z.literal('gone'), atMs: ms, workload: text, isScaledDown: z.boolean() }),
   /**
-   * Evidence that the API server worked during a period: it stored other clients' writes, or answered a lockwarden replica. `isAudited`
-   * means that an audit log covers the period, so every failed request that reached the API server is known.
+   * The API server stored other clients' writes, or answered a lockwarden replica, during the period. `isAudited` means that an audit log
+   * covers the period, so every failed request that reached the API server is known.
    */
   z.object({ kind: z.literal('served'), isAudited: z.boolean(), ...period }),
-  /**
-   * Evidence of an API server outage: the API server did not answer a lockwarden replica, or its audit log has no write to any lock in the
-   * period.
-   */
+  /** During the period, the API server did not answer a lockwarden replica, or its audit log has no write to any lock. */
   z.object({ kind: z.literal('outage'), isAudited: z.boolean(), ...period }),
 ]);
 
 export type DiagnosisFact = Readonly<z.infer<typeof diagnosisFactSchema>>;
 export type DiagnosisFactOfKind<Kind extends DiagnosisFact['kind']> = Extract<DiagnosisFact, { kind: Kind }>;
 
-/**
- * Whether a piece of evidence is about a candidate's attempt to get or keep a lock: a failed request, or a log line that shows the
- * candidate waiting.
- */
 export function isFailedRequestOrWaitingFact(
   fact: DiagnosisFact,
 ): fact is DiagnosisFactOfKind<'failed' | 'stands'> {
   return fact.kind === 'failed' || fact.kind === 'stands';
 }
 
-/** Evidence that a candidate acquired a lock at a certain time. */
 export interface LockAcquisition {
   readonly lock: string;
   readonly atMs: number;
@@ -391,10 +350,7 @@ export type HolderPodFinder = (
   readonly state: 'runs' | 'gone' | 'unknown';
 } | null;
 
-/**
- * A period in which lockwarden rejected a lock's candidates while nobody led (a lockout), as reported by one replica or by one candidate's
- * log.
- */
+/** A lockout, in which lockwarden rejects candidates while nobody leads, as one replica or one candidate's log reports it. */
 export interface ObservedCandidateLockout extends Pick<
   Lockout,
   'lock' | 'reason' | 'isReleasable' | 'refusedAtMs'
@@ -404,16 +360,11 @@ export interface ObservedCandidateLockout extends Pick<
   readonly renewedAtMs?: number | undefined;
   /** The user or the pod that lockwarden rejected while nobody led; null if the log does not name it. */
   readonly candidate: string | null;
-  /**
-   * When lockwarden stopped rejecting the lock's candidates; null if the rejections were still going on at the end of the log or report.
-   */
+  /** When lockwarden stopped rejecting the lock's candidates; null if it still did so at the end of the log or report. */
   readonly endedAtMs: number | null;
 }
 
-/**
- * All evidence for a diagnosis, as collected from logs, audit logs, Events and the cluster. The lists are unsorted and may contain
- * duplicates.
- */
+/** The evidence from logs, audit logs, Events and the cluster. The lists are unsorted and may contain duplicates. */
 export interface DiagnosisEvidence {
   readonly losses: LockLoss[];
   readonly facts: DiagnosisFact[];

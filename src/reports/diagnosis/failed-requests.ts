@@ -1,6 +1,4 @@
-/**
- * Picks the failed request, or the log line about a control-plane fault, that best explains why a holder could not renew its lock. Pure.
- */
+/** Picks the failed request, or the log line about a control-plane fault, that best explains why a holder could not renew. Pure. */
 import type { LockLossCircumstances } from './circumstances.ts';
 import type { LockLossCause, DiagnosisFactOfKind } from './evidence.ts';
 import type { LockRequestErrorKind } from './failure.ts';
@@ -23,10 +21,7 @@ const causeByError: Readonly<Partial<Record<LockRequestErrorKind, LockLossCause>
   invalid: 'InvalidLock',
 };
 
-/**
- * Returns the cause of a lost lock that a failed request proves by its error alone. Null for an error that can have several causes, such as
- * a timeout.
- */
+/** Returns the cause of a lost lock that a request's error proves; null if the error has several causes, as a timeout has. */
 export function lossCauseProvenByFailedRequest({ error, isHolder }: Failure): LockLossCause | null {
   return error === 'noLock' && isHolder ? 'LockDeleted' : (causeByError[error] ?? null);
 }
@@ -49,7 +44,7 @@ export function mostInformativeFailedRequest({
   const byError = Map.groupBy(failures, ({ error }) => error);
   const countOf = (error: LockRequestErrorKind): number => byError.get(error)?.length ?? 0;
   const kinds = [...byError.keys()].filter(
-    // A single 401 among other errors is ignored, because an API server also answers 401 when it cannot look up a valid token in time.
+    // A single 401 among other errors is ignored: an API server also answers 401 when it cannot look up a valid token in time.
     (error) =>
       !unclear.includes(error) && (error !== 'unauthorized' || countOf(error) > 1 || failures.length === 1),
   );
@@ -61,10 +56,7 @@ export function mostInformativeFailedRequest({
   return [...kinds, ...rest].flatMap((error) => byError.get(error)?.[0] ?? [])[0] ?? null;
 }
 
-/**
- * LIMIT: a process's exit is blamed on a failed request only if it follows within three seconds. A process that exits because of an error
- * does so within its retry period.
- */
+/** LIMIT: a process that exits because of a failed request does so within its retry period. A later exit is not blamed on it. */
 const reactionMs = 3_000;
 
 /**
@@ -93,10 +85,7 @@ function isUnexplained(around: LockLossCircumstances): boolean {
   );
 }
 
-/**
- * Returns a later request for the same lock whose error explains the holder's timeouts, because that request waited long enough to get the
- * real error. Null if there is no such request.
- */
+/** Returns a later request for the same lock that waited long enough to get the real error behind the holder's timeouts. */
 export function laterRequestExplainingTimeout(around: LockLossCircumstances): Failure | null {
   const { aftermath, failures, served } = around;
   if (!isUnexplained(around)) return null;
@@ -118,8 +107,7 @@ export function logLineShowingControlPlaneFault(
   // nobody in time.
   if (!isUnexplained(around))
     return !loss.isLogged && dueMs !== null && served === null ? find('etcd') : null;
-  // A log line about a failing webhook explains the holder's timeouts only if all of them were writes, because admission never delays
-  // reads.
+  // A failing webhook explains the holder's timeouts only if all of them were writes, because admission never delays reads.
   const isOfWrites =
     failures.length > 0 && failures.every((each) => isUnansweredRequest(each) && !each.isRead);
   return find('etcd') ?? (served === null ? find('refused') : null) ?? (isOfWrites ? find('webhook') : null);
@@ -149,7 +137,7 @@ export function wasApiServerDownForOtherClients({
   const silent = othersFailed.filter(
     (each) => isUnansweredRequest(each) && each.atMs >= fromMs && each.atMs <= toMs,
   );
-  // Timeouts show an API server outage only if a read timed out too, because timeouts of writes alone may come from a webhook.
+  // Timeouts show an API server outage only if a read timed out too, because a webhook can make writes time out.
   if (![...failures, ...silent].some(({ isRead }) => isRead)) return false;
   if (silent.some(({ lock }) => lock !== loss.lock && controlPlaneLock.test(lock))) return true;
   // Timeouts point to the API server only if at least two other pods had them. All locks of one pod fail together when its own network

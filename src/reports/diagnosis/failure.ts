@@ -31,18 +31,14 @@ export const holderProtectingRejectionReasons: readonly string[] = [
 ];
 const protectsHolder = new RegExp(holderProtectingRejectionReasons.join('|'));
 
-/** Matches the error messages which show that the client could not even connect to the API server. */
 export const connectFailureMessagePattern =
   /dial tcp|no route to host|network is unreachable|no such host|UnknownHost|connect timed out|ConnectTimeout|NewConnectionError|dns error/i;
 
-/**
- * The patterns that classify an error message; the first match wins. The patterns for webhook and etcd errors come first, because those
- * errors quote connection errors of their own.
- */
+/** The first match wins. Errors of webhooks and etcd come first, because they quote connection errors of their own. */
 const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
   [null, protectsHolder],
   ['admission', admitter],
-  // This rate limiter error is a timeout, not throttling: client-go reports it when an earlier request hung and used up the deadline.
+  // This is a timeout, not throttling: client-go reports it when an earlier request hung and used up the deadline.
   ['noAnswer', /rate limiter Wait returned an error: context deadline/],
   ['limiter', /rate: Wait\(n=\d+\) would exceed|client-side throttling/],
   [
@@ -70,13 +66,12 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
     'invalid',
     /(?:leaseDuration|renewDeadline) must be greater than|Lock identity is empty|lock is removed, migrate|LeaderElectionID must be/,
   ],
-  // Matches the errors of Go's encoding/json about an unparsable lock record. An error that quotes `<` is excluded, because it is about a
-  // proxy's HTML page.
+  // Errors of Go's encoding/json about an unparsable lock record. An error that quotes `<` is about a proxy's HTML page.
   [
     'brokenRecord',
     /invalid character '[^<]{1,6}' |cannot unmarshal \w+ into Go .{0,20}(?:LeaderElectionRecord|resourcelock)|parsing time .{0,80} as /,
   ],
-  // An empty resource name in a release or an update is no misconfiguration: after a failed read, client-go has forgotten the lock's name.
+  // An empty name in a release or an update is no misconfiguration: client-go forgets the lock's name after a failed read.
   ['invalid', /^(?!.*(?:release|update) l(?:ock|ease)).*resource name may not be empty/i],
   ['admission', /exceeded quota/],
   ['other', /is forbidden: (?!User)/],
@@ -92,7 +87,7 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
     'conflict',
     /object has been modified|already exists|\bConflict\b|Concurrent update|Lease lock changed holder/,
   ],
-  // A failure of DNS or of a proxy is classified before "connection refused", because the request never reached the API server's address.
+  // Failures of DNS or a proxy must match before "connection refused": the request never reached the API server's address.
   ['noAnswer', /\blookup \S{1,253} on |proxyconnect/],
   ['refused', /connection refused|ECONNREFUSED|actively refused/i],
   [
@@ -135,7 +130,7 @@ function statusIn(message: string): number {
   );
 }
 
-/** Whether a request with this kind of error keeps failing until somebody repairs the cause, as with missing RBAC permissions. */
+/** Whether requests keep failing with this kind of error until somebody repairs the cause, such as a missing permission. */
 export function isPermanentError(kind: LockRequestErrorKind | null): boolean {
   return (
     kind !== null &&
@@ -145,10 +140,7 @@ export function isPermanentError(kind: LockRequestErrorKind | null): boolean {
   );
 }
 
-/**
- * Whether a request failed because lockwarden rejected a pod whose identity another pod already leads under. SOURCE: core/second-pod.ts
- * writes the message that is matched here.
- */
+/** Whether lockwarden rejected a pod because another pod already leads under the same identity. SOURCE: core/second-pod.ts */
 export function wasRejectedForDuplicateIdentity({ message }: DiagnosisFactOfKind<'failed'>): boolean {
   return message.includes('two pods go by one identity');
 }
@@ -162,10 +154,7 @@ export function isTransientFailure({ error, message }: DiagnosisFactOfKind<'fail
   return !isPermanentError(error) && error !== 'other' && error !== 'conflict';
 }
 
-/**
- * Extracts from an error message who rejected the request, as `the webhook NAME` or `the admission policy NAME`; null if the message names
- * neither.
- */
+/** Returns who rejected a request, as `the webhook NAME` or `the admission policy NAME`; null if the error names neither. */
 export function webhookOrPolicyNamedInError(message: string): string | null {
   const [, webhook, policy] = admitter.exec(message) ?? [];
   if (webhook !== undefined) return `the webhook ${webhook}`;

@@ -26,10 +26,7 @@ export interface LockLossWithFacts {
   readonly facts: readonly DiagnosisFact[];
 }
 
-/**
- * Returns the fields of the log line that reports a lost lock, except `time`, which the logger sets. The fields are not nested, so that log
- * stores can index them.
- */
+/** Returns the fields of a lost lock's log line, except `time`. They are not nested, so that log stores can index them. */
 export function leaderLostLogFields(incident: LockLossIncident, observed: LockLossWithFacts): object {
   const { lock, cause, time: since, holder, pod, nextHolder, leaderlessMs, ongoing, abandoned } = incident;
   const advice = adviceOf(incident);
@@ -52,10 +49,7 @@ export function leaderRegainedLogFields(loss: LockLoss): object {
   return { lock: loss.lock, nextHolder: loss.next?.holder ?? null, observed };
 }
 
-/**
- * Builds the Kubernetes Event that reports a lost lock. All replicas pass the same `id` for the same loss, so that only one replica creates
- * the Event.
- */
+/** Builds the Event for a lost lock. All replicas pass the same `id` for the same loss, so that only one creates the Event. */
 export function kubernetesEventForLockLoss(
   incident: LockLossIncident,
   observed: LockLossWithFacts,
@@ -81,8 +75,7 @@ export function kubernetesEventForLockLoss(
   };
 }
 
-// A piece of evidence that cannot be parsed is skipped, because a later version of lockwarden may log kinds of evidence that this version
-// does not know.
+// Evidence that cannot be parsed is skipped, because a later version of lockwarden may log kinds that this one does not know.
 const observedSchema = z.object({
   loss: lockLossSchema,
   facts: z.array(diagnosisFactSchema.nullable().catch(null)),

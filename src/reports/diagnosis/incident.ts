@@ -33,10 +33,7 @@ import { remedyForLockLoss, type LockLossRemedy, type ClusterLookupsForRemedy } 
 import { formatDiagnosisDuration, describeLockLossEvidence } from './sentences.ts';
 import { isPlaceholderLogTimestamp, kubernetesTimestampResolutionMs, TimeSortedList } from './timing.ts';
 
-/**
- * The report of one lost lock, as an element of `incidents` in the JSON output of `lockwarden diagnose`. Times are RFC 3339, and unknown
- * values are null.
- */
+/** One lost lock, as an element of `incidents` in the JSON output of `diagnose`. Times are RFC 3339; unknown values are null. */
 export interface LockLossIncident {
   /** The lost lock as `lease/NAMESPACE/NAME`, with `?` for any part that the candidate's log does not name. */
   readonly lock: string;
@@ -48,29 +45,24 @@ export interface LockLossIncident {
   readonly time: string;
   /** The holder identity that lost the lock. */
   readonly holder: string | null;
-  /** The holder's pod as `NAMESPACE/NAME`, or only its name if the evidence is a log file that does not tell the namespace. */
+  /** The holder's pod as `NAMESPACE/NAME`, or only its name if a log file does not tell the namespace. */
   readonly pod: string | null;
-  /** The identity of the next holder, which took the lock after the incident. */
   readonly nextHolder: string | null;
   /** When the lock had a leader again after the incident. */
   readonly ledAgain: string | null;
   /** The time of the last failed request for the lock in a candidate's log. */
   readonly failedUntil: string | null;
-  /** How long the lock was without a leader. */
   readonly leaderlessMs: number | null;
   /** Whether the lock still had no leader when it was last observed. */
   readonly ongoing: boolean;
-  /** Set if no workload needs the lock any more. The value is a clause that says why, such as "the workload NAME is gone". */
+  /** Set if no workload needs the lock any more: a clause that says why, such as "the workload NAME is gone". */
   readonly abandoned?: string;
   /**
    * A label that is the same for incidents with a common cause, so that they can be shown together. It names an outage, a node, a webhook,
    * a coordinated election, or else the lock.
    */
   readonly group: string;
-  /**
-   * An incident's `evidence` and `advice` are sentences for people. Their wording may change between versions, so programs should not parse
-   * them.
-   */
+  /** `evidence` and `advice` are sentences for people, whose wording may change between versions. */
   readonly evidence: readonly string[];
   readonly advice: string;
   /**
@@ -80,10 +72,7 @@ export interface LockLossIncident {
   readonly remedy: LockLossRemedy | null;
 }
 
-/**
- * The failed requests for one lock that belong to no reported loss of that lock, as an element of `otherFailures` in the JSON output of
- * `lockwarden diagnose`.
- */
+/** The failed requests for one lock that belong to no incident: an element of `otherFailures` in the JSON output of `diagnose`. */
 export interface FailedRequestsOutsideIncidents {
   readonly lock: string;
   readonly count: number;
@@ -96,10 +85,7 @@ export interface FailedRequestsOutsideIncidents {
 export interface LockLossDiagnosis {
   /** The reports of lost locks, oldest first. */
   readonly incidents: readonly LockLossIncident[];
-  /**
-   * The locks that have no leader only because their workload is gone or uses another lock. They are listed apart from the incidents,
-   * because nothing failed.
-   */
+  /** The locks that have no leader only because their workload is gone or uses another lock. Nothing failed for them. */
   readonly abandoned: readonly LockLossIncident[];
   readonly otherFailures: readonly FailedRequestsOutsideIncidents[];
 }
@@ -226,7 +212,7 @@ function withoutLastTimeouts(
   return facts.filter((fact) => fact.kind !== 'failed' || !isOutOfTime(fact) || !isLast(fact));
 }
 
-/** Removes the failed requests from a candidate's log that also appear in the audit log, so that no request is counted twice. */
+/** Removes the failed requests in a candidate's log that also appear in the audit log, so that none is counted twice. */
 function withoutRepeats(
   facts: readonly DiagnosisFact[],
   failures: Iterable<DiagnosisFactOfKind<'failed'>>,
@@ -245,10 +231,7 @@ function withoutRepeats(
   );
 }
 
-/**
- * Returns the failed requests that a lost lock's incidents account for: the holder's requests, and the requests of other candidates that
- * met the same error.
- */
+/** Returns the failed requests that a lost lock's incidents account for: the holder's, and other candidates' with the same error. */
 function explainedBy(
   around: LockLossCircumstances,
   incidents: readonly LockLossIncident[],
@@ -346,12 +329,11 @@ function stoppedLeadingMs({ loss, end, leaseMs, bypass }: LockLossCircumstances)
   if (end !== null && (!isLastRenewal || wasContainerKilledBySignal(end))) signs.push(end.atMs);
   if (ending === 'taken') signs.push(next?.atMs ?? null);
   const firstMs = Math.min(...signs.filter((each) => each !== null));
-  // If a leader noticed the loss of its lock only after its successor took over, the time at which it stopped renewing is unknown.
+  // A leader that noticed the loss of its lock only after the takeover has stopped renewing at an unknown time.
   if (!isLastRenewal) return Number.isFinite(firstMs) && !hasGivenUpOnlyAfterTakeover(loss) ? firstMs : null;
   return firstMs <= atMs + leaseMs ? Math.max(atMs, firstMs) : atMs;
 }
 
-/** Returns the label under which incidents with a common cause are shown together, such as the lost node or the blocking webhook. */
 function groupOf(cause: LockLossCause, around: LockLossCircumstances): string {
   if (cause === 'NodeLost') return `the node ${around.nodeSilence?.node ?? ''}`;
   if (cause === 'Released' && around.loss.wasAskedToLeave === true)
@@ -360,10 +342,7 @@ function groupOf(cause: LockLossCause, around: LockLossCircumstances): string {
   return admitter ?? around.loss.lock;
 }
 
-/**
- * LIMIT: locks lost within a minute of each other are attributed to the same API server outage. Leaders give up within one lease, and few
- * leases are longer than a minute.
- */
+/** LIMIT: locks lost this close together share one API server outage: leaders give up within a lease, and few leases are longer. */
 const sameOutageMs = 60_000;
 
 function withOutagesGrouped(incidents: readonly LockLossIncident[]): readonly LockLossIncident[] {
@@ -378,9 +357,7 @@ function withOutagesGrouped(incidents: readonly LockLossIncident[]): readonly Lo
   });
 }
 
-/**
- * Returns a short clause on the effect of an incident, such as "no leader for 20 s" or "two led at once"; null if the effect is not known.
- */
+/** Returns a clause on an incident's effect, such as "no leader for 20 s" or "two led at once"; null if it is not known. */
 export function describeLeaderlessTime({
   leaderlessMs,
   ongoing,
@@ -391,8 +368,7 @@ export function describeLeaderlessTime({
   if (abandoned !== undefined) return `the lock is abandoned, because ${abandoned}`;
   if (cause === 'SharedIdentity') return holder === null ? 'two seem to have led at once' : 'two led at once';
   if (cause === 'TakenEarly' || cause === 'LockDeleted') return 'two may have led at once';
-  // A released Lease with no known holder is described as free rather than as lacking a leader, because many programs leave a free Lease
-  // behind after each task.
+  // A released Lease with no known holder is called free, not leaderless: many programs leave one behind after each task.
   if (cause === 'Released' && ongoing && holder === null) return 'free since then';
   if (leaderlessMs === null) return ongoing ? 'no leader now' : null;
   return ongoing

@@ -36,7 +36,7 @@ export class GuessedPodNameVerifier {
     this.#find = findPod;
   }
 
-  /** Returns the piece of evidence with its guessed pod name replaced by a confirmed pod, or by null if the guess cannot be confirmed. */
+  /** Returns the piece of evidence with its guessed pod replaced by a confirmed pod, or by null if none can be confirmed. */
   corrected<Item extends Mention>(item: Item): Item {
     if (item.pod === null) return item;
     if (isFromFile(item)) return { ...item, pod: this.#ofFile(item, item.pod) };
@@ -64,10 +64,7 @@ export class GuessedPodNameVerifier {
       : null;
   }
 
-  /**
-   * Finds the real namespace of a pod that a log file names. A log file gives the pod's name without a namespace, so the lock's namespace
-   * was assumed, and that assumption is checked here.
-   */
+  /** Finds the real namespace of a pod that a log file names without one. The lock's namespace is only a first guess. */
   #ofFile({ lock, atMs }: Mention, pod: string): string {
     if (this.#has(pod) || isLockNameIncomplete(lock)) return pod;
     const name = nameOf(pod);
@@ -116,10 +113,7 @@ export function evidenceWithPodNamesCorrected(evidence: DiagnosisEvidence): Diag
   };
 }
 
-/**
- * Whether the pod in a piece of evidence was only guessed from the holder's identity. The guess is recomputed and compared, because older
- * replicas do not mark such guesses.
- */
+/** Whether the pod was only guessed from the holder's identity. The guess is repeated, because older replicas do not mark guesses. */
 function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Mention): boolean {
   return (
     isPodKnown !== true &&
@@ -129,10 +123,7 @@ function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Menti
   );
 }
 
-/**
- * Whether a piece of evidence comes from a log file that the user supplied. For a log that was read from the cluster, `process` equals
- * `pod`.
- */
+/** Whether a piece of evidence comes from a log file. For a log that was read from the cluster, `process` equals `pod`. */
 function isFromFile({ pod, process = null }: Mention): boolean {
   return process !== null && process !== pod;
 }

@@ -25,7 +25,6 @@ export function mayBeSameLock(a: string, b: string): boolean {
     .every((part, index) => [part, missing].includes(others[index] ?? '') || part === missing);
 }
 
-/** Returns the words with which a message refers to a lock, even if the lock's kind, namespace or name is unknown. */
 export function describePartlyNamedLock(lock: string): string {
   const name = lock.split('/')[2] ?? missing;
   if (name === missing) return 'a lock that the log does not name';
@@ -60,7 +59,7 @@ export function evidenceWithLockNamesCompleted(evidence: DiagnosisEvidence): Dia
     const ofPod = pod === null || pod === '' ? [] : byPod.get(lastPart(pod));
     const known = (name === missing ? ofPod : byName.get(name)) ?? [];
     const fitting = [...new Set(known.map((each) => each.lock))].filter((each) => mayBeSameLock(each, lock));
-    // If only the lock's kind is unknown, it is assumed to be a Lease, the default of every client that logs a namespace and a name.
+    // If only the lock's kind is unknown, a Lease is assumed: the default of every client that logs a namespace and a name.
     const usual = lock.slice(1).includes(missing) ? lock : lock.replace(missing, 'lease');
     const named = fitting.length === 1 ? (fitting[0] ?? usual) : usual;
     const namespace = named.split('/')[1] ?? missing;

@@ -40,10 +40,7 @@ export function incidentsForLockedOutCandidates(
   });
 }
 
-/**
- * Merges the reports that describe the same period of rejected candidates. The reason of the latest rejection is kept, because that reason
- * decides which fix is advised.
- */
+/** Merges the reports of the same period of rejected candidates. The latest rejection's reason is kept, as it decides the advice. */
 function merged(accounts: readonly ObservedCandidateLockout[]): readonly ObservedCandidateLockout[] {
   const all: ObservedCandidateLockout[] = [];
   for (const each of accounts.toSorted((a, b) => a.sinceMs - b.sinceMs)) {
@@ -79,7 +76,7 @@ function withEnd(
   const nextMs = takenMs.reduce((min, ms) => (ms >= refusedAtMs ? Math.min(min, ms) : min), Infinity);
   const endMs = Math.min(nextMs, endedAtMs ?? Infinity);
   if (endMs < Infinity) return { ...lockout, endedAtMs: endMs };
-  // A second is added to the time of the renewal, because it comes from managedFields, whose timestamps are rounded down to seconds.
+  // A second is added, because the renewal's time comes from managedFields, whose timestamps are rounded down to seconds.
   return (renewedMs ?? 0) + 1_000 > refusedAtMs ? { ...lockout, endedAtMs: refusedAtMs } : lockout;
 }
 

@@ -3,8 +3,8 @@
  * reads took, and whether other leaders renewed on time. Pure.
  *
  * A replica never reads the tables under /debug/api_priority_and_fairness. The API server writes that response while holding a mutex that
- * every request needs, so a reader that is cut off stalls the API server. Logs written by commit 3e52074d have a summary of those tables in
- * the field `server`, which the diagnosis can read.
+ * every request needs, so a reader that is cut off stalls the API server. The diagnosis still reads the summary of those tables that older
+ * logs have in the field `server`.
  */
 import type { TimePeriod } from '../records/coverage.ts';
 import type { DiagnosisFactOfKind } from './evidence.ts';
@@ -15,19 +15,13 @@ export interface ControlPlaneLatencySample {
   readonly atMs: number;
   /** How long the lockwarden replica waited for a read that the API server answers from etcd. */
   readonly answerMs: number;
-  /**
-   * How many leaders in the cluster had renewed on time when the sample was taken, and how many were late. `latePods` names the first few
-   * late leaders.
-   */
+  /** How many leaders in the cluster had renewed on time, and how many were late. `latePods` names the first few late ones. */
   readonly onTime: number;
   readonly late: number;
   readonly latePods: readonly { readonly lock: string; readonly pod: string | null }[];
 }
 
-/**
- * LIMIT: a read from etcd counts as slow from one second on. A healthy etcd answers in milliseconds, and the Kubernetes SLO is one second
- * for 99 of 100 requests.
- */
+/** LIMIT: a healthy etcd answers in milliseconds, and the Kubernetes SLO is one second for 99 of 100 requests. */
 export const slowEtcdReadThresholdMs = 1_000;
 
 /**
@@ -50,7 +44,7 @@ export function controlPlaneHealthDuringPeriod(
     fromMs: first.atMs,
     toMs: last.atMs,
     answerMs: median(({ answerMs }) => answerMs),
-    // One is subtracted from the number of late leaders, because that number includes the holder that is being diagnosed.
+    // One is subtracted, because the late leaders include the holder that is being diagnosed.
     peers: {
       onTime: median(({ onTime }) => onTime),
       late: Math.max(0, median(({ late }) => late) - 1),

@@ -15,8 +15,8 @@ import { isLockNameIncomplete } from './lock-names.ts';
 import { TimeSortedList, usualLeaseMs } from './timing.ts';
 
 /**
- * LIMIT: times from different sources that are at most two seconds apart count as the same event. Sources date a write by managedFields,
- * which have whole seconds, by its arrival, or by the holder's clock.
+ * LIMIT: times this close together count as the same event. Sources date a write by managedFields, which have whole seconds, by its
+ * arrival, or by the holder's clock.
  */
 const sameMs = 2_000;
 /**
@@ -25,10 +25,7 @@ const sameMs = 2_000;
  */
 const slowMs = 10_000;
 
-/**
- * The ways in which a holder's term can end, by precedence. If two sources disagree, the value that comes earlier in this list wins,
- * because its source saw more.
- */
+/** The ways in which a term can end. If two sources disagree, the earlier value in this list wins: its source saw more. */
 const endingsByRank: readonly LockLoss['ending'][] = [
   'taken',
   'freed',
@@ -43,15 +40,9 @@ const endingsByRank: readonly LockLoss['ending'][] = [
   'waiting',
   'shared',
 ];
-/**
- * The kinds of trouble that are recorded like a lost lock, although no holder's term ends: a blocked candidate, a waiting candidate, and
- * two holders with one identity.
- */
+/** These are recorded like a lost lock although no holder's term ends: they concern a candidate, or two holders. */
 const lastingEndings: readonly LockLoss['ending'][] = ['blocked', 'waiting', 'shared'];
-/**
- * LIMIT: a duplicate report of a lost lock is searched for only among this many earlier and later losses of that lock. No more losses than
- * that lie between two reports of the same loss.
- */
+/** LIMIT: at most this many other losses of a lock lie between two reports of the same loss, so no more are searched. */
 const neighbours = 8;
 
 /**
@@ -61,8 +52,7 @@ const neighbours = 8;
 export function mergeDuplicateLockLosses(evidence: DiagnosisEvidence): readonly LockLoss[] {
   const { losses, acquisitions } = evidence;
   const pods = new GuessedPodNameVerifier(evidence);
-  // Evidence about an incompletely named lock is merged only within one process, because two such names are not known to mean the same
-  // lock.
+  // Two incomplete lock names are not known to mean the same lock, so their evidence is merged only within one process.
   const keyOf = ({ lock, process }: LockLoss | LockAcquisition): string =>
     isLockNameIncomplete(lock) ? `${lock} ${process ?? ''}` : lock;
   const [lossesByLock, takenByLock] = [Map.groupBy(losses, keyOf), Map.groupBy(acquisitions, keyOf)];
@@ -106,7 +96,7 @@ function lossesOfLock(
   return [...ended.all, ...withAll(timelineOf<LockLoss>([]), unled).all];
 }
 
-/** Adds each report of a lost lock to `merged`. A report that duplicates a loss in the list is merged into that loss instead. */
+/** Adds each report of a lost lock to `merged`, or merges it into the loss there that it duplicates. */
 function withAll(merged: TimeSortedList<LockLoss>, losses: readonly LockLoss[]): TimeSortedList<LockLoss> {
   for (const loss of losses) {
     const near = merged.near(loss.atMs, neighbours);
@@ -118,10 +108,7 @@ function withAll(merged: TimeSortedList<LockLoss>, losses: readonly LockLoss[]):
   return merged;
 }
 
-/**
- * Merges duplicate reports of the same acquisition of a lock. A holder that recreates its deleted lock has acquired it twice, however close
- * together the two acquisitions are.
- */
+/** Merges duplicate reports of one acquisition. A holder that recreates its deleted lock acquires it twice, however soon. */
 function distinct(
   acquisitions: readonly LockAcquisition[],
   deletions: TimeSortedList<LockLoss>,
@@ -131,8 +118,7 @@ function distinct(
   for (const each of acquisitions.toSorted((a, b) => a.atMs - b.atMs)) {
     const last = result.at(-1);
     const windowMs = last?.isLogged === true && each.isLogged ? 0 : slowMs;
-    // If a process logs an acquisition in the middle of the term that the lock object shows, the process must be using the identity of that
-    // term's holder.
+    // A process that logs an acquisition in the middle of the term that the lock object shows must use that holder's identity.
     const isInStored = stored !== undefined && each.atMs > stored.atMs && each.atMs < (stored.untilMs ?? 0);
     const holder = each.holder ?? (isInStored ? stored.holder : null);
     const isRecreation = (deletions.lastUntil(each.atMs)?.atMs ?? -Infinity) > (last?.atMs ?? Infinity);
@@ -172,8 +158,7 @@ function replacements(
       isElection,
       next: { holder: successor, atMs, process: by },
     } as const;
-    // The previous known holder is not named as the replaced holder if its term is known to have ended earlier, because somebody else may
-    // have led in between.
+    // If the previous known holder's term ended earlier, it is not named as replaced: somebody else may have led in between.
     const hasEnded = (losses.firstAfter(before.atMs - sameMs - 1)?.atMs ?? Infinity) < atMs;
     return lockLossWithDefaults(
       hasEnded ? known : { ...known, holder, pod, process, isLogged, heldMs: before.atMs },
@@ -215,19 +200,13 @@ function isSame(known: LockLoss, loss: LockLoss): boolean {
   return agree(known.pod, loss.pod) && known.gaveUpMs === null && isNoticedAt(known, loss, noticedMs);
 }
 
-/**
- * Whether a release belongs to the same loss as a holder that gave up shortly before. client-go releases a lock right after it has failed
- * to renew it.
- */
+/** Whether a release belongs to a loss in which the holder gave up: client-go releases a lock right after failing to renew. */
 function isReleaseOf({ gaveUpMs, leaseMs }: LockLoss, { releasedMs }: LockLoss): boolean {
   if (gaveUpMs === null || releasedMs === null) return false;
   return releasedMs > gaveUpMs - sameMs && releasedMs < gaveUpMs + (leaseMs ?? usualLeaseMs);
 }
 
-/**
- * Whether `known` is the same loss of the lock that a process logged when it gave up at `gaveUpMs`. A frozen process may notice its loss
- * much later.
- */
+/** Whether `known` is the loss that a process logged at `gaveUpMs`. A frozen process may notice its loss much later. */
 function isNoticedAt(known: LockLoss, { heldMs }: LockLoss, gaveUpMs: number): boolean {
   const leaseMs = known.leaseMs ?? usualLeaseMs;
   if (known.atMs > gaveUpMs + sameMs || known.atMs < (heldMs ?? 0) - sameMs) return false;
@@ -238,15 +217,14 @@ function isNoticedAt(known: LockLoss, { heldMs }: LockLoss, gaveUpMs: number): b
 }
 
 function join(a: LockLoss, b: LockLoss): LockLoss {
-  // If two reports agree on how the term ended, the report that knows the renewal interval wins, because its source followed every renewal
-  // and is more exact.
+  // Of two reports with the same ending, the one that knows the renewal interval wins: its source followed every renewal.
   const rank = (loss: LockLoss): number =>
     endingsByRank.indexOf(loss.ending) + (loss.everyMs === null ? 0.5 : 0);
   const [best, other] = rank(b) < rank(a) ? [b, a] : [a, b];
   const timed = best.isLastRenewal || !other.isLastRenewal ? best : other;
   const next = best.next ?? other.next;
   return {
-    // Both reports of the lost lock are spread into the result, because an optional key may be present in only one of them.
+    // Both reports are spread, because an optional key may be present in only one of them.
     ...other,
     ...best,
     atMs: timed.atMs,
@@ -260,8 +238,7 @@ function join(a: LockLoss, b: LockLoss): LockLoss {
         ? periodSpanningAll([best.failing, other.failing])
         : (best.failing ?? other.failing),
     releaserPod: best.releaserPod ?? other.releaserPod,
-    // If either report says that lockwarden released the lock, that report wins, because lockwarden's own releases are also logged as
-    // releases by a client other than the holder.
+    // A report that lockwarden released the lock wins, because lockwarden's releases are also logged as those of a stranger.
     releaser: other.releaser === 'lockwarden' ? other.releaser : (best.releaser ?? other.releaser),
     leaseMs: best.leaseMs ?? other.leaseMs,
     everyMs: best.everyMs ?? other.everyMs,

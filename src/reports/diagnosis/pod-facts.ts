@@ -6,20 +6,14 @@ import { readLock } from '../../core/locks/registry.ts';
 import { printable } from '../../text/print/text.ts';
 import { evidenceTextMaxLength, type DiagnosisFact, type DiagnosisFactOfKind } from './evidence.ts';
 
-/**
- * Kubernetes' default terminationGracePeriodSeconds, in milliseconds.
- * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-termination
- */
+/** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-termination */
 export const defaultTerminationGracePeriodMs = 30_000;
 
 export function namespacedPodName({ metadata }: Pod): string {
   return `${metadata?.namespace ?? ''}/${metadata?.name ?? ''}`;
 }
 
-/**
- * Returns the evidence in a Pod object that was read at `seenMs`: the terminations of its containers, its deletion, and since when all its
- * containers have run.
- */
+/** Returns the container terminations, the deletion and the running time that a Pod object showed at `seenMs`. */
 export function lifecycleFactsOfPod(pod: Pod, seenMs: number): readonly DiagnosisFact[] {
   const statuses = pod.status?.containerStatuses ?? [];
   const ends = statuses.flatMap((status) =>
@@ -36,7 +30,6 @@ export function lifecycleFactsOfPod(pod: Pod, seenMs: number): readonly Diagnosi
   ];
 }
 
-/** Returns the evidence of when the pod's node last renewed its node Lease, given that Lease as it was read at `seenMs`. */
 export function factsFromNodeLease(
   pod: string,
   lease: Lease | null,
@@ -48,8 +41,7 @@ export function factsFromNodeLease(
   const fromMs = renewTime?.at ?? stamp;
   if (leaseMs === null || fromMs === null) return [];
   const node = lease?.metadata?.name ?? '';
-  // The later of renewTime and the API server's managedFields timestamp is used, because a node whose clock is behind would otherwise seem
-  // to have stopped renewing.
+  // The later of renewTime and the managedFields timestamp is used, or a node whose clock is behind would seem to be lost.
   return [{ kind: 'node', pod, node, leaseMs, fromMs: Math.max(fromMs, stamp ?? 0), toMs: seenMs }];
 }
 
@@ -94,8 +86,7 @@ function deletionOf(
   const reason = printable(isEvicted ? 'Evicted' : (disruption?.reason ?? ''), evidenceTextMaxLength);
   const deleted = { kind: 'deleted', pod: namespacedPodName(pod), reason } as const;
   if (isEvicted || reason === 'TerminationByKubelet') {
-    // An eviction is dated no later than the end of the pod's containers, because the kubelet stops the containers first and writes the
-    // pod's status afterwards.
+    // An eviction is dated no later than the end of the containers, because the kubelet writes the status after stopping them.
     const lastEndMs = ends.length === 0 ? Infinity : Math.max(...ends.map(({ atMs }) => atMs));
     const fromMs = Math.min(parseOptionalTimestampMs(disruption?.lastTransitionTime) ?? Infinity, lastEndMs);
     if (Number.isFinite(fromMs))
@@ -104,13 +95,12 @@ function deletionOf(
   const deadlineMs = parseOptionalTimestampMs(pod.metadata?.deletionTimestamp);
   if (deadlineMs === null) return null;
   const fromMs = deadlineMs - 1_000 * (pod.metadata?.deletionGracePeriodSeconds ?? 0);
-  // The grace period is also read from the pod's spec, because deletionGracePeriodSeconds is always 0 in the final version of a deleted
-  // pod.
+  // The spec's grace period is used too, because deletionGracePeriodSeconds is always 0 in a deleted pod's final version.
   const graceMs = 1_000 * (pod.spec?.terminationGracePeriodSeconds ?? 0);
   return { ...deleted, fromMs, toMs: Math.max(deadlineMs, fromMs + graceMs) };
 }
 
-/** Parses a Kubernetes timestamp into Unix milliseconds. Null if the timestamp is unset, which may also be written as the start of 1970. */
+/** Parses a Kubernetes timestamp into Unix milliseconds; null if it is unset, which may also be written as the start of 1970. */
 export function parseOptionalTimestampMs(time: string | null | undefined): number | null {
   const ms = Date.parse(time ?? '');
   return ms > 0 ? ms : null;
@@ -126,10 +116,7 @@ export function guessPodFromHolderIdentity(lock: string, holder: string): string
   return pod && `${pod.namespace}/${pod.name}`;
 }
 
-/**
- * Whether a container's exit code shows that a signal killed it: container runtimes, like shells, report 128 plus the signal's number.
- * SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html
- */
+/** SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html (128 plus the signal; runtimes report the same) */
 export function wasContainerKilledBySignal({ exitCode }: DiagnosisFactOfKind<'ended'>): boolean {
   return exitCode > 128 && exitCode < 160;
 }

@@ -4,7 +4,7 @@
  */
 import { arePodsOfDifferentReplicaSets } from './abandoned.ts';
 
-/** A pod that holds locks, together with the pods that held those locks before it. All of these pods belong to one workload. */
+/** A pod that holds locks, with the pods of the same workload that held those locks before it. */
 export interface HolderPodWithPredecessors {
   readonly pod: string;
   readonly earlierPods: readonly string[];

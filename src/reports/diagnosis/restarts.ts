@@ -34,8 +34,7 @@ export function addLockLossesFromRestarts(
     if (pod === undefined || endedMs === undefined || acquiredMs === undefined) continue;
     const startedMs = parseOptionalTimestampMs(pod.status?.containerStatuses?.[0]?.state?.running?.startedAt);
     const known = { lock, ending: 'replaced', pod: key, atMs: endedMs, isElection: true } as const;
-    // If the holder identity is just the pod's name, a restarted process has the same identity and the lock shows no change of holder. Only
-    // the restart reveals that the lock was lost.
+    // An identity that is just the pod's name survives a restart, so only the restart, and not the lock, reveals the loss.
     if (acquiredMs < endedMs && startedMs !== null && key.endsWith(`/${holder ?? ''}`))
       evidence.losses.push(
         lockLossWithDefaults({ ...known, holder, heldMs: acquiredMs, next: { holder, atMs: startedMs } }),
@@ -60,16 +59,10 @@ function isOnlyReplica(pod: Pod, pods: ReadonlyMap<string, Pod>): boolean {
   return [...pods.values()].every((each) => each === pod || accountOf(each) !== accountOf(pod));
 }
 
-/**
- * LIMIT: a holder is reported as restarting repeatedly only after three restarts, at an average of at least one in six hours. Two restarts
- * may be chance, and so may a few in a pod's long life.
- */
+/** LIMIT: the least number and average rate of restarts that are reported. Two may be chance, as may a few in a long life. */
 const [restartsMin, restartEveryMs] = [3, 6 * 3_600_000];
 
-/**
- * Returns a sentence about a holder whose container restarts again and again; null if the container does not. `incidents` are the recent
- * losses of the holder's lock.
- */
+/** Describes a holder whose container keeps restarting; null if it does not. `incidents` are its lock's recent losses. */
 export function describeRepeatedHolderRestarts(
   pod: Pod | null,
   incidents: readonly LockLossIncident[],
@@ -79,8 +72,7 @@ export function describeRepeatedHolderRestarts(
   if (pod === null || last === undefined) return null;
   const lostMs = Date.parse(last.time);
   const ageMs = nowMs - (parseOptionalTimestampMs(pod.metadata?.creationTimestamp) ?? 0);
-  // A container's restarts count only if its last termination is close in time to the last loss of the lock, because another container of
-  // the pod may restart without harm to the lock.
+  // A container counts only if it last ended near the last loss of the lock: another container may restart without harm.
   const end = lifecycleFactsOfPod(pod, nowMs)
     .filter((fact) => fact.kind === 'ended')
     .find(

@@ -15,10 +15,7 @@ export function isLockSharedByDesign(lock: string): boolean {
   return isIstioLock(ref) || isNodeOrApiServerLease(ref);
 }
 
-/**
- * Returns the workload of the lock's last holder, and a different workload that still competes for the lock; null if there is no such
- * competitor.
- */
+/** Returns the workload of the lock's last holder, and another workload that still competes for it; null if none does. */
 export function workloadsCompetingForLock(
   lock: string,
   candidates: readonly ElectionCandidatePod[],

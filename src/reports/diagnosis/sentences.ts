@@ -123,11 +123,9 @@ function candidateOf({ pod }: LockLoss): string {
 
 function freedOf(loss: LockLoss): string {
   const when = at(loss.releasedMs ?? loss.atMs);
-  // The sentence does not say that somebody else deleted the lock, because a deletion is also recorded when the holder itself may have made
-  // it.
+  // The sentence does not blame somebody else, because a deletion is also recorded when the holder may have made it.
   if (loss.releaser === 'deleter') return `It was deleted${when}.`;
-  // The sentence names both possibilities, because the evidence does not tell a manual `lockwarden release` from a replica's automatic
-  // release of a dead holder's lock.
+  // The evidence does not tell a manual `lockwarden release` from a replica's automatic release, so the sentence names both.
   if (loss.releaser === 'lockwarden')
     return `It was released${when}, with \`lockwarden release\` or by fast failover; lockwarden’s log says by whom and why.`;
   return `Somebody else released it${when}.`;

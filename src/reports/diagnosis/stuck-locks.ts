@@ -16,15 +16,9 @@ import { unparsableLeaderAnnotationAdvice } from './advice.ts';
 import { evidenceTextMaxLength, type LockLossCause, type DiagnosisFact } from './evidence.ts';
 import type { LockLossIncident } from './incident.ts';
 
-/**
- * LIMIT: a lock with an ambiguous leader annotation counts as stuck only after 75 s without a write, because the slowest common leaders
- * renew once a minute.
- */
+/** LIMIT: a lock with an ambiguous leader annotation is stuck after this long without a write. Slow leaders renew once a minute. */
 const quietMs = 75_000;
-/**
- * LIMIT: a free lock of Camel or Spring is reported as having no candidate only after ten seconds. Their candidates learn of a free lock at
- * once, and need a few seconds to take it.
- */
+/** LIMIT: Camel's and Spring's candidates learn of a free lock at once, and take it within this time. */
 const handoverMs = 10_000;
 
 /**
@@ -56,8 +50,7 @@ export function incidentsForStuckDurationlessLock(
   const { lock, program, holders, state } = found;
   const kind = `This lock of ${program} has no lease, so it does not expire.`;
   const freedMs = lastWriteOf(state);
-  // A free lock without a lease duration is reported only if it is a ConfigMap or Endpoints. Leases without a duration are used as mutexes,
-  // which are free most of the time.
+  // A free Lease without a duration is not reported, because such Leases are mutexes, which are free most of the time.
   if (holders.length === 0 && hasRecordInAnnotation(lock.kind) && nowMs - (freedMs ?? 0) >= handoverMs) {
     const advice = `A pod takes it only while it is ready: \`kubectl -n ${lock.namespace} get pods\`. If the program was removed, delete the ConfigMap.`;
     const evidence = [`This lock of ${program} names no leader.`];

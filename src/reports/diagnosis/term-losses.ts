@@ -43,10 +43,7 @@ export function lockLossFromTermChange(
   });
 }
 
-/**
- * Returns the record of a lost lock if the lock was released or has expired, and nobody has taken it by `nowMs`. Null while the holder's
- * lease is unexpired.
- */
+/** Returns the record of a lock that was released or has expired, and that nobody has taken by `nowMs`; otherwise null. */
 export function lockLossIfStillLeaderless(
   lock: string,
   term: LeadershipTerm,

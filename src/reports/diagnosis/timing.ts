@@ -5,15 +5,9 @@
  * SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go
  */
 export const [usualLeaseMs, usualDeadlineMs] = [15_000, 10_000];
-/**
- * LIMIT: Kubernetes timestamps may be up to a second early, because the times of container states, deletions and managedFields are rounded
- * down to seconds.
- */
+/** LIMIT: the times of container states, deletions and managedFields are rounded down to seconds, so they may be this early. */
 export const kubernetesTimestampResolutionMs = 1_000;
-/**
- * LIMIT: failures within five seconds of each other are attributed to the same fault. Leaders renew every few seconds, so all leaders that
- * one fault hits fail that close together.
- */
+/** LIMIT: failures this close together count as one fault, because leaders renew every few seconds. */
 export const simultaneousFailuresWindowMs = 5_000;
 
 /**
@@ -24,10 +18,7 @@ export function isPlaceholderLogTimestamp(ms: number): boolean {
   return ms < 1e10;
 }
 
-/**
- * A list that is sorted by time and searched by bisection. A month of one flapping lock gives 20,000 changes of leader, so no lookup may
- * scan the whole list.
- */
+/** A list that is searched by bisection, because a month of one flapping lock gives 20,000 changes of leader. */
 export class TimeSortedList<Item> {
   readonly #items: Item[];
   readonly #timeOf: (item: Item) => number;

@@ -4,10 +4,7 @@ import { GuessedPodNameVerifier, evidenceWithPodNamesCorrected } from './known-p
 import { evidenceWithLockNamesCompleted } from './lock-names.ts';
 import { isPlaceholderLogTimestamp } from './timing.ts';
 
-/**
- * A candidate that waits to acquire a lock. `waitsFor` is the lock's holder, and `last` is the latest time at which the candidate's log
- * showed it waiting.
- */
+/** A candidate that waits for a lock. `waitsFor` is the holder, and `last` is the latest time at which its log showed that. */
 export interface WaitingCandidate {
   readonly lock: string;
   readonly pod: string | null;
@@ -15,10 +12,7 @@ export interface WaitingCandidate {
   readonly last: string;
 }
 
-/**
- * Returns the candidates that are waiting to acquire locks. `holders` gives the current holder of each lock in the cluster, which is needed
- * because most clients log the holder only at a high verbosity.
- */
+/** Returns the waiting candidates. `holders` gives each lock's current holder, which most clients log only at a high verbosity. */
 export function findCandidatesWaitingForLocks(
   found: DiagnosisEvidence,
   sinceMs: number,

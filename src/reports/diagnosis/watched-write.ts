@@ -25,13 +25,10 @@ import {
 } from '../history/event.ts';
 import { isLeaseLiveAtAge } from '../history/term.ts';
 
-/**
- * LIMIT: two clocks count as agreeing on the time of a write if they differ by at most two seconds. The managedFields timestamp is up to a
- * second early, and the request may take another second.
- */
+/** LIMIT: two clocks agree on a write within this much: managedFields are up to a second early, and a request may take another. */
 const agreeMs = 2_000;
 
-/** When a lockwarden replica read a watch event, by the replica's monotonic clock (`at`) and by the API server's clock (`serverMs`). */
+/** When a replica read a watch event, by its own monotonic clock (`at`) and by the API server's clock (`serverMs`). */
 export interface WatchEventArrivalTime {
   readonly at: MonotonicMs;
   /** How long the watch event may have waited unread, because the replica's own process was stalled. */
@@ -39,10 +36,7 @@ export interface WatchEventArrivalTime {
   readonly serverMs: number;
 }
 
-/**
- * Returns the timestamp that the API server recorded for a write in managedFields. Null if the write only removed fields or deleted the
- * object, or if the lock has no managedFields.
- */
+/** Returns a write's managedFields timestamp; null if it only removed fields or the object, or there are no managedFields. */
 export function managedFieldsTimeOfWrite(before: LockState | null, after: LockState | null): number | null {
   return after && (stampedEntry(before, after)?.at ?? null);
 }
@@ -143,10 +137,7 @@ function hasSameSettings(a: LockRecord, b: LockRecord): boolean {
   return a.leaseDurationMs === b.leaseDurationMs && a.preferredHolder === b.preferredHolder;
 }
 
-/**
- * Whether the previous holder's lease was unexpired when the lock changed holder. Null if the holder did not change, or if managedFields
- * have no timestamp for the takeover.
- */
+/** Whether the old lease was unexpired at a takeover. Null if the holder did not change, or managedFields do not date the write. */
 function wasLiveAtTakeover(
   before: ObservedStoredLock,
   after: ObservedStoredLock,

@@ -6,38 +6,26 @@
 export interface ElectionCandidatePod {
   /** The candidate's pod as `NAMESPACE/NAME`. For a holder that is no known pod, this is the holder's identity. */
   readonly pod: string;
-  /**
-   * The candidate's workload as `KIND/NAMESPACE/NAME`. It comes from the pod's ownerReferences if the pod was read, and is otherwise
-   * guessed from the pod's name.
-   */
+  /** The workload as `KIND/NAMESPACE/NAME`, from the pod's ownerReferences if the pod was read, or else guessed from its name. */
   readonly workload: string;
   /**
    * The last thing that the pod was seen to do with the lock. `none` means that the pod was never seen at the lock, and only belongs to the
    * workload of another candidate, in any revision.
    */
   readonly did: 'held' | 'failed' | 'waited' | 'none';
-  /**
-   * When the pod was last seen to hold the lock, wait for it or fail to get it, in Unix milliseconds; 0 if the pod was never seen at the
-   * lock.
-   */
+  /** When the pod was last seen to hold the lock, wait for it or fail to get it, in Unix milliseconds; 0 if never. */
   readonly atMs: number;
-  /**
-   * Whether the candidate's pod still runs. `unknown` means that the pods of its namespace were not listed, so this pod or another pod of
-   * its workload may be running.
-   */
+  /** Whether the pod still runs. `unknown` means that its namespace's pods were not listed, so it or another replica may run. */
   readonly state: 'runs' | 'gone' | 'unknown';
   /** The identity of the holder that the pod is waiting for, if the pod's log names it. */
   readonly waitsFor: string | null;
   /** Whether the pod holds the lock at the end of the diagnosed period. */
   readonly isHolder?: boolean;
-  /**
-   * Whether the pod uses the lock as a mutex, or as a lock that is named after its node. Several workloads may share such a lock on
-   * purpose.
-   */
+  /** Whether the pod uses the lock as a mutex, or the lock is named after its node. Workloads may share such a lock on purpose. */
   readonly mayShare?: boolean;
 }
 
-/** LIMIT: at most this many candidate pods are kept per lock, which is more than a few rollouts of a few workloads create. */
+/** LIMIT: more candidate pods per lock than a few rollouts of a few workloads create. */
 const candidatesMax = 32;
 
 /**

@@ -22,9 +22,7 @@ export type LeadershipTermEndKind =
   | 'paused'
   /** Another holder's term has begun, and the watch or audit log missed how the previous term ended. */
   | 'replaced'
-  /**
-   * The holder's writes stopped. The audit log lacks their content, so it is unknown whether the holder released the lock or let it expire.
-   */
+  /** The holder's writes stopped. The audit log lacks their content, so the holder may or may not have released the lock. */
   | 'silent'
   /** The term ended without the lock losing its leader, as when the same holder takes the lock back. */
   | 'passed'
@@ -40,10 +38,7 @@ export interface LeadershipTermChange {
   readonly atMs: number;
 }
 
-/**
- * The empty list of term changes, which every punctual renewal produces. A replica sees a renewal for each lock every few seconds, so all
- * renewals share this list instead of allocating their own.
- */
+/** Every punctual renewal returns this list instead of allocating one, because a replica sees very many renewals. */
 export const noLeadershipTermChanges: readonly LeadershipTermChange[] = [];
 
 export function changeEndingLeadershipTerm(
@@ -55,7 +50,7 @@ export function changeEndingLeadershipTerm(
   return { how, from: { ...term, endedMs: Math.min(term.endedMs, atMs) }, to, atMs };
 }
 
-/** Returns the interruption of a holder's term that a late renewal reveals; an empty list if the renewal was on time. */
+/** Returns the interruption of a term that a late renewal reveals; empty if the renewal was on time. */
 export function termChangesFromLateRenewal(
   from: LeadershipTerm,
   to: LeadershipTerm,
@@ -78,8 +73,7 @@ export function classifyLateRenewal(
   // The interval is first compared with a third of the lease, because that cheap test settles nearly all renewals, whereas `lateRenewalThresholdMs`
   // has to sort the recent intervals.
   if (gapMs <= term.leaseMs / 3 || gapMs <= lateRenewalThresholdMs(term)) return null;
-  // In an audit log without request bodies, the lease duration is unknown, so a renewal can be called late only once the holder's usual
-  // renewal interval is known.
+  // Without request bodies, the lease duration is unknown, so a renewal can be late only once the usual interval is known.
   if (term.record === null && steadyRenewalIntervalMs(term) === null) return null;
   if (!isNext || !hasLeaseOfTermExpiredAt(term, atMs)) return 'paused';
   return term.record === null ? 'silent' : 'expired';

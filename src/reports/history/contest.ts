@@ -29,10 +29,7 @@ interface Outcome {
 
 interface Return {
   readonly own: LeadershipTerm;
-  /**
-   * The leadership term of the other client with which the writing client has taken turns in renewing the lock; absent if there is no such
-   * client.
-   */
+  /** The term of the client with which the writing client has taken turns in renewing the lock; absent if there is none. */
   readonly partner?: LeadershipTerm;
   readonly changes: readonly LeadershipTermChange[];
 }
@@ -42,12 +39,9 @@ interface Return {
  * label takes one write, and using a mutex takes two.
  */
 export const minWritesToCountAsLeader = 3;
-/**
- * LIMIT: besides the holder, seven clients that write the same lock are tracked. If even more pods take turns, some of them still write
- * again before they are forgotten, so the sharing is detected.
- */
+/** LIMIT: caps the clients tracked besides the holder. If more pods take turns, some still write again before being forgotten. */
 const rivalsMax = 7;
-/** LIMIT: a holder counts as having missed a renewal after 1.5 times its usual renewal interval. */
+/** LIMIT: a holder has missed a renewal after this multiple of its usual renewal interval. */
 const missedGaps = 1.5;
 
 export function applyWriteToCompetingTerms(
@@ -64,8 +58,7 @@ export function applyWriteToCompetingTerms(
   const { own, partner, changes } = returned(known, between, event);
   const updated = (term: LeadershipTerm): LeadershipTerm =>
     term === known ? own : term === partner ? asShared(term) : term;
-  // A late renewal is reported only for the holder, and not for other clients that write the lock. Two pods that renew in turn are reported
-  // on the write of either pod.
+  // A late renewal is reported only for the holder. Two pods that renew in turn are reported on the write of either pod.
   const shown = known === holder || partner !== undefined ? changes : [];
   return withoutEnded({ holder: updated(holder), rivals: rivals.map(updated), changes: shown }, own);
 }
@@ -95,10 +88,7 @@ function asShared(term: LeadershipTerm): LeadershipTerm {
   return { ...term, isShared: true };
 }
 
-/**
- * Whether a client that writes the lock alongside the holder may be acting as a leader too, rather than just editing the lock, as by
- * setting a label.
- */
+/** Whether a client that writes the lock alongside the holder may be leading too, rather than just setting a label. */
 export function mayOtherWriterBeLeader(rival: LeadershipTerm, holder: LeadershipTerm): boolean {
   if (rival.record !== null) return true;
   return rival.writes >= minWritesToCountAsLeader && isSameUser(rival.client, holder.client);
@@ -180,7 +170,7 @@ function oustingOf(
 ): LeadershipTermChange {
   const atMs =
     by.seenMs > term.renewedMs ? by.seenMs : (holderWriteTimesSince(by, term.renewedMs)[0] ?? by.renewedMs);
-  // If the term belongs to one of two pods that share an identity and the other pod keeps renewing, the lock has not lost its leader.
+  // The lock has not lost its leader if another pod with the same identity keeps renewing.
   const isSurvived =
     term.isShared && leaders.some((each) => each.isShared && each.renewedMs > term.renewedMs);
   return changeEndingLeadershipTerm(term, isSurvived ? 'passed' : oustedAs(term, by, atMs), by, atMs);
@@ -188,8 +178,7 @@ function oustingOf(
 
 function oustedAs(term: LeadershipTerm, by: LeadershipTerm, atMs: number): LeadershipTermEndKind {
   if (term.release !== null) return classifyReleaseByAuthor(term);
-  // No leader was lost if the succeeding candidate was already writing before the holder's last renewal, because that candidate did not
-  // take the lock from the holder.
+  // A candidate that was writing before the holder's last renewal did not take the lock from it, so no leader was lost.
   const wasBeside = by.seenMs < term.renewedMs && by.renewals > 0 && isSameUser(term.client, by.client);
   if (wasBeside) return 'passed';
   return term.record === null || by.record === null

@@ -26,17 +26,12 @@ export interface ClientInAuditLog {
 export type LockReleaserKind = 'holder' | 'lockwarden' | 'person' | 'stranger' | 'deleter';
 
 export interface LockWriteEvent {
-  /**
-   * The kind of write: `stored` if the new lock record is known, `wrote` if the audit log lacks the request body, or `deleted`. Only
-   * `stored` comes with a `record`.
-   */
+  /** The kind of write: `stored` if the new lock `record` is known, `wrote` if the audit log lacks the request body. */
   readonly did: 'stored' | 'wrote' | 'deleted';
   readonly record: LockRecord | null;
   /** The time of the write to the lock by the API server's clock, in Unix milliseconds. */
   readonly atMs: number;
-  /**
-   * Whether this write directly follows the previous known write to the lock. False if the watch or log may have missed writes in between.
-   */
+  /** False if the watch or log may have missed writes to the lock just before this one. */
   readonly isNext: boolean;
   /** The client that made the write. Null if the write was seen through a watch, which shows only the resulting object. */
   readonly client: ClientInAuditLog | null;
@@ -56,10 +51,7 @@ export interface LockWriteEvent {
   };
 }
 
-/**
- * Whether two audited requests come from the same client. If their tokens name pods, the pods are compared; otherwise the source address
- * and the user agent are compared.
- */
+/** Whether two audited requests come from one client, by the pods in their tokens, or else by address and user agent. */
 export function isSameClient(known: ClientInAuditLog | null, client: ClientInAuditLog | null): boolean {
   if (known === null || client === null) return false;
   if (client.pod !== null || (known.pod !== null && client.user !== ''))

@@ -40,7 +40,7 @@ export interface LockLeadershipHistory {
    * lacks. Nearly always null.
    */
   readonly contest: { readonly rivals: readonly LeadershipTerm[] } | null;
-  /** The ends and interruptions of leadership terms that the latest write revealed. Empty after a renewal that was on time. */
+  /** The ends and interruptions of terms that the latest write revealed. Empty after a renewal that was on time. */
   readonly changes: readonly LeadershipTermChange[];
 }
 
@@ -50,10 +50,7 @@ export const emptyLeadershipHistory: LockLeadershipHistory = {
   changes: noLeadershipTermChanges,
 };
 
-/**
- * LIMIT: a write whose renewTime is more than half a second old is not taken for a renewal, because a client reads its clock just before it
- * sends a renewal.
- */
+/** LIMIT: a write with an older renewTime is no renewal, because a client reads its clock just before it sends a renewal. */
 const sendingMs = 500;
 
 export function applyWriteToLeadershipHistory(
@@ -81,10 +78,7 @@ export function termsOfPossibleLeaders({ term, contest }: LockLeadershipHistory)
     : [term, ...(contest?.rivals.filter((each) => mayOtherWriterBeLeader(each, term)) ?? [])];
 }
 
-/**
- * Returns the most recently renewed term among the holder and any other clients that may be leading at the same time; null if no holder has
- * been seen.
- */
+/** Returns the most recently renewed term among all clients that may be leading; null if no holder has been seen. */
 export function mostRecentlyRenewedTerm(history: LockLeadershipHistory): LeadershipTerm | null {
   if (history.contest === null) return history.term;
   return termsOfPossibleLeaders(history).reduce((a, b) => (b.renewedMs > a.renewedMs ? b : a));
@@ -108,10 +102,7 @@ function leavesNoHolder({ did, record }: LockWriteEvent): boolean {
   return did === 'deleted' || record?.holder === null;
 }
 
-/**
- * Whether a write releases the lock: it clears the holder, deletes the lock, or shortens the lease to one second. Some clients release in
- * the last way, and leave their identity in the lock.
- */
+/** Whether a write releases the lock. Some clients release by shortening the lease to one second, and leave their identity. */
 function isRelease(term: LeadershipTerm, event: LockWriteEvent): boolean {
   const { record } = event;
   if (record?.leaseDurationMs !== releasedLeaseDurationMs || leavesNoHolder(event))
@@ -142,8 +133,7 @@ function isEdit(
   { record, client }: LockWriteEvent,
 ): boolean {
   if (record === null || !hasSamePromise(record, term.record)) return false;
-  // An unchanged renewTime still counts as a renewal for pods that share an identity, because two such pods may write the same time if they
-  // write whole seconds.
+  // Pods that share an identity may write the same renewTime, if they write whole seconds, so that still counts as a renewal.
   return !termsOfPossibleLeaders(history).some((each) => each.isShared && isSameClient(each.client, client));
 }
 

@@ -9,16 +9,16 @@ export interface LeadershipTerm {
    */
   readonly record: LockRecord | null;
   readonly client: ClientInAuditLog | null;
-  /** The pod that the holder's identity belongs to, as `NAMESPACE/NAME`; null if it is not known. */
+  /** The pod of the holder's identity, as `NAMESPACE/NAME`; null if it is not known. */
   readonly pod: string | null;
   /** When the holder's term began. Minus infinity if the term may have begun before the watch or log did. */
   readonly fromMs: number;
   /** `seenMs` and `renewedMs` are the times of the first and the last write that were observed in the holder's term. */
   readonly seenMs: number;
   readonly renewedMs: number;
-  /** When the holder's term ended, because the lock was released or taken over. Infinity while the term lasts. */
+  /** When the lock was released or taken over. Infinity while the term lasts. */
   readonly endedMs: number;
-  /** The holder's lease duration. Infinity if the lock record has no duration, so that the lock never expires. */
+  /** The holder's lease duration; Infinity if the lock record has none, so that the lock never expires. */
   readonly leaseMs: number;
   readonly writes: number;
   /**
@@ -55,14 +55,11 @@ export interface LeadershipTerm {
  * whole seconds, and lockwarden lets a candidate take over slightly early.
  */
 export const leaseExpiryToleranceMs = 1_500;
-/**
- * LIMIT: a term keeps the last seven intervals between renewals. Three slow or extra writes do not move the median of seven, and a replica
- * must store these intervals for every lock.
- */
+/** LIMIT: three slow or extra writes do not move the median of seven renewal intervals, and a replica stores them for every lock. */
 const gapsMax = 7;
 /**
- * LIMIT: an unknown lease duration is guessed as five renewal intervals, between 15 s and 150 s. Typical clients renew five times per
- * lease, client-go's default lease is 15 s, and the longest common lease is OpenShift's 137 s.
+ * LIMIT: an unknown lease duration is guessed from the renewal interval, within these bounds. Typical clients renew five times per lease,
+ * client-go's default lease is 15 s, and the longest common lease is OpenShift's 137 s.
  */
 const [renewalsPerLease, guessMinMs, guessMaxMs] = [5, 15_000, 150_000];
 
@@ -82,9 +79,7 @@ export function medianRenewalIntervalMs({ gapsMs }: Pick<LeadershipTerm, 'gapsMs
   return gapsMs.toSorted((a, b) => a - b)[gapsMs.length >> 1] ?? null;
 }
 
-/**
- * Returns the holder's median renewal interval; null until the holder has renewed in time twice, so that its next renewal can be predicted.
- */
+/** Returns the holder's median renewal interval; null until the holder has renewed in time twice. */
 export function steadyRenewalIntervalMs(term: LeadershipTerm): number | null {
   return term.renewals < 2 ? null : medianRenewalIntervalMs(term);
 }
@@ -95,10 +90,7 @@ export function lateRenewalThresholdMs(term: LeadershipTerm): number {
   return Math.min(term.leaseMs, gapMs + thirdMs, Math.max(thirdMs, 3 * gapMs));
 }
 
-/**
- * Returns the times at which the holder has written the lock since `sinceMs`, oldest first. The list may be incomplete, because a term
- * remembers only its most recent writes.
- */
+/** Returns the times of the holder's writes since `sinceMs`, oldest first. A term remembers only its most recent writes. */
 export function holderWriteTimesSince(
   { renewedMs, gapsMs }: LeadershipTerm,
   sinceMs: number,
@@ -116,7 +108,6 @@ export function mayBeSharedLivenessLease({ record, isPatched }: LeadershipTerm):
   return record === null && isPatched;
 }
 
-/** Whether two leadership terms overlap in time, so that two clients held the lock together. */
 export function doLeadershipTermsOverlap(a: LeadershipTerm, b: LeadershipTerm): boolean {
   return Math.max(a.fromMs, b.fromMs) < Math.min(a.endedMs, b.endedMs);
 }
@@ -152,10 +143,7 @@ export function leadershipTermBegunByWrite(
   };
 }
 
-/**
- * Returns the leadership term updated with a renewal. Replicas call this function for every renewal of every lock, so it avoids sorting
- * when the lock record is known.
- */
+/** Applies a renewal to a term. Replicas do this for every renewal, so it avoids sorting when the lock record is known. */
 export function leadershipTermAfterRenewal(event: LockWriteEvent, term: LeadershipTerm): LeadershipTerm {
   const { record, atMs, isNext } = event;
   const gapMs = atMs - term.renewedMs;
@@ -182,10 +170,7 @@ export function leadershipTermAfterRenewal(event: LockWriteEvent, term: Leadersh
   };
 }
 
-/**
- * Returns the recent renewal intervals with a new interval appended. The array is copied because a replica keeps one for every lock, and
- * `push` would reserve memory for twenty more elements.
- */
+/** Appends a renewal interval by copying: a replica keeps the array for every lock, and `push` would reserve twenty more slots. */
 function withGap(gapsMs: readonly number[], gapMs: number): readonly number[] {
   return gapsMs.slice(1 - gapsMax).concat(gapMs);
 }

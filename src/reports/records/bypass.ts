@@ -6,10 +6,6 @@ import { z } from 'zod';
 import { printable } from '../../text/print/text.ts';
 import type { TimePeriod } from './coverage.ts';
 
-/**
- * The log message, and below it the Event reason, with which a replica reports that a write ended a lease without having been allowed by
- * lockwarden.
- */
 export const webhookBypassLogMessage = 'lock write bypassed lockwarden';
 export const webhookBypassEventReason = 'LockwardenBypassed';
 /** The annotation in which an Event carries, as JSON, the details of a write that bypassed the webhook. */
@@ -26,10 +22,7 @@ const changes = {
 
 export type LeaseEndingWriteKind = keyof typeof changes;
 
-/**
- * LIMIT: text fields are truncated to 400 characters, enough for a namespace and a name. Holder identities need a limit because any tenant
- * can choose them.
- */
+/** LIMIT: enough for a namespace and a name. Holder identities need a limit, because any tenant can choose them. */
 const text = z.string().transform((each) => printable(each, 400));
 
 export const webhookBypassSchema = z.object({
@@ -38,10 +31,7 @@ export const webhookBypassSchema = z.object({
   change: z.enum(Object.keys(changes) as LeaseEndingWriteKind[]),
   holder: text,
   newHolder: text.nullable(),
-  /**
-   * When the write that bypassed the webhook was made, in Unix milliseconds by the API server's clock. LIMIT: times are accepted up to the
-   * year 9999, so that they can be printed as dates.
-   */
+  /** The write's time in Unix milliseconds, by the API server's clock. LIMIT: up to the year 9999, so that it can be printed. */
   atMs: z.number().min(0).max(253_402_300_799_000),
   /** The lockwarden replicas that might have allowed the write, but have not answered whether they did. */
   unconfirmedBy: text.optional(),
@@ -49,10 +39,7 @@ export const webhookBypassSchema = z.object({
 
 export type WriteThatBypassedWebhook = Readonly<z.infer<typeof webhookBypassSchema>>;
 
-/**
- * Parses the description of a write that bypassed the webhook from a log line or an Event, both of which are untrusted input. Null if the
- * value is not valid.
- */
+/** Parses a write that bypassed the webhook from a log line or an Event, which are untrusted. Null if it is not valid. */
 export function parseWebhookBypass(value: unknown): WriteThatBypassedWebhook | null {
   return webhookBypassSchema.safeParse(value).data ?? null;
 }

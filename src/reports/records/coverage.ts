@@ -60,10 +60,7 @@ export function computeReportTimeCoverage(
   return { fromMs: asked.fromMs, toMs: asked.toMs, seen: subtractPeriods([asked], gaps), gaps };
 }
 
-/**
- * Returns the period from the earliest start to the latest end of the given periods; null if there are no periods. A report without
- * `--since` covers this span of its records.
- */
+/** Returns the period that spans all given periods, or null if there are none. A report without `--since` covers this span. */
 export function periodSpanningAll(periods: readonly TimePeriod[]): TimePeriod | null {
   const all = mergeOverlappingPeriods(periods);
   const [first, last] = [all[0], all.at(-1)];
@@ -81,7 +78,6 @@ export function mergeOverlappingPeriods(periods: readonly TimePeriod[]): readonl
   return result;
 }
 
-/** Returns the parts of the time periods `periods` that lie inside the period `bounds`. */
 export function clipPeriodsToBounds(
   bounds: TimePeriod,
   periods: readonly TimePeriod[],
@@ -94,7 +90,6 @@ export function clipPeriodsToBounds(
     .filter(({ fromMs, toMs }) => fromMs < toMs);
 }
 
-/** Returns the parts of the time periods `periods` that lie outside all the periods in `holes`. */
 export function subtractPeriods(
   periods: readonly TimePeriod[],
   holes: readonly TimePeriod[],
@@ -121,10 +116,7 @@ export function isWholePeriodCovered({ seen, gaps }: ReportTimeCoverage): boolea
 
 type Times = Readonly<Record<'from' | 'to', string>>;
 
-/**
- * The parts of a report's period that records cover and do not cover, as they appear under the key `coverage` in JSON output. Times are RFC
- * 3339.
- */
+/** The key `coverage` in JSON output: which parts of a report's period records cover. Times are RFC 3339. */
 export interface ReportTimeCoverageJson extends Times {
   readonly complete: boolean;
   readonly seenMs: number;
@@ -146,13 +138,10 @@ export function reportTimeCoverageAsJson(coverage: ReportTimeCoverage): ReportTi
   };
 }
 
-/** LIMIT: text output lists only the three longest periods without records, which matter most. The JSON output lists all such periods. */
+/** LIMIT: text output lists only the longest periods without records. The JSON output lists all of them. */
 const gapsShown = 3;
 
-/**
- * Returns the lines that tell the user how much of a report's period the records cover: one sentence, and an indented line for each of the
- * longest uncovered periods.
- */
+/** Returns one sentence on how much of a report's period records cover, and an indented line for each of the longest gaps. */
 export function describeReportTimeCoverage(coverage: ReportTimeCoverage): readonly string[] {
   const { fromMs, toMs, seen, gaps } = coverage;
   const period = `the ${duration([coverage])} from ${formatRfc3339Seconds(fromMs)} to ${formatRfc3339Seconds(toMs)}`;

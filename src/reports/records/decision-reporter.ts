@@ -43,16 +43,13 @@ export interface DecisionReporterOptions {
     shown(lock: LockRef, at: MonotonicMs): { readonly state: { readonly uid: string } } | null;
     exists(lock: LockRef, at: MonotonicMs): boolean;
   };
-  /** Counts each rejected write for the policy that rejected it, so that the count can be shown in the policy's status. */
+  /** Counts each rejected write for the status of the policy that rejected it. */
   readonly policies: { countRejection(policy: string): void };
   /** The metric that counts the violations and changes of holder that were not reported because there were too many. */
   readonly dropped: Pick<Counter<'record'>, 'inc'>;
 }
 
-/**
- * LIMIT: pending reports are checked once a second, which is often enough, because repeated violations are reported with a delay of at
- * least ten seconds anyway.
- */
+/** LIMIT: pending reports need no more frequent check, because repeated violations wait at least ten seconds anyway. */
 const tickMs = 1_000;
 /**
  * LIMIT: changes of holder are logged at a limited rate. An election takes seconds, so a lock that changes holders more often than every
@@ -63,8 +60,8 @@ const changesPerLock: RateLimit = { burst: 20, perSecond: 0.1 };
 const changesInTotal: RateLimit = { burst: 20_000, perSecond: 50 };
 const changingLocksMax = 10_000;
 /**
- * LIMIT: up to 1,000 rejected creations are remembered for ten minutes, to attach their Events to the lock once it exists. A lock that is
- * still needed exists again within minutes, and at 6 KiB each the records take 6 MiB at most.
+ * LIMIT: rejected creations are remembered, to attach their Events to the lock once it exists. A lock that is still needed exists again
+ * within minutes, and at 6 KiB each the records take 6 MiB at most.
  */
 const creationsKeptMs = 600_000;
 const creationsMax = 1_000;
@@ -104,7 +101,6 @@ export class DecisionReporter {
     this.#repeatEvents();
   }
 
-  /** Reports the decision about one admission request, if the write violated a rule or changed the lock's holder. */
   report(write: LockWrite, decision: Decision, reviewUid: string): void {
     const { instance, nowMs, clock, log, policies, dropped, summary, memories } = this.#options;
     const now = clock.monotonicMs();
@@ -121,8 +117,7 @@ export class DecisionReporter {
     // finds that the name is taken.
     if (change === null || (write.operation === 'CREATE' && memories.exists(write.lock, now))) return;
     summary?.changed(change.namespace, judged.atMs);
-    // The key of the per-lock rate limit uses the truncated names from the log record, because an AdmissionReview may contain names of any
-    // length.
+    // The key uses the log record's truncated names, because an AdmissionReview may contain names of any length.
     const lock = JSON.stringify([change.lockKind, change.namespace, change.name]);
     const bucket = this.#changesByLock.get(lock) ?? new TokenBucket(changesPerLock);
     setInLruMap(this.#changesByLock, lock, bucket, changingLocksMax);

@@ -9,42 +9,24 @@ import { mergeRecordCountsAndTimes } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 import { TokenBucket } from '../../runtime/token-bucket.ts';
 
-/** LIMIT: at most 1,000 groups of repeated violations are kept. A group's record has at most 6 KiB, so all groups take 6 MiB. */
+/** LIMIT: a group's record has at most 6 KiB, so this many groups of repeated violations take 6 MiB. */
 const groupsMaxDefault = 1_000;
-/**
- * LIMIT: one client gets at most 16 groups of violations per lock, since a normal client uses few identities. Its further violations are
- * counted together in one overflow group.
- */
+/** LIMIT: a normal client uses few identities for a lock. Its violations beyond this many groups share one overflow group. */
 const groupsPerWriterMax = 16;
-/**
- * LIMIT: at most ten violations a second are reported. That is 36 MB of log an hour at the very worst, and half the rate of Events that an
- * API server handles easily.
- */
+/** LIMIT: this rate gives 36 MB of log an hour at the very worst, and half the Events that an API server handles easily. */
 const reportRate = { burst: 500, perSecond: 10 };
-/**
- * LIMIT: a repeated violation is reported for the second time after ten seconds, so that a retry loop is noticed while it lasts. The
- * interval then doubles with each report.
- */
+/** LIMIT: a violation's second report comes this soon, so that a retry loop is noticed while it lasts. The interval then doubles. */
 const firstIntervalMs = 10_000;
-/**
- * LIMIT: a repeated violation is reported at least every five minutes, because a repetition is added to the count of the existing Event
- * only within six minutes.
- */
+/** LIMIT: must stay below six minutes, within which a repeated violation is added to the count of the existing Event. */
 const intervalMaxMs = 300_000;
-/**
- * LIMIT: a group of violations is forgotten after ten minutes without a repetition. The client's next violation starts a new group, with a
- * new count.
- */
+/** LIMIT: a group of violations is forgotten after this long without a repetition. The next violation starts a new count. */
 const forgetMs = 2 * intervalMaxMs;
 
-/** One report about a group of identical violations, to be sent to the log, to an Event and to lockwarden's HTTP read API. */
+/** One report about a group of identical violations, for the log, an Event and lockwarden's HTTP read API. */
 export interface GroupedViolationReport {
-  /** The sequence number of the group of identical violations. A group that began later has a higher number. */
+  /** The group's sequence number. A group that began later has a higher number. */
   readonly group: number;
-  /**
-   * The record of the group's first violation, with the count and the first and last time of the violations that have not been reported
-   * yet.
-   */
+  /** The group's first violation, with the count and the first and last time of the violations that are not reported yet. */
   readonly record: RejectionRecord;
 }
 
@@ -78,10 +60,7 @@ export class ViolationDeduplicator {
     this.#groupsMax = groupsMax;
   }
 
-  /**
-   * Counts a violating write that was checked at `now`. Returns false if the write needs a new group and there is no room for one, in which
-   * case the write is never reported.
-   */
+  /** Counts a violation. Returns false if it needs a new group and there is no room for one; it is then never reported. */
   add(record: RejectionRecord, now: MonotonicMs): boolean {
     const { writer, attempt } = keysOf(record);
     const isOverflow = !this.#groups.has(attempt) && this.#countOf(writer) >= groupsPerWriterMax;
@@ -121,8 +100,7 @@ export class ViolationDeduplicator {
         if (!this.#reports.take(now)) break;
         reports.push({ group: group.number, record: group.unreported });
         group.unreported = null;
-        // An overflow group collects violations that differ from each other, so each of its reports describes a fresh violation instead of
-        // repeating the group's first.
+        // An overflow group collects differing violations, so each of its reports describes a fresh one instead of the first.
         if (key === group.writer) group.first = null;
         group.dueAt = now + group.intervalMs;
         group.intervalMs = Math.min(intervalMaxMs, group.intervalMs * 2);
@@ -131,7 +109,7 @@ export class ViolationDeduplicator {
     return reports;
   }
 
-  /** Returns all violations that have not been reported yet, whether due or not. It is called when the process shuts down. */
+  /** Returns all violations that have not been reported yet, whether due or not, for the shutdown of the process. */
   flush(): readonly GroupedViolationReport[] {
     const reports: GroupedViolationReport[] = [];
     for (const group of this.#groups.values()) {

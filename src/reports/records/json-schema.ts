@@ -2,10 +2,7 @@
 import { z } from 'zod';
 import { rejectionRecordSchema } from './record-schema.ts';
 
-/**
- * The JSON Schema of a violation's log record. The schema allows no additional properties, so `level`, `time` and `msg` must be removed
- * from a log line before it is validated.
- */
+/** The JSON Schema of a violation's record. It allows no other keys, so remove `level`, `time` and `msg` from a log line first. */
 export const rejectionRecordJsonSchema: object = {
   ...z.toJSONSchema(rejectionRecordSchema, { target: 'draft-7', reused: 'inline' }),
   title: 'RejectionRecord',

@@ -9,7 +9,7 @@ import type { LogLevel } from './log-level.ts';
 import { holderChangedLogMessage } from './record.ts';
 import { NonBlockingLogLineWriter } from './sink.ts';
 
-/** The logger, with one method per log level. Each method takes the structured fields first, and then a constant message. */
+/** The logger, with one method per level. Each method takes the structured fields first, and then a constant message. */
 export type Log = Pick<Logger, LogLevel>;
 
 export interface LoggerWithFlushAndClose {
@@ -38,7 +38,7 @@ export function createLoggerWithFlushAndClose({
   const render = pretty ? prettyLine() : (line: string) => line;
   const options: pino.LoggerOptions = {
     level,
-    // Log lines omit pino's default pid and hostname fields: the container runtime already knows the pod, and every line would repeat them.
+    // Omits pino's default pid and hostname: the container runtime knows the pod, and every line would repeat them.
     base: null,
     timestamp: stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }) },
@@ -64,10 +64,7 @@ function withoutSecrets(line: string): string {
     );
 }
 
-/**
- * LIMIT: a word is redacted as a JSON Web Token only if two adjacent dot-separated parts have at least ten characters each. The header and
- * the claims of a real token are both longer.
- */
+/** LIMIT: the header and the claims of a real JSON Web Token are each longer than this. Shorter parts are not redacted. */
 const tokenPartMin = 10;
 
 /**
@@ -80,10 +77,7 @@ function containsToken(word: string): boolean {
   return parts.some((part, index) => part.includes('eyJ') && isLong(part) && isLong(parts[index + 1]));
 }
 
-/**
- * The log fields that the human-readable terminal format hides, because the `detail` sentence already covers them or only programs need
- * them.
- */
+/** The log fields that the terminal format hides, because `detail` already covers them or only programs need them. */
 const hiddenKeys =
   'recordVersion,namespace,name,lockUid,operation,transition,holder,podUid,rule,policy,alsoViolated,' +
   'evidence,elapsedMinMs,elapsedMaxMs,leaseDurationMs,newHolder,remainingMinMs,remainingMaxMs,' +

@@ -7,7 +7,6 @@ import { formatDurationInSeconds } from '../../core/message.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
 
-/** The reason of the Event that a replica records on a lock whose holder renewed so late that it nearly lost the lock. */
 export const lockNearlyLostEventReason = 'LockNearlyLost';
 
 /** The interval between two renewals by one holder, and the lease duration that the first of the two renewals set. */
@@ -21,10 +20,7 @@ export interface IntervalBetweenRenewals {
  * whereas client-go's jitter of 120 % makes it at most 1.4 times the usual interval.
  */
 const unusualFactor = 1.75;
-/**
- * LIMIT: a holder's usual renewal interval counts as known only after three intervals, because one or two short intervals may come from an
- * extra write.
- */
+/** LIMIT: one or two short intervals may come from an extra write, so they do not show the holder's usual interval. */
 export const minSamplesForUsualRenewalInterval = 3;
 
 /**
@@ -64,18 +60,12 @@ export function hasSubsecondPrecision(ms: number): boolean {
   return ms % 1_000 !== 0;
 }
 
-/**
- * Whether the interval between two renewals took more than half of the lease, but less than the whole lease. After a longer interval the
- * lock has expired, which is reported separately.
- */
+/** Whether a renewal took more than half of the lease, but less than all of it. An expired lock is reported separately. */
 export function didRenewalTakeMostOfLease({ gapMs, leaseMs }: IntervalBetweenRenewals): boolean {
   return gapMs > leaseMs / 2 && gapMs < leaseMs;
 }
 
-/**
- * Whether the interval between two renewals is much longer than the holder's usual interval. The comparison is needed because some clients
- * always renew late in their lease, which is no sign of trouble.
- */
+/** Whether a renewal interval is much longer than the holder's usual one. Some clients always renew late, which is no trouble. */
 export function isUnusuallyLongRenewalInterval({ gapMs }: IntervalBetweenRenewals, usualMs: number): boolean {
   return gapMs >= unusualFactor * usualMs;
 }

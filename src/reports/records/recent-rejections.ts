@@ -8,12 +8,9 @@ import { mergeRecordCountsAndTimes } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 
 export interface RecentRejection {
-  /**
-   * The sequence number of this group of identical violations. INVARIANT: the number never changes, so the pages of a listing do not shift
-   * while a client reads them.
-   */
+  /** The group's sequence number. INVARIANT: it never changes, so the pages of a listing do not shift while a client reads them. */
   readonly sequence: number;
-  /** The record of the first violation in this group of identical violations, with the total count of the group's reported violations. */
+  /** The first violation in this group of identical violations, with the total count of those that were reported. */
   readonly record: RejectionRecord;
 }
 
@@ -34,21 +31,15 @@ export interface RecentRejectionsPage {
   readonly next: number | null;
 }
 
-/**
- * A callback for each group of identical violations that is new or has grown. The callback must be quick and must not throw, because it
- * runs between two admission requests.
- */
+/** Called for each group of violations that is new or has grown. Must be quick and not throw: it runs between admission requests. */
 type RecentListener = (rejection: RecentRejection, kind: 'added' | 'modified') => void;
 
-/**
- * LIMIT: 1,000 groups of violations are kept, at about 2 KiB each, so 2 MiB in all. That is as many as a person could look through, and ten
- * times as many as a night with many failures produces.
- */
+/** LIMIT: a group takes about 2 KiB. This many are as many as a person could look through, and ten times what a bad night produces. */
 const groupsMaxDefault = 1_000;
 
 export class RecentRejectionsStore {
   readonly #groupsMax: number;
-  /** The stored groups of identical violations, by sequence number. The group that was reported longest ago comes first. */
+  /** The groups of violations by sequence number. The group that was reported longest ago comes first. */
   readonly #groups = new Map<number, RecentRejection>();
   readonly #listeners = new Set<RecentListener>();
 
@@ -78,7 +69,7 @@ export class RecentRejectionsStore {
     return { rejections, next: found.length > limit && last !== undefined ? last.sequence : null };
   }
 
-  /** Calls `listener` for each group of violations that is new or has grown. Returns a function that unsubscribes the listener. */
+  /** Calls `listener` for each group of violations that is new or has grown. Returns a function that unsubscribes it. */
   subscribe(listener: RecentListener): () => void {
     this.#listeners.add(listener);
     return () => {

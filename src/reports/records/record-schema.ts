@@ -7,17 +7,12 @@ import { lockKinds } from '../../core/lock.ts';
 import { z } from 'zod';
 import { enforcementActions, violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 
-/**
- * The schema version of a violation's record. It is incremented when a key is removed or changes its meaning, but not when a key is added.
- */
+/** The version of the record's schema. It is incremented when a key is removed or changes its meaning, not when one is added. */
 export const rejectionRecordSchemaVersion = 1;
 
-/**
- * LIMIT: text fields of a violation's record have at most 256 characters. Names of Kubernetes objects have at most 253, and holder
- * identities are built from such names.
- */
+/** LIMIT: names of Kubernetes objects have at most 253 characters, and holder identities are built from such names. */
 export const recordTextFieldMaxLength = 256;
-/** LIMIT: the `detail` field of a violation's record may be as long as the rejection message that the client receives. */
+/** LIMIT: `detail` may be as long as the rejection message that the client receives. */
 export const rejectionDetailMaxLength = 1024;
 
 const text = z.string().max(recordTextFieldMaxLength);
@@ -26,10 +21,7 @@ const msOrNull = z.int().min(0).nullable();
 const reason = z.enum(Object.keys(violationReasonDescriptions) as ViolationReason[]);
 const instant = z.iso.datetime({ precision: 3 });
 
-/**
- * The schema of a violation's record. The record has no nested objects, so that log stores can index its fields. Untrusted text is made
- * printable, and durations are whole milliseconds.
- */
+/** The record is flat, so that log stores can index its fields. Untrusted text is made printable. Durations are whole milliseconds. */
 export const rejectionRecordSchema = z.strictObject({
   recordVersion: z.literal(rejectionRecordSchemaVersion).describe('Version of this schema.'),
   lockKind: z.enum(lockKinds).describe('Kind of the lock object.'),

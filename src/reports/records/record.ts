@@ -16,17 +16,13 @@ import {
 import { printable } from '../../text/print/text.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 
-/**
- * The log message for a violating write under each enforcement mode: Deny, Warn or Audit. The messages are constant, and the details are in
- * the log line's fields.
- */
+/** The log message for a violation under each enforcement mode. The messages are constant; the details are in the fields. */
 export const violationLogMessageByEnforcement: Readonly<Record<Enforcement, string>> = {
   Deny: 'lock write rejected',
   Warn: 'lock write warned about',
   Audit: 'lock write audited',
 };
 
-/** The message that a replica logs when it rejects a write to a lock. */
 export const writeRejectedLogMessage = violationLogMessageByEnforcement.Deny;
 
 /** The message that a replica logs when it allows a write that changes a lock's holder. */
@@ -42,7 +38,7 @@ export interface AdmissionRequestMetadata {
   readonly atMs: number;
 }
 
-/** The log record of an allowed write that changed a lock's holder. Its durations are in milliseconds, and null if unknown. */
+/** The log record of an allowed write that changed a lock's holder. Durations are in milliseconds, and null if unknown. */
 export type HolderChangeRecord = ReturnType<typeof commonFields> & {
   /** The lock's holder after the write; null if the write released or deleted the lock. */
   readonly newHolder: string | null;
@@ -51,10 +47,7 @@ export type HolderChangeRecord = ReturnType<typeof commonFields> & {
   readonly releaseReason?: string;
 };
 
-/**
- * Builds the log record for a write that violates the rules; null if `decision` found no violation. The record describes the most severe
- * violation, and lists only the reasons of the other violations.
- */
+/** Builds the log record of a write's most severe violation, with only the reasons of the others; null if there is none. */
 export function buildRejectionRecord(
   write: LockWrite,
   decision: Decision,
@@ -85,10 +78,7 @@ export function buildRejectionRecord(
   };
 }
 
-/**
- * Builds the log record for a write that changes a lock's holder; null if the holder stays the same, or if the write was rejected or is a
- * dry run.
- */
+/** Builds the log record of a change of holder; null if the holder stays the same, or the write was rejected or a dry run. */
 export function buildHolderChangeRecord(
   write: LockWrite,
   decision: Decision,

@@ -15,49 +15,25 @@ export interface InterleavedRenewingProcesses {
   readonly periodMs: number;
 }
 
-/**
- * LIMIT: sixteen renewal intervals are examined at a time for a pattern of several processes. That is eight periods of two processes, or 40
- * s for the sidecars of CSI drivers.
- */
+/** LIMIT: this many intervals are eight periods of two processes, which is 40 s for the sidecars of CSI drivers. */
 export const renewalIntervalsPerAnalysis = 16;
-/**
- * LIMIT: 32 renewal intervals are kept, twice the normal window. Noise fakes a faint pattern of several processes more easily than a clear
- * pattern, so a faint pattern must last twice as long.
- */
+/** LIMIT: noise fakes a faint pattern of several processes more easily than a clear one, so a faint one must last twice as long. */
 const gapsMax = 2 * renewalIntervalsPerAnalysis;
-/**
- * LIMIT: two to eight processes with one identity can be detected, because the 32 stored renewal intervals hold four periods of at most
- * eight processes.
- */
+/** LIMIT: more processes with one identity are not detected, because the stored intervals must hold four periods of them. */
 const processCounts = [2, 3, 4, 5, 6, 7, 8];
-/**
- * LIMIT: two renewal periods count as equal if they differ by less than a tenth. A renewal loop keeps its period that well, unless the API
- * server is in trouble.
- */
+/** LIMIT: periods within this share count as equal. A renewal loop keeps its period that well, unless the API server is in trouble. */
 const steadyShare = 0.1;
-/**
- * LIMIT: differences between renewal intervals below 2 % of the period, which is 40 ms at a period of 2 s, are ignored as the normal
- * variation of request latency.
- */
+/** LIMIT: renewal intervals that differ by less than this share of the period show only the normal variation of latency. */
 const noiseShare = 0.02;
-/**
- * LIMIT: a holder's usual renewal interval is learned only from four equal intervals in a row. Fewer equal intervals may be chance, or may
- * come from several processes.
- */
+/** LIMIT: fewer equal intervals in a row do not show a holder's usual interval: they may be chance, or several processes. */
 const usualGapsMin = 4;
-/**
- * LIMIT: intervals under 100 ms are never learned as a holder's usual renewal interval, because processes that start together write in
- * quick succession.
- */
+/** LIMIT: shorter intervals are never learned as usual, because processes that start together write in quick succession. */
 const usualMsMin = 100;
 
 export class InterleavedRenewalDetector {
   /** The holder's usual renewal interval: the shortest interval that it has kept for several renewals in a row. */
   #usualMs = Infinity;
-  /**
-   * The most recent intervals between the lock's renewals, oldest first. Null as long as no interval is shorter than the holder's usual
-   * interval.
-   */
+  /** The latest intervals between renewals, oldest first. Null as long as none is shorter than the holder's usual interval. */
   #gapsMs: number[] | null = null;
   /**
    * Whether the unusually short renewal intervals began while the holder was renewing at its usual pace, as happens when a second process
@@ -118,10 +94,7 @@ export class InterleavedRenewalDetector {
       this.#series;
   }
 
-  /**
-   * Learns the holder's usual renewal interval and discards the stored intervals, once the latest intervals look like the renewals of a
-   * single process.
-   */
+  /** Once the latest intervals look like those of a single process, learns its usual interval and discards the stored ones. */
   #learnUsualGap(gapsMs: readonly number[]): void {
     if (gapsMs.length < usualGapsMin) return;
     const last = gapsMs.slice(-usualGapsMin);

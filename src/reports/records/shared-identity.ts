@@ -9,10 +9,7 @@ import { printableTruncatedName } from '../../enforcement/judge/lock-view.ts';
 import { hasSubsecondPrecision } from './near-miss.ts';
 import { InterleavedRenewalDetector } from './renewal-series.ts';
 
-/**
- * The reason of the Event with which replicas report that several processes share a holder identity. The annotation below carries that
- * Event's evidence without the advice.
- */
+/** The reason of the Event about a shared holder identity, and the annotation that has its evidence without the advice. */
 export const sharedIdentityEventReason = 'SharedIdentity';
 export const sharedIdentityEvidenceAnnotation = 'lockwarden.dev/evidence';
 
@@ -41,14 +38,10 @@ export function isSecondPodWithIdentityViolation({
 
 export interface SharedIdentityEvidence {
   readonly message: string;
-  /**
-   * Whether the pods' ServiceAccount tokens prove that two pods share the holder identity. False if the only evidence is the timing of
-   * renewals, which gives just a suspicion.
-   */
+  /** Whether ServiceAccount tokens prove that two pods share the identity. The timing of renewals gives only a suspicion. */
   readonly isProven: boolean;
 }
 
-/** Builds the evidence, with a sentence for the user, that two named pods take turns in renewing a lock under one identity. */
 export function evidenceOfPodsRenewingInTurn(
   holder: string,
   podA: string,
@@ -81,11 +74,9 @@ export class SharedIdentityDetector {
     if (from === to) return null;
     const series = (this.#series ??= new InterleavedRenewalDetector()).add(to - from, atMs - this.#lastAtMs);
     this.#lastAtMs = atMs;
-    // A pattern is ignored if renewTime has only whole seconds, because the rounding makes the steady renewals of a single process look
-    // uneven.
+    // A renewTime in whole seconds makes the steady renewals of a single process look uneven, so its pattern is ignored.
     if (series === null || !hasSubsecondPrecision(to)) return null;
-    // A pattern counts only if each process renews within the lease, as every leader does. A longer period comes from a single process that
-    // restarts again and again.
+    // Every leader renews within its lease. A longer period comes from a single process that restarts again and again.
     if (series.periodMs >= (record.leaseDurationMs ?? 0)) return null;
     const last = this.#series.gapsMs.slice(-2 * series.count).map(formatDurationInSeconds);
     const claim = `${series.count} processes seem to renew it as ${identityOf(record.holder ?? '')}, so ${series.count === 2 ? 'both' : 'all'} lead`;

@@ -8,17 +8,11 @@
 import { fstatSync, writeSync } from 'node:fs';
 import { systemErrorCodeOf } from '../../runtime/errors.ts';
 
-/**
- * LIMIT: up to 4 MiB of log lines are buffered. The line about a rejection takes about 1 KiB, so the log's reader may stall for four
- * thousand such lines before any are dropped.
- */
+/** LIMIT: a rejection's log line takes about 1 KiB, so the reader may stall for four thousand of them before any is dropped. */
 const waitingLengthMax = 4 * 1024 * 1024;
-/** LIMIT: a write to a full pipe (EAGAIN) is retried after 10 ms, because the pipe's reader is normally busy only for milliseconds. */
+/** LIMIT: a write to a full pipe (EAGAIN) is retried this soon, because its reader is normally busy only for milliseconds. */
 const retryMs = 10;
-/**
- * LIMIT: at shutdown, the logger waits at most half a second for buffered lines to be written. Writing them takes milliseconds, unless the
- * log's reader is gone.
- */
+/** LIMIT: how long the shutdown waits for buffered log lines. Writing them takes milliseconds, unless the reader is gone. */
 const closeTimeoutMs = 500;
 
 type WriteBytes = (fd: number, bytes: Buffer) => number;
@@ -27,10 +21,7 @@ export class NonBlockingLogLineWriter {
   readonly #fd: number;
   readonly #onDrop: () => void;
   readonly #write: WriteBytes;
-  /**
-   * `#writing` holds the log bytes that the file descriptor has not accepted yet, and `#waiting` holds the log lines that were queued after
-   * those bytes.
-   */
+  /** `#writing` holds the bytes that the file descriptor has not accepted yet, and `#waiting` the lines queued after them. */
   #writing = Buffer.alloc(0);
   #waiting = '';
   /**
@@ -52,7 +43,7 @@ export class NonBlockingLogLineWriter {
     unblock(fd);
   }
 
-  /** Queues a log line, which must include its line break. Queued lines are written together after the current turn of the event loop. */
+  /** Queues a log line, including its line break. Lines are written together after the current turn of the event loop. */
   write(line: string): void {
     if (this.#isClosed || this.#writing.length + this.#waiting.length + line.length > waitingLengthMax) {
       this.#onDrop();
@@ -63,9 +54,7 @@ export class NonBlockingLogLineWriter {
     this.#isScheduled = true;
   }
 
-  /**
-   * Stops accepting log lines. Resolves when all queued lines are written, or after `closeTimeoutMs`, when the remaining lines are dropped.
-   */
+  /** Stops accepting lines. Resolves when all are written, or after `closeTimeoutMs`, when the remaining ones are dropped. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (let waitedMs = 0; !this.#writeOut() && waitedMs < closeTimeoutMs; waitedMs += retryMs) {
@@ -74,7 +63,7 @@ export class NonBlockingLogLineWriter {
     this.#dropQueue();
   }
 
-  /** Writes the queued log lines synchronously, for use just before the process exits. Waits briefly if the log's reader is busy. */
+  /** Writes the queued lines synchronously, just before the process exits. Waits briefly if the log's reader is busy. */
   flush(): void {
     const sleeper = new Int32Array(new SharedArrayBuffer(4));
     for (let waitedMs = 0; !this.#writeOut() && waitedMs < closeTimeoutMs; waitedMs += retryMs) {

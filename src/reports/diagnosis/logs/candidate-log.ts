@@ -25,10 +25,7 @@ import {
 import type { ControlPlaneFaultKind } from './wordings.ts';
 
 export interface LogFileOrPodOrigin {
-  /**
-   * The name of the log file that the user supplied. Null for a pod's log that was read from the cluster, which may belong to a program
-   * without any election.
-   */
+  /** The name of the user's log file. Null for a pod's log from the cluster, whose program may have no election at all. */
   readonly file: string | null;
   /** The pod that wrote the log, as `NAMESPACE/NAME`; null if it is not known. */
   readonly pod: string | null;
@@ -40,10 +37,7 @@ export interface LogFileOrPodOrigin {
 }
 
 export interface CandidateLogStatistics {
-  /**
-   * `election` counts the log's lines about a leader election, and `signs` counts its lines about faults of etcd, webhooks and the API
-   * server.
-   */
+  /** The numbers of lines about a leader election, and (`signs`) about faults of etcd, webhooks and the API server. */
   readonly election: number;
   readonly signs: number;
   /** The number of relevant log lines that were ignored, because the log had more of them than are kept in memory. */
@@ -58,21 +52,13 @@ interface Kept extends Omit<LogEntry, 'text'> {
   readonly sign: { readonly about: ControlPlaneFaultKind; readonly message: string } | null;
 }
 
-/**
- * LIMIT: at most this many relevant lines of one log are kept, which takes about 300 MiB. A candidate that fails every two seconds logs
- * that many in three weeks.
- */
+/** LIMIT: this many relevant lines take about 300 MiB. A candidate that fails every two seconds logs them in three weeks. */
 const keptMax = 1_000_000;
 /** LIMIT: a log line without a timestamp borrows the timestamp of an earlier line that is at most this many lines away. */
 const nearLines = 8;
-/**
- * LIMIT: the error of a failed request is searched for in this many following lines, because Java logs the cause of an exception only after
- * the stack trace.
- */
+/** LIMIT: how many following lines are searched for a request's error. Java logs an exception's cause after the stack trace. */
 const detailLines = 120;
-/**
- * LIMIT: in a log without any timestamps, relevant lines are assumed to be two seconds apart, which is client-go's default retry period.
- */
+/** LIMIT: in a log without timestamps, relevant lines are assumed to be this far apart: client-go's default retry period. */
 const undatedStepMs = 2_000;
 const lineMax = 4_096;
 
@@ -85,9 +71,7 @@ export class CandidateLogReader {
   #lines = 0;
   #dropped = 0;
   #columns: { readonly names: readonly string[]; readonly separator: string } | null = null;
-  /**
-   * The log line of a failed request whose error is still unknown. The error may follow in later lines, up to the line number `untilLine`.
-   */
+  /** A failed request whose error is still unknown, and may follow in the log up to the line number `untilLine`. */
   #awaited: { readonly kept: Kept; readonly untilLine: number } | null = null;
 
   constructor(evidence: DiagnosisEvidence, origin: LogFileOrPodOrigin) {
@@ -108,7 +92,7 @@ export class CandidateLogReader {
     this.skip(line);
   }
 
-  /** Advances past a log line without looking for election messages in it. The line is used only as a source of timestamps. */
+  /** Advances past a log line, and uses it only as a source of timestamps. */
   skip(line: string): void {
     this.#lines += 1;
     if (this.#lines <= nearLines) this.#firstTime ??= timestampOfLogLine(line, this.#origin.nowMs);
@@ -124,8 +108,7 @@ export class CandidateLogReader {
     const isGiven = file !== null && !isOwn;
     const { times, period } = this.#times();
     const dated = this.#kept.map((kept, index) => ({ ...kept, atMs: times[index] ?? 0 }));
-    // A log that has the newest line first is reversed before sorting, because the sort keeps the order of lines that have the same
-    // timestamp.
+    // A log with the newest line first is reversed before sorting, because the sort keeps the order of equal timestamps.
     const rises = times.reduce((sum, ms, index) => sum + Math.sign(ms - (times[index - 1] ?? ms)), 0);
     const sorted = (rises < 0 ? dated.toReversed() : dated).sort((a, b) => a.atMs - b.atMs);
     const fromMs = period?.fromMs ?? 0;
@@ -202,7 +185,7 @@ export class CandidateLogReader {
     if (this.#columns === null) return line;
     const { names, separator } = this.#columns;
     const cells = csvCellsOf(line, separator);
-    // In a log exported as CSV, a line with the wrong number of cells is part of a multi-line message, so it is read as plain text.
+    // A CSV line with the wrong number of cells is part of a multi-line message, so it is read as plain text.
     if (cells.length !== names.length) return line.replaceAll('""', '"');
     return JSON.stringify(Object.fromEntries(names.map((name, index) => [name, cells[index]])));
   }
@@ -232,16 +215,10 @@ export class CandidateLogReader {
   }
 }
 
-/**
- * Matches the lines of a Java or Python stack trace. They begin with a lower-case letter or a space, so they could otherwise be mistaken
- * for the rest of a wrapped line.
- */
+/** Matches Java and Python stack traces, whose lines could be mistaken for the rest of a wrapped line. */
 const stackTrace = /^(?:[\w.$]{1,200}(?:Exception|Error)\b| +at )/;
 
-/**
- * Returns the column names and the separator of a log that was exported as CSV or TSV. Null unless the line is a header with a column for
- * messages.
- */
+/** Parses the header of a log that was exported as CSV or TSV. Null unless the line names a column for messages. */
 function columnsOf(header: string): { names: readonly string[]; separator: string } | null {
   const tables = [',', ';', '\t'].map((separator) => ({
     names: csvCellsOf(header.slice(0, lineMax), separator),

@@ -11,23 +11,14 @@ export interface LogEntry {
   /** The message of the log entry, followed by its structured fields as `key="value"`. */
   readonly text: string;
   readonly time: LogLineTimestamp | null;
-  /**
-   * The pod or systemd unit that wrote the log line, which tells apart the processes in one file. Empty if the line does not name its
-   * source.
-   */
+  /** The pod or systemd unit that wrote the line, which tells apart the processes in one file. Empty if the line does not say. */
   readonly source: string;
   readonly pod: string | null;
 }
 
-/**
- * LIMIT: log entries are truncated to this many characters, which bounds the time for matching patterns. The lines of election libraries
- * are much shorter.
- */
+/** LIMIT: truncating log entries bounds the time for matching patterns. The lines of election libraries are much shorter. */
 const textMax = 4_096;
-/**
- * LIMIT: only this many characters at the start of a log line are searched for its time and pod, enough for the prefixes of kubectl and of
- * a container runtime.
- */
+/** LIMIT: how much of a line's start is searched for its time and pod: enough for the prefixes of kubectl and a runtime. */
 const prefixMax = 400;
 
 /** Returns the log entries in one line whose text matches `wanted`. A line of JSON may contain several entries. */
@@ -62,10 +53,7 @@ export function matchingLogEntriesInLine(line: string, wanted: RegExp, nowMs: nu
 const messageKey = /^@?(?:msg|message|log|line|textPayload|content|body|LogMessage|LogEntry)$/i;
 const timeKey =
   /^(?:@?t|ts|@?time(?:stamp)?|date(?:time)?|asctime|_time|TimeGenerated.*|__REALTIME_TIMESTAMP)$/i;
-/**
- * Matches the keys of a JSON log line whose values name functions and source files. These keys are ignored, because such names may look
- * like an election message.
- */
+/** Matches the JSON keys that are ignored, because their names of functions and files may look like an election message. */
 const codeKey = /^(?:stacktrace|caller|source|errorVerbose)$/;
 
 export function isLogMessageFieldName(key: string): boolean {
@@ -91,10 +79,7 @@ function timeOfRecord(record: JsonObject): LogLineTimestamp | null {
   return times.find((each) => each !== null) ?? null;
 }
 
-/**
- * Finds the timestamp in a `time=`, `ts=` or `timestamp=` field anywhere in a log line. Some loggers sort their fields, so that the time
- * comes after the message.
- */
+/** Finds a time field anywhere in a log line, because some loggers sort their fields, so that the time follows the message. */
 function timeOfField(text: string): LogLineTimestamp | null {
   return parseTimestampValue(/\b(?:time|ts|timestamp)="?(\d[^"\s]{9,35})/.exec(text)?.[1]);
 }
@@ -123,13 +108,13 @@ function originOf(prefix: string, json: string): Pick<LogEntry, 'source' | 'pod'
   const leading = /^\[?[a-z]/.test(prefix) ? (ofNames.exec(prefix)?.[0].match(/[-.a-z0-9]+/g) ?? []) : [];
   if (leading.some((each) => each.includes('-')))
     return { source: leading.join(' '), pod: leading.at(-2) ?? leading.at(0) ?? null };
-  // The pod that wrote a line is searched for only before the log level. A pod name after the level is part of the message.
+  // The line's pod is searched for only before the log level, because a pod name after the level is part of the message.
   const [header = ''] = prefix.split(logLevelPattern);
   const pod = header.split(/[\s,|[\]]/).find(isOfDeployment) ?? null;
   return { source: pod ?? '', pod };
 }
 
-/** Whether a word in a log line is the name of a Deployment's pod. Such names are so distinctive that no other word matches by chance. */
+/** Whether a word is the name of a Deployment's pod. Such names are so distinctive that no other word matches by chance. */
 function isOfDeployment(word: string): boolean {
   return word.length > 13 && /^[-a-z0-9]+$/.test(word) && workloadOf(word)?.kind === 'Deployment';
 }

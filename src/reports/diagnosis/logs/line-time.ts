@@ -41,10 +41,7 @@ export function findTimestampInText(text: string, nowMs: number): LogLineTimesta
   return { ms: nowMs - ((nowMs - msOfDay(alone)) % dayMs), lacks: 'date' };
 }
 
-/**
- * Returns the timestamp of a log line of unknown format. A klog or journald header at the start of the line takes precedence over a
- * timestamp that the message quotes.
- */
+/** Returns a log line's timestamp. A klog or journald header takes precedence over a timestamp that the message quotes. */
 export function timestampOfLogLine(line: string, nowMs: number): LogLineTimestamp | null {
   const start = /^(?:[A-Z]|\d\d:)/.test(line) ? findTimestampInText(line.slice(0, startMax), nowMs) : null;
   const any = findTimestampInText(line.slice(0, lineMax), nowMs);
@@ -54,8 +51,8 @@ export function timestampOfLogLine(line: string, nowMs: number): LogLineTimestam
 }
 
 /**
- * LIMIT: a header's timestamp is searched for in the first 40 characters of a line, enough for the longest format. Other timestamps are
- * searched for in the first 1,000, because a JSON line may have other fields first.
+ * LIMIT: how many characters of a line are searched for a header's timestamp (enough for the longest format), and for any other timestamp
+ * (a JSON line may have other fields first).
  */
 const [startMax, lineMax] = [40, 1_000];
 
@@ -79,10 +76,7 @@ function msOfDay(text: string): number {
  */
 const [zoneStepMs, zoneMaxMs, neighbourMs] = [1_800_000, 14 * 3_600_000, 30_000];
 
-/**
- * Converts the timestamps of one log file to one time zone. The same program may write klog lines in local time without a year, and its own
- * lines in UTC.
- */
+/** Converts a log's timestamps to one time zone: a program may write klog lines in local time, and its own lines in UTC. */
 export function convertTimestampsToOneZone(times: readonly LogLineTimestamp[]): readonly number[] {
   const anchorMs = times.find(({ lacks }) => lacks === 'nothing' || lacks === 'zone')?.ms;
   const dated = times.map((time) => (anchorMs === undefined ? time.ms : nearest(time, anchorMs)));

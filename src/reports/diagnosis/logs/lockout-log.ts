@@ -27,10 +27,7 @@ interface Rejection {
   readonly atMs: number;
   /** When the holder's lease expires, according to the message of this rejection; null if the message does not say. */
   readonly freeAtMs: number | null;
-  /**
-   * Whether the rejection was found in an API server's log, which quotes the rejections of all clients, rather than in the rejected
-   * candidate's own log.
-   */
+  /** Whether the rejection comes from an API server's log, which quotes those of all clients, and not from the candidate's. */
   readonly isQuoted: boolean;
 }
 
@@ -38,10 +35,7 @@ const lockName = String.raw`(?:${lockKindPatterns.singular})/[a-z0-9-]{1,63}/[\w
 const rejectionPattern = new RegExp(
   String.raw`denied the request: (${lockName})(.{0,1024}?)\[lockwarden \w+ (\w+)`,
 );
-/**
- * Matches the words with which the API server logs that an admission webhook rejected a request.
- * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/admission/plugin/webhook/validating/dispatcher.go
- */
+/** SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/admission/plugin/webhook/validating/dispatcher.go */
 const quotedPattern = /rejected by webhook/i;
 const timeMs = z.number().min(0).max(253_402_300_799_000);
 const statementSchema = lockoutSchema.extend({
@@ -51,9 +45,7 @@ const statementSchema = lockoutSchema.extend({
   endedAtMs: timeMs.optional(),
 });
 
-/**
- * LIMIT: at most this many rejections are kept from one log. A candidate that is rejected every two seconds logs that many in five days.
- */
+/** LIMIT: caps the rejections kept from one log. A candidate that is rejected every two seconds logs this many in five days. */
 const keptMax = 200_000;
 /**
  * LIMIT: two rejections refer to the same lease expiry if the expiries that they quote are at most three seconds apart. The message rounds
@@ -119,18 +111,14 @@ function rejectionsIn(line: string, nowMs: number): readonly Rejection[] {
   // Only rejections that protect the last holder's lease are kept here. A rejection by any other rule shows by itself that the lock was
   // available, so process-log.ts reports that candidate as blocked.
   if (lock === undefined || atMs === undefined || !ruleProtectsOnlyLastHolder(reason)) return [];
-  // Rejections for the canary Lease are ignored. Replicas try to steal that Lease in dry runs to prove that the webhook is called, and
-  // nobody leads with it.
+  // Nobody leads with the canary Lease, which replicas try to steal in dry runs to prove that the webhook is called.
   if (lock.endsWith(`/${canaryLeaseName}`)) return [];
   const [, seconds] = /\b(?:free|expires) in (?:at most )?(\d{1,9}) s\b/.exec(text) ?? [];
   const freeAtMs = seconds === undefined ? null : atMs + 1_000 * Number(seconds);
   return [{ lock, reason, atMs, freeAtMs, isQuoted: quotedPattern.test(line) }];
 }
 
-/**
- * Finds, among the rejections for one lock, the runs during which the holder missed a renewal, so that candidates were rejected while
- * nobody led.
- */
+/** Finds the runs of rejections for one lock during which its holder missed a renewal, so that nobody led. */
 function lockoutsIn(
   rejections: readonly Rejection[],
   pod: string | null,
@@ -171,8 +159,7 @@ function runsOf(rejections: readonly Rejection[]): readonly Run[] {
   for (const each of rejections) {
     const run = runs.at(-1);
     if (run !== undefined && continues(run, each)) {
-      // Rejections with the same timestamp count as one attempt, because klog writes an error line once for each severity level up to its
-      // own.
+      // Rejections with the same timestamp are one attempt, because klog writes an error once for each severity up to its own.
       run.attempts += Number(each.atMs > run.last.atMs);
       run.last = each;
     } else runs.push({ first: each, last: each, attempts: 1 });

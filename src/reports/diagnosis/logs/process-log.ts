@@ -28,20 +28,14 @@ export interface ProcessThatWroteLog extends TimePeriod {
   /** The pod in which the process ran. If the name has no namespace, the lock's namespace is assumed. */
   readonly pod: string | null;
   readonly container: string | undefined;
-  /**
-   * Whether the user supplied the log as a file and so declared it to be a candidate's log, as opposed to a log that was read from the
-   * cluster.
-   */
+  /** Whether the user supplied the log as a file, and so declared it to be a candidate's. False for a log from the cluster. */
   readonly isGiven: boolean;
 }
 
 type Failure = DiagnosisFactOfKind<'failed'>;
 type KnownProcess = ProcessThatWroteLog & { readonly client: string | undefined };
 
-/**
- * Adds the evidence in one process's log: acquisitions, lost locks and failed requests. `remarks` are the parsed election lines, and must
- * be in time order.
- */
+/** Adds the evidence in one process's log. `remarks` are its parsed lines about elections, and must be in time order. */
 export function addEvidenceFromProcessLog(
   evidence: DiagnosisEvidence,
   remarks: readonly TimestampedElectionLogLine[],
@@ -50,8 +44,7 @@ export function addEvidenceFromProcessLog(
   const identity = remarks.find((each) => each.identity !== null)?.identity ?? '';
   const runs = new Map<string, Candidacy>();
   const locks = locksOf(remarks);
-  // The host name in the holder identity is used as the pod's name only if it looks like a pod's name, because with hostNetwork it is the
-  // node's name.
+  // The host name in the identity counts as the pod only if it looks like a pod's name: with hostNetwork, it is the node's.
   const host = hostInIdentity(identity) ?? '';
   const pod =
     process.pod ??
@@ -140,8 +133,7 @@ function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly Parti
     const nearest = isBefore ? before : after;
     return (nearest && byName.get(keyOf(nearest.lock))) ?? nameless;
   });
-  // A lock's kind is also taken from lines that do not name the lock, because the error about a rejected creation has the kind but not the
-  // name.
+  // The lock's kind is also taken from lines that do not name the lock, such as the error about a rejected creation.
   const kinds = new Map(
     remarks.flatMap(({ lock: { kind } }, index) =>
       kind === unknownLockName.kind ? [] : [[locks[index], kind]],
@@ -156,25 +148,16 @@ function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly Parti
   return locks.map((lock) => typed.get(lock) ?? lock);
 }
 
-/**
- * LIMIT: if a candidate logs no failure for 75 s, a request is assumed to have succeeded, because the slowest common candidates retry once
- * a minute.
- */
+/** LIMIT: after this long without a logged failure, a request has succeeded: the slowest common candidates retry once a minute. */
 const retryMaxMs = 75_000;
-/**
- * LIMIT: a leader's failed renewals belong to one run only if they are at most 30 s apart. A leader retries more often than a candidate,
- * because it has a renew deadline.
- */
+/** LIMIT: the longest gap within a run of failed renewals. A leader retries more often than a candidate, as it has a deadline. */
 const renewRetryMaxMs = 30_000;
 /**
  * LIMIT: a candidate whose requests succeed in the end counts as blocked only if they failed for a minute. Shorter failures are normal
  * while a cluster or a pod starts.
  */
 const blockedMinMs = 60_000;
-/**
- * LIMIT: log lines up to a minute after a shutdown signal, or after the leader gave up, belong to that same exit. A minute is twice the
- * default termination grace period.
- */
+/** LIMIT: lines this soon after a shutdown signal, or after giving up, belong to that exit. It is twice the default grace period. */
 const exitMs = 60_000;
 /**
  * LIMIT: an error logged up to a second after the leader gave up still counts as a failed renewal, because old versions of client-go log
@@ -187,7 +170,7 @@ const lateErrorMs = 1_000;
  */
 const sameProcessMs = 250;
 
-/** Tracks from log lines whether one process leads, waits or fails in the election for one lock, and adds the findings to the evidence. */
+/** Tracks from log lines whether one process leads, waits or fails in the election for one lock. */
 class Candidacy {
   readonly #evidence: DiagnosisEvidence;
   readonly #lock: string;
@@ -211,17 +194,12 @@ class Candidacy {
   #isRecovering = false;
   /** The new holder that the process found in the lock while it still believed that it led. */
   #next: LockLoss['next'] = null;
-  /** The index in `evidence.losses` of the record of this process's most recently lost lock; -1 if there is no such record. */
+  /** The index in `evidence.losses` of the lock that this process lost most recently; -1 if there is none. */
   #lossIndex = -1;
-  /**
-   * Whether the program itself, and not only its election library, has logged that it lost the lock, as programs do just before they exit.
-   */
+  /** Whether the program, and not only its election library, has logged the loss of the lock, as programs do before they exit. */
   #hasLastWords = false;
   #owner: string | null = null;
-  /**
-   * The period in which the process has waited for a lock that another pod owns for as long as that pod exists, as with operator-lib's
-   * leader-for-life.
-   */
+  /** The period in which the process has waited for a leader-for-life lock, as with operator-lib, that another pod owns. */
   #queuing: TimePeriod | null = null;
   /**
    * The time of the last log line that shows the process waiting for the lock, and the holder that the process has heard of. Null once the
@@ -242,8 +220,7 @@ class Candidacy {
     if (last !== undefined && atMs - last.atMs > retryMaxMs) this.#endStreak('silence');
     this.#followLoss(remark);
     const wasTold = atMs - stoppingMs <= exitMs;
-    // A request that fails during shutdown, such as the release of the lock, is recorded as evidence, but does not count as a failed
-    // renewal.
+    // A request that fails during shutdown, such as the lock's release, is recorded, but does not count as a failed renewal.
     if (wasTold && step === 'failed' && this.#streak.length === 0) this.#record([remark], false);
     else if (error !== null) this.#failed(remark);
     if (step === 'gaveUp' || step === 'lastWords' || (step === 'vacant' && this.#heldMs !== null))
@@ -325,7 +302,7 @@ class Candidacy {
 
   #failed(remark: TimestampedElectionLogLine): void {
     const last = this.#streak.at(-1);
-    // An exact repetition of the previous error is skipped, because klog writes an error line once for each severity level up to its own.
+    // An exact repetition is skipped, because klog writes an error once for each severity up to its own.
     if (last?.atMs === remark.atMs && last.message === remark.message && last.step === remark.step) return;
     const gaveUpMs = this.#gaveUp?.atMs ?? -Infinity;
     if (this.#isRecovering) this.#record([remark], false);
@@ -339,8 +316,7 @@ class Candidacy {
 
   #succeeded(remark: TimestampedElectionLogLine): void {
     const { step, atMs, isVague, renewedMs } = remark;
-    // A line about another leader does not end this process's term, because a leader logs that it gives up only after it has heard of its
-    // successor.
+    // A line about another leader does not end this process's term: a leader logs that it gives up only after such a line.
     if (step === 'following' && (this.#heldMs !== null || isVague)) return;
     this.#endStreak('success');
     this.#wasWell = true;
@@ -352,8 +328,7 @@ class Candidacy {
         this.#lost({ ending: 'waiting', atMs: sinceMs, isElection: true });
       return;
     }
-    // A second message about acquiring the lock starts no new term, because a program often repeats in its own words what its election
-    // library has logged.
+    // A second message about acquiring the lock starts no new term: programs often repeat what their election library has logged.
     const isKnown =
       this.#heldMs !== null && (step === 'holding' || isVague || atMs - this.#heldMs < usualDeadlineMs);
     if (isKnown) return;
@@ -396,8 +371,7 @@ class Candidacy {
     if (all.length === 0) return;
     this.#streak = [];
     this.#record(all, heldMs !== null);
-    // Rate limiter delays, and conflicts of client-go's optimistic update, are not counted, because neither keeps the client from its lock:
-    // the client resolves such a conflict at once.
+    // Rate limiter delays, and conflicts that client-go resolves at once, do not count: neither keeps a client from its lock.
     const streak = all.filter(
       ({ step, error }) => step !== 'waited' && (step !== 'fastPathFailed' || error !== 'conflict'),
     );
@@ -447,10 +421,7 @@ class Candidacy {
     }
   }
 
-  /**
-   * Adds a lost lock to the evidence, and returns its index in `evidence.losses`. Adds nothing and returns -1 for the Lease of a node or an
-   * API server.
-   */
+  /** Returns the index of the new entry in `evidence.losses`, or -1 for a node's or an API server's Lease, which gets none. */
   #lost(known: Pick<LockLoss, 'ending' | 'atMs'> & Partial<LockLoss>): number {
     if (this.#isHeartbeat) return -1;
     const { id: process, pod, client, container } = this.#process;

@@ -49,10 +49,7 @@ const subjects = controlPlaneFaultLogPatterns.map(([subject, pattern]) => ({
   pattern: anyOf([pattern]),
 }));
 
-/**
- * Matches every log line that may be about a leader election or a control-plane fault, so that all other lines can be skipped without
- * parsing.
- */
+/** Matches every line that may be about an election or a control-plane fault, so that others can be skipped without parsing. */
 export const electionOrFaultLinePattern = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
 
 const failingSteps: readonly ElectionLogLineKind[] = [
@@ -161,8 +158,7 @@ const kindPattern = new RegExp(
     `/(${lockKindPatterns.resource})/`,
     String.raw`\b(${lockKindPatterns.resource})(?:\.coordination| \\{0,3}"| is forbidden)`,
     String.raw`\(\w{3,6} (${annotationLockKinds.map((kind) => lockKindApiInfo[kind].resource).join('|')}) `,
-    // The lock's kind can also be read from a class name in the log line, which libraries write in the singular or the plural: `LeaseLock`,
-    // `ConfigMapsLock`, `EndpointLock`.
+    // A class name also shows the lock's kind, in the singular or the plural: `LeaseLock`, `ConfigMapsLock`, `EndpointLock`.
     String.raw`\b(${lockKinds.map((kind) => kind.replace(/s$/, '')).join('|')})s?Lock\b`,
   ].join('|'),
 );

@@ -56,7 +56,6 @@ export interface ElectionLibraryLogPatterns {
 
 export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns[] = [
   {
-    // The log messages of client-go's leader election.
     // SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/tools/leaderelection/leaderelection.go, and v0.31.0 for the old wording
     name: 'client-go',
     says: {
@@ -77,8 +76,7 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // Flux logs only the errors of client-go, so controller-runtime's "leader election lost" is the only line that shows that a Flux
-    // controller lost its lock.
+    // Flux logs only client-go's errors, so "leader election lost" is the only sign that a Flux controller lost its lock.
     name: 'controller-runtime, and the components of Kubernetes',
     says: {
       lastWords: /leader[ -]?election lost|\blost master\b/,
@@ -88,13 +86,11 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // The leader-election log messages of the Kubernetes Python client.
     // SOURCE: https://github.com/kubernetes-client/python/blob/master/kubernetes/base/leaderelection/leaderelection.py
     name: 'the Python client',
     says: { holding: /has successfully acquired lease/, following: /yet to finish lease_duration/ },
   },
   {
-    // The leader-election log messages of the fabric8 Java client.
     // SOURCE: https://github.com/fabric8io/kubernetes-client (extended/leaderelection/LeaderElector.java)
     name: 'fabric8',
     says: {
@@ -121,7 +117,6 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // The leader-election log messages of Apache Camel.
     // SOURCE: https://github.com/apache/camel (KubernetesLeadershipController.java and TimedLeaderNotifier.java)
     name: 'Camel',
     says: {
@@ -136,7 +131,6 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // The log messages of operator-lib's leader-for-life election.
     // SOURCE: https://github.com/operator-framework/operator-lib/blob/v0.19.0/leader/leader.go
     name: 'operator-lib',
     says: {
@@ -147,7 +141,6 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // The leader-election log messages of the official Kubernetes Java client.
     // SOURCE: https://github.com/kubernetes-client/java (extended/leaderelection/LeaderElector.java)
     name: 'the Java client',
     says: {
@@ -158,7 +151,6 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // The leader-election log messages of Spring Cloud Kubernetes.
     // SOURCE: https://github.com/spring-cloud/spring-cloud-kubernetes (LeadershipController.java), and Spring Integration's
     // DefaultCandidate
     name: 'Spring Cloud Kubernetes',
@@ -170,7 +162,6 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // The messages that Patroni logs about its leader lock.
     // SOURCE: https://github.com/patroni/patroni/blob/master/patroni/ha.py and dcs/kubernetes.py
     name: 'Patroni',
     says: {
@@ -185,7 +176,6 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // The error messages of the Rust election libraries kubert and kube-leader-election.
     // SOURCE: https://github.com/olix0r/kubert/blob/main/kubert/src/lease.rs, https://github.com/hendrikmaus/kube-leader-election
     name: 'the Rust clients',
     says: {
@@ -194,7 +184,6 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // The message that the CSI sidecars log when they stop leading.
     // SOURCE: https://github.com/kubernetes-csi/csi-lib-utils/blob/master/leaderelection/leader_election.go
     name: 'the CSI sidecars',
     says: { lastWords: /\bleader_election\.go:\d{1,4}\] .?stopped leading/ },
@@ -229,8 +218,7 @@ export const controlPlaneFaultLogPatterns: readonly (readonly [ControlPlaneFault
     'etcd',
     /slow fdatasync|wal: sync duration of|timed out waiting for read index|raft\.node: \w{1,16} lost leader/,
   ],
-  // etcd logs "took too long" from 100 ms on, but only delays of a second or more are matched, because shorter delays cost no leader its
-  // lock.
+  // etcd logs "took too long" from 100 ms on, but only delays of a second or more can cost a leader its lock.
   ['etcd', /took too long.{0,40}?[":=( ](?:\d{1,3}m)?\d{1,3}(?:\.\d{1,9})?s\b/],
   // Matches slow storage in the API server's traces of its own requests, and in the log of k3s's SQL datastore.
   [

@@ -63,10 +63,7 @@ function limitsBelow(leaseMs: number, { settings }: EffectivePolicy, policies: r
   });
 }
 
-/**
- * Returns a warning that the advised lease was not checked against the policies' maximum lease duration. Null if the lock was read from a
- * cluster, where that check is possible.
- */
+/** Returns a warning that the advised lease was not checked against the policies; null if the lock was read from a cluster. */
 export function uncheckedLeaseLimitWarning({ live }: RemedyInputs): string | null {
   return live === null ? unreadLimit : null;
 }

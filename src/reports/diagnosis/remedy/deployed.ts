@@ -8,17 +8,11 @@ import { findToolManagingWorkload, type ToolManagingWorkload } from './owner.ts'
 export interface WorkloadObject {
   readonly kind: 'deployment' | 'statefulset' | 'daemonset';
   readonly name: string;
-  /**
-   * The workload's object. StatefulSets and DaemonSets can share the TypeScript type of a Deployment, because all fields of that type are
-   * optional.
-   */
+  /** StatefulSets and DaemonSets can share the TypeScript type of a Deployment, because all fields of that type are optional. */
   readonly object: Deployment;
 }
 
-/**
- * A candidate's pod and the workload that owns it. `workload` is null if the pod has no workload, or if the user lacks permission to read
- * the workload.
- */
+/** A candidate's pod and workload. `workload` is null if the pod has none, or if the user lacks permission to read it. */
 export interface CandidatePodWithWorkload {
   readonly pod: Pod;
   readonly workload: WorkloadObject | null;
@@ -30,18 +24,12 @@ export interface CandidateWorkloadAndContainer extends CandidatePodWithWorkload 
    * from the workload's template if possible, because the pod may be older, or changed by admission.
    */
   readonly container: Container | null;
-  /**
-   * The JSON Patch path, within the workload's object, of the container that runs the election; null if the workload's template has no such
-   * container.
-   */
+  /** The JSON Patch path of the container in the workload's object; null if the workload's template has no such container. */
   readonly path: string | null;
   readonly owner: ToolManagingWorkload | null;
 }
 
-/**
- * Finds the container that runs the leader election, and the tool that manages the candidate's workload. `electing` is the name of that
- * container, if it is known.
- */
+/** Finds the election's container and the tool that manages the workload. `electing` names that container, if it is known. */
 export function findElectingContainerInWorkload(
   candidate: CandidatePodWithWorkload,
   electing: string | undefined,
@@ -69,10 +57,7 @@ export function isStaticPod(candidate: CandidatePodWithWorkload): boolean {
   return hasPodOwnerOfKind(candidate, 'Node');
 }
 
-/**
- * Returns a sentence that tells the user where to change a static pod, or a workload that a tool such as Helm manages. Null if the workload
- * can simply be patched with kubectl.
- */
+/** Tells the user where to change a static pod, or a workload that a tool such as Helm manages. Null if kubectl may patch it. */
 export function adviceWhereToEditWorkload(deployed: CandidateWorkloadAndContainer): string | null {
   const { owner } = deployed;
   if (isStaticPod(deployed))
@@ -83,7 +68,6 @@ export function adviceWhereToEditWorkload(deployed: CandidateWorkloadAndContaine
   );
 }
 
-/** Whether the workload is a Deployment that stops its only pod before it starts a new one. */
 export function isSingleReplicaWithRecreate({ workload }: CandidatePodWithWorkload): boolean {
   const spec = workload?.object.spec;
   return (spec?.replicas ?? 1) === 1 && spec?.strategy?.type === 'Recreate';

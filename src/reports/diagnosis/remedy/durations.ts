@@ -14,10 +14,7 @@ export interface LeaderElectionDurations {
   readonly retryPeriodMs: number;
 }
 
-/**
- * How long the fault lasted that kept a leader from renewing. If `isMeasured` is false, `ms` is only the lower bound that the evidence
- * shows.
- */
+/** How long a leader could not renew. If `isMeasured` is false, `ms` is only the lower bound that the evidence shows. */
 export interface FaultDurationEstimate {
   readonly ms: number;
   readonly isMeasured: boolean;
@@ -28,15 +25,9 @@ export interface FaultDurationEstimate {
  * SOURCE: https://github.com/openshift/enhancements/blob/master/CONVENTIONS.md#handling-kube-apiserver-disruption
  */
 const assumedFaultMs = 60_000;
-/**
- * LIMIT: the advised durations never aim to outlast a fault of more than two minutes. With such a long lease, the failover from a frozen
- * leader or a lost node would take over five minutes.
- */
+/** LIMIT: with a lease that outlasts a longer fault, the failover from a frozen leader or a lost node would take over five minutes. */
 export const longestFaultToOutlastMs = 120_000;
-/**
- * LIMIT: a program whose renew deadline is at least 90 s is never advised a longer deadline, because 90 s outlasts the assumed fault of one
- * minute.
- */
+/** LIMIT: this renew deadline outlasts a fault of the assumed length, so a program that has it is never advised a longer one. */
 export const sufficientRenewDeadlineMs = 1.5 * assumedFaultMs;
 
 export function estimateFaultDuration(
@@ -45,7 +36,7 @@ export function estimateFaultDuration(
 ): FaultDurationEstimate {
   const { outage, loss, aftermath } = around;
   if (outage !== null) return { ms: outage.toMs - outage.fromMs, isMeasured: true };
-  // The leader's renew deadline is a lower bound of the fault's length, because a leader gives up only after failing for that long.
+  // The renew deadline is a lower bound of the fault's length, because a leader gives up only after failing for that long.
   const deadlineMs = past.renewDeadlineMs ?? (2 / 3) * (past.leaseMs ?? 0);
   const times = [
     loss.isLastRenewal ? loss.atMs : null,
@@ -81,17 +72,11 @@ export function electionDurationsToOutlastFault(
   };
 }
 
-/**
- * The warning that longer election durations slow down failover. It is added to Events and log lines, which show the advised durations
- * without the detailed steps and caveats.
- */
+/** The warning for Events and log lines, which show the advised election durations without the detailed steps and caveats. */
 export const slowFailoverWarning =
   'These durations also slow a failover down, which harms some programs, so run `lockwarden diagnose LOCK` before you set them.';
 
-/**
- * Returns the sentences that tell the user how long the fault lasted, whether that was measured or assumed, and which election durations
- * would outlast the fault.
- */
+/** Tells the user how long the fault lasted, whether that was measured or assumed, and which durations would outlast it. */
 export function describeAdvisedElectionDurations(
   fault: FaultDurationEstimate,
   durations: LeaderElectionDurations,

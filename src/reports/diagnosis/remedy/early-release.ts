@@ -17,10 +17,7 @@ type Pace = Pick<LeaderElectionDurations, 'leaseMs' | 'retryPeriodMs'>;
 
 export const failoverClusterRoleName = 'lockwarden-failover';
 const component = 'lockwarden’s component `failover` (Helm: failover=true)';
-/**
- * Exit code 255 does not prove that a holder's process has ended, because container runtimes also report it for a process that they have
- * lost track of.
- */
+/** Container runtimes also report this exit code for a process that they have lost track of, which may still run. */
 export const exitCodeNotProvingProcessEnd = 255;
 
 /**
@@ -31,10 +28,7 @@ function failoverMs(retryPeriodMs: number): number {
   return Math.round(3.45 * (retryPeriodMs / 1_000) + 1.5) * 1_000;
 }
 
-/**
- * Whether releasing a dead holder's lock early would shorten a failover by at least a third of the lease. The release saves too little if
- * the candidates retry very seldom.
- */
+/** Whether releasing a dead holder's lock early saves at least a third of the lease. It does not if candidates retry seldom. */
 function isWorthwhile({ leaseMs, retryPeriodMs }: Pace): boolean {
   return failoverMs(retryPeriodMs) <= (2 / 3) * leaseMs;
 }

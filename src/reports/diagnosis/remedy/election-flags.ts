@@ -4,9 +4,7 @@ import { commandLineFlagsOfContainer, envVarsOfContainer } from './settings.ts';
 
 export interface LeaderElectOnOffFlag {
   readonly isOn: boolean;
-  /**
-   * The flag or environment variable that turns leader election on or off, as written in the pod's spec, such as `--leader-elect=false`.
-   */
+  /** The flag or environment variable as the pod's spec has it, such as `--leader-elect=false`. */
   readonly text: string;
 }
 
@@ -16,10 +14,7 @@ export interface LeaderElectOnOffFlag {
  */
 const switchName = /^(?:enable|(disable|no))?leaderelect(?:ion)?(?:enabled?|(disabled?))?$/;
 
-/**
- * Returns the flag or variable that turns leader election on in any container of the pod, or else a flag or variable that turns it off.
- * Null if the pod's spec does not tell.
- */
+/** Returns the flag or variable that turns the election on in any container, or else one that turns it off; null if none does. */
 export function findLeaderElectFlagInPod({ spec }: Pod): LeaderElectOnOffFlag | null {
   const flags = (spec?.containers ?? []).flatMap((container) => decidingFlagOf(container) ?? []);
   return flags.find(({ isOn }) => isOn) ?? flags[0] ?? null;
@@ -33,8 +28,7 @@ function decidingFlagOf(container: Container): LeaderElectOnOffFlag | null {
   const last = [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].findLast(
     ({ name }) => meaningOf(name) !== null,
   );
-  // A flag followed by a separate value, as in `--leader-elect false`, is ambiguous: Go ignores the next argument of a boolean flag, but
-  // other languages read it as the value.
+  // `--leader-elect false` is ambiguous: Go ignores the argument after a boolean flag, but other languages take it as the value.
   if (last === undefined || last.word?.offset === 0) return null;
   const { name, value } = last;
   const isTrue = /^(?:true|1)$/i.test(value) || (value === '' && name.startsWith('-'));

@@ -7,7 +7,7 @@ import { jsonValueAt } from '../../../core/locks/json.ts';
 
 export interface ToolManagingWorkload {
   readonly name: string;
-  /** A phrase that tells the user where the managing tool takes the workload's settings from, such as "the values of its release NAME". */
+  /** Where the tool takes the workload's settings from, as a phrase such as "the values of its release NAME". */
   readonly place: string;
   readonly hasChart: boolean;
 }
@@ -22,7 +22,6 @@ interface Marks {
 
 const managedBy = 'app.kubernetes.io/managed-by';
 
-/** Returns the tool that manages a workload, such as Helm or Argo CD. Null if the workload's metadata shows no such tool. */
 export function findToolManagingWorkload({ metadata = {} }: KubeObject): ToolManagingWorkload | null {
   const marks = {
     tags: { ...metadata.labels, ...metadata.annotations },
@@ -33,8 +32,7 @@ export function findToolManagingWorkload({ metadata = {} }: KubeObject): ToolMan
       .map((each) => each.manager ?? ''),
     parent: metadata.ownerReferences?.[0],
   };
-  // Helm is checked after cloud providers, operators, Flux and Argo CD, because each of those may install a chart that carries Helm's
-  // labels.
+  // Helm is checked after cloud providers, operators, Flux and Argo CD, which may all install a chart with Helm's labels.
   return provider(marks) ?? operator(marks) ?? flux(marks) ?? argo(marks) ?? helm(marks) ?? otherTool(marks);
 }
 
@@ -83,16 +81,13 @@ function helm({ tags, writers }: Marks): ToolManagingWorkload | null {
 }
 
 function otherTool({ tags, writers }: Marks): ToolManagingWorkload | null {
-  // The managed-by values `kustomize` and `kubectl` are ignored. kubebuilder's template sets `kustomize`, but that tool only renders
-  // manifests and would not undo a patch.
+  // `kustomize` and `kubectl` would not undo a patch, so they are ignored. kubebuilder's template has the label `kustomize`.
   const label = (tags[managedBy] ?? '').replace(/^(?:kustomize|kubectl).*/, '');
   const tool = label || writers.find((each) => /operator|controller|terraform|pulumi|^deploy@/i.test(each));
   return tool === undefined ? null : { name: tool, place: 'its configuration', hasChart: false };
 }
 
-/**
- * Whether the object is managed by server-side apply. If so, the next apply of the unchanged manifests would conflict with a kubectl patch.
- */
+/** Whether server-side apply manages the object, so that applying the unchanged manifests would conflict with a patch. */
 export function isManagedByServerSideApply(object: KubeObject | undefined): boolean {
   return object?.metadata?.managedFields?.some(({ operation }) => operation === 'Apply') ?? false;
 }

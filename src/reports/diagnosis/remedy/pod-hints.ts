@@ -42,10 +42,7 @@ export function disableElectionForOneReplicaHint(
   return { text, command: null };
 }
 
-/**
- * LIMIT: a CPU limit below half a core, the value in kubebuilder's template, is reported as suspect. With less, a burst of work can delay a
- * renewal for seconds.
- */
+/** LIMIT: kubebuilder's template gives half a core. With a lower CPU limit, a burst of work can delay a renewal for seconds. */
 const smallCores = 0.5;
 
 export function lowCpuLimitHint({ container }: CandidateWorkloadAndContainer): RemedyStep | null {
@@ -56,27 +53,18 @@ export function lowCpuLimitHint({ container }: CandidateWorkloadAndContainer): R
   return { text, command: null };
 }
 
-/**
- * LIMIT: an advised probe allows this much time on top of the lease, because a new process needs a while to start, and to retry once the
- * lease has expired.
- */
+/** LIMIT: an advised probe allows this much beyond the lease: a new process needs time to start, and to retry after the expiry. */
 const startMarginMs = 30_000;
 
 interface Probe {
   readonly delayMs: number;
   /** How long the liveness or startup probe may keep failing before the kubelet kills the container. */
   readonly failingMs: number;
-  /**
-   * The failureThreshold that the container's probe would need in order to keep failing for a whole lease without the container being
-   * killed.
-   */
+  /** The failureThreshold with which the probe could keep failing for a whole lease without the container being killed. */
   readonly threshold: number;
 }
 
-/**
- * Reads the timing of a container's startup or liveness probe, with Kubernetes' defaults for unset fields.
- * SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/#Probe (the defaults)
- */
+/** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/#Probe (the defaults) */
 function probeOf(
   { container }: CandidateWorkloadAndContainer,
   kind: 'startup' | 'liveness',
@@ -98,7 +86,7 @@ export function probeKillsWaitingCandidateHint(
   leaseMs: number,
   hasKilled: boolean,
 ): RemedyStep | null {
-  // The startup probe is examined if the container has one, because the liveness probe begins only after the startup probe has passed.
+  // The startup probe is preferred, because the liveness probe begins only after the startup probe has passed.
   const kind = (['startup', 'liveness'] as const).find(
     (each) => deployed.container?.[`${each}Probe`] != null,
   );

@@ -6,10 +6,7 @@ import { parseLockRef } from '../../../core/lock.ts';
 import { isIstioLock } from '../../../policy/built-in.ts';
 import type { LeaderElectionDurations } from './durations.ts';
 
-/**
- * The format in which a program expects an election duration: a number of seconds, a number of milliseconds, or Go's duration syntax, such
- * as `90s`.
- */
+/** The format in which a program expects an election duration. `duration` is Go's syntax, such as `90s`. */
 export type DurationUnit = 'duration' | 'seconds' | 'milliseconds';
 
 export interface KnownProgramElectionSettings {
@@ -34,10 +31,7 @@ export interface KnownProgramElectionSettings {
   /** The names of the Helm chart values that set the program's lease duration, renew deadline and retry period. */
   readonly chart?: KnownProgramElectionSettings['settings'];
   readonly unit?: DurationUnit;
-  /**
-   * Adjusts the wanted election durations to the nearest values that the program can have, for a program that derives some durations from
-   * others.
-   */
+  /** For a program that derives some election durations from others: returns the nearest values that it can have. */
   readonly fit?: (wanted: LeaderElectionDurations) => LeaderElectionDurations;
   /** Completes the known election durations with the durations that the program derives from them. */
   readonly derive?: (known: Partial<LeaderElectionDurations>) => Partial<LeaderElectionDurations>;
@@ -84,10 +78,7 @@ function ofKyverno(retryPeriodMs: number): LeaderElectionDurations {
   return { leaseMs: 6 * retryPeriodMs, renewDeadlineMs: 5 * retryPeriodMs, retryPeriodMs };
 }
 
-/**
- * Kyverno has a flag only for the retry period, and derives the other durations from it.
- * SOURCE: https://github.com/kyverno/kyverno/blob/main/pkg/leaderelection/leaderelection.go, and cmd/internal/flag.go
- */
+/** SOURCE: https://github.com/kyverno/kyverno/blob/main/pkg/leaderelection/leaderelection.go, and cmd/internal/flag.go */
 const kyverno: KnownProgramElectionSettings = {
   name: 'Kyverno',
   locks: /^kyverno-(?:background|cleanup|reports)-controller$/,
@@ -98,10 +89,7 @@ const kyverno: KnownProgramElectionSettings = {
   note: 'It derives the deadline and the lease from the retry period.',
 };
 
-/**
- * istiod has hard-coded election durations, and rejoins the election after it loses its lock.
- * SOURCE: https://github.com/istio/istio/blob/master/pilot/pkg/leaderelection/leaderelection.go
- */
+/** SOURCE: https://github.com/istio/istio/blob/master/pilot/pkg/leaderelection/leaderelection.go */
 const istiod: KnownProgramElectionSettings = {
   name: 'istiod',
   settings: {},
@@ -119,7 +107,6 @@ const holdsAddress = {
 
 export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSettings[] = [
   {
-    // The leader-election flags of the Kubernetes control-plane components, and how k3s passes them on.
     // SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/options/leaderelectionconfig.go
     // SOURCE: https://github.com/k3s-io/k3s/blob/master/pkg/cli/cmds/server.go
     name: 'this component of Kubernetes',
@@ -129,14 +116,12 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     note: 'k3s passes them on with --kube-scheduler-arg, --kube-controller-manager-arg and --kube-cloud-controller-manager-arg.',
   },
   {
-    // The flags for Cluster API's election durations.
     // SOURCE: https://github.com/kubernetes-sigs/cluster-api/blob/main/core/main.go
     name: 'Cluster API',
     locks: /^(?:controller|kubeadm-(?:bootstrap|control-plane)-manager)-leader-election-capi$/,
     settings: flags('leader-elect'),
   },
   {
-    // The flags for cluster-autoscaler's election durations.
     // SOURCE: https://github.com/kubernetes/autoscaler/blob/master/cluster-autoscaler/main.go
     name: 'cluster-autoscaler',
     locks: /^cluster-autoscaler$/,
@@ -144,14 +129,12 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     noRelease: 'do not release the lock early, because calls to the cloud outlive the process',
   },
   {
-    // The flags for the election durations of Argo Rollouts.
     // SOURCE: https://github.com/argoproj/argo-rollouts/blob/master/cmd/rollouts-controller/main.go
     name: 'Argo Rollouts',
     locks: /^argo-rollouts-controller-lock(?:-|$)/,
     settings: flags('leader-election'),
   },
   {
-    // The flags and Helm values for the election durations of external-secrets.
     // SOURCE: https://github.com/external-secrets/external-secrets/blob/main/cmd/controller/root.go, and deploy/charts
     name: 'external-secrets',
     locks: /^external-secrets-controller$/,
@@ -159,7 +142,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     chart: named('leaderElectionLeaseDuration', 'leaderElectionRenewDeadline', 'leaderElectionRetryPeriod'),
   },
   {
-    // The flags for cert-manager's election durations.
     // SOURCE: https://github.com/cert-manager/cert-manager/tree/master/cmd (app/options/options.go of controller and cainjector)
     name: 'cert-manager',
     locks: /^cert-manager-(?:controller|cainjector-leader-election)/,
@@ -172,7 +154,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     off: '--leader-elect=false',
   },
   {
-    // The flags for the election durations of Flux's controllers.
     // SOURCE: https://github.com/fluxcd/pkg/blob/main/runtime/leaderelection/leaderelection.go
     name: 'Flux',
     locks:
@@ -180,7 +161,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     settings: flags('leader-election'),
   },
   {
-    // The flags for the election durations of the CSI sidecars.
     // SOURCE: https://github.com/kubernetes-csi/csi-lib-utils/blob/master/standardflags/flags.go
     name: 'the CSI sidecar',
     locks:
@@ -191,7 +171,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     noRelease: 'do not release the lock early, because calls to the storage outlive the process',
   },
   {
-    // The flags for the election durations of Cilium's operator, whose liveness probe depends on the API server.
     // SOURCE: https://github.com/cilium/cilium/blob/main/Documentation/cmdref/cilium-operator.md, and operator/api/health.go
     name: 'Cilium’s operator',
     locks: /^cilium-operator-resource-lock$/,
@@ -208,21 +187,18 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     ...holdsAddress,
   },
   {
-    // The environment variables for KEDA's election durations.
     // SOURCE: https://github.com/kedacore/keda/blob/main/cmd/operator/main.go
     name: 'KEDA',
     locks: /^operator\.keda\.sh$/,
     settings: variables('KEDA_OPERATOR_LEADER_ELECTION'),
   },
   {
-    // The environment variables for the election durations of KEDA's HTTP add-on.
     // SOURCE: https://github.com/kedacore/http-add-on/blob/main/operator/controllers/http/config/config.go
     name: 'KEDA’s HTTP add-on',
     locks: /^http-add-on\.keda\.sh$/,
     settings: variables('KEDA_HTTP_OPERATOR_LEADER_ELECTION'),
   },
   {
-    // The environment variables for the election durations of Argo Workflows.
     // SOURCE: https://github.com/argoproj/argo-workflows/blob/main/cmd/workflow-controller/main.go
     name: 'Argo Workflows',
     locks: /^workflow-controller(?:-|$)/,
@@ -230,7 +206,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     off: 'LEADER_ELECTION_DISABLE=true',
   },
   {
-    // The environment variables for Strimzi's election durations.
     // SOURCE: https://github.com/strimzi/strimzi-kafka-operator (LeaderElectionManagerConfig.java)
     name: 'Strimzi',
     locks: /^strimzi-cluster-operator$/,
@@ -239,7 +214,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     unit: 'milliseconds',
   },
   {
-    // Knative reads its election durations from a ConfigMap.
     // SOURCE: https://github.com/knative/pkg/blob/main/leaderelection/config.go, and context.go
     name: 'Knative',
     locks: /\.\d\d-of-\d\d$/,
@@ -249,7 +223,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     shrugsOffLoss: true,
   },
   {
-    // CloudNativePG's operator has flags for the lease duration and the renew deadline, but not for the retry period.
     // SOURCE: https://github.com/cloudnative-pg/cloudnative-pg/blob/main/internal/cmd/manager/controller/cmd.go
     name: 'CloudNativePG’s operator',
     locks: /^db9c8771\.cnpg\.io$/,
@@ -272,7 +245,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     },
   },
   {
-    // ingress-nginx has a flag only for the lease duration, and derives the other durations from it.
     // SOURCE: https://github.com/kubernetes/ingress-nginx/blob/main/internal/ingress/controller/status.go, and pkg/flags/flags.go
     name: 'ingress-nginx',
     locks: /^ingress-controller-leader|ingress-nginx-leader$/,
@@ -287,7 +259,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     shrugsOffLoss: true,
   },
   {
-    // The environment variables for kube-vip's election durations.
     // SOURCE: https://github.com/kube-vip/kube-vip/blob/main/pkg/kubevip/config_envvar.go, and pkg/lease/lease.go
     name: 'kube-vip',
     locks: /^plndr-(?:cp|svcs)-lock$|^kubevip-/,
@@ -297,12 +268,11 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     ...holdsAddress,
   },
   {
-    // Patroni reads its election durations from its dynamic configuration.
     // SOURCE: https://github.com/patroni/patroni/blob/master/docs/dynamic_configuration.rst
     name: 'Patroni',
     client: 'Patroni',
     settings: named('ttl', 'retry_timeout', 'loop_wait'),
-    // Losing the lock is not harmless for Patroni: the process keeps running, but it demotes its database.
+    // Patroni keeps running after it loses the lock, but demotes its database.
     shrugsOffLoss: false,
     place: () => 'its dynamic configuration (`patronictl edit-config`)',
     unit: 'seconds',
@@ -314,7 +284,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     noRelease: 'prefer failsafe_mode=true, with which the primary stays as long as it reaches all members',
   },
   {
-    // Karpenter has no settings for its election durations, only a flag that turns the election off.
     // SOURCE: https://github.com/kubernetes-sigs/karpenter/tree/main/pkg/operator (operator.go, options/options.go)
     name: 'Karpenter',
     locks: /^karpenter-leader-election$/,
@@ -322,7 +291,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     off: '--disable-leader-election',
   },
   {
-    // The AWS Load Balancer Controller has no settings for its election durations, only a flag that turns the election off.
     // SOURCE: https://github.com/kubernetes-sigs/aws-load-balancer-controller/blob/main/pkg/config/runtime_config.go
     name: 'the AWS Load Balancer Controller',
     locks: /^aws-load-balancer-controller-leader$/,
@@ -330,7 +298,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     off: '--enable-leader-election=false',
   },
   {
-    // Crossplane has no settings for its election durations, only a variable that turns the election off.
     // SOURCE: https://github.com/crossplane/crossplane/tree/main/cmd/crossplane (core/core.go, rbac/rbac.go)
     name: 'Crossplane',
     locks: /^crossplane-leader-election-(?:core|rbac)$/,
@@ -377,8 +344,5 @@ export function durationOptionNamesOfLibrary(client: string | undefined): string
   return durationOptionNamesByLibrary[client ?? ''] ?? `${inGo} in client-go, and similar in other libraries`;
 }
 
-/**
- * Spring Cloud Kubernetes has no lease duration or renew deadline to tune: its leader is the pod that the lock names, for as long as that
- * pod is ready.
- */
+/** This library has no election durations: its leader is the pod that the lock names, for as long as that pod is ready. */
 export const electionLibraryWithoutDurations = 'Spring Cloud Kubernetes';

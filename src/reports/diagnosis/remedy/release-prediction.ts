@@ -1,7 +1,4 @@
-/**
- * Predicts whether a policy would make lockwarden release a given lock early when its holder dies. The prediction uses the same function as
- * `lockwarden explain`. Pure.
- */
+/** Predicts whether a policy would make lockwarden release a dead holder's lock early, as `lockwarden explain` does. Pure. */
 import { parseLockRef, type LockRef } from '../../../core/lock.ts';
 import { identityContainsPodName } from '../../../core/pod-names.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
@@ -18,10 +15,7 @@ import { isLockNameIncomplete } from '../lock-names.ts';
 import { isStaticPod } from './deployed.ts';
 import type { CurrentLockInCluster, RemedyInputs } from './subject.ts';
 
-/**
- * A prediction of whether a policy would make lockwarden release the lock early when its holder dies. `why` is a clause that explains the
- * answer to the user, and `isApplied` means that such a policy is in force already.
- */
+/** Whether a policy would release a dead holder's lock early, and `why`. `isApplied` means that such a policy is in force. */
 export type EarlyLockReleasePrediction =
   | { readonly kind: 'never'; readonly why: string }
   | { readonly kind: 'unknown'; readonly why: string; readonly isApplied: boolean }
@@ -37,10 +31,7 @@ export function predictEarlyLockRelease(subject: RemedyInputs): EarlyLockRelease
     : checked(lock, live, subject);
 }
 
-/**
- * Returns the reason why lockwarden could never release this lock before its lease expires, whatever the lock's current state; null if
- * there is no such reason.
- */
+/** Returns why lockwarden could never release this lock early, whatever the lock's state; null if there is no such reason. */
 function lastingObstacle(lock: LockRef, { program, deployed, ownNamespace }: RemedyInputs): string | null {
   if (program?.noRelease !== undefined) return program.noRelease;
   if (lock.kind !== 'Lease') return 'lockwarden releases only Leases, so move the election to one';
@@ -85,7 +76,7 @@ function releases({ action }: DeadHolderSettings): boolean {
   return action === 'Release' || action === 'ReleaseSilent';
 }
 
-/** Names the existing policy that would override the proposed policy for releasing a dead holder's lock early; null if no policy would. */
+/** Names the existing policy that would override the proposed one for releasing the lock early; null if none would. */
 function overruling(lock: LockRef, policies: PolicyStore, subject: RemedyInputs): string | null {
   const proposed = new PolicyStore(subject.ownNamespace).put(proposeEarlyReleasePolicy(subject).policy);
   const effective = proposed.ok ? policies.resolverWith(proposed.policy)(lock) : null;
@@ -96,7 +87,7 @@ function overruling(lock: LockRef, policies: PolicyStore, subject: RemedyInputs)
 
 export interface ProposedEarlyReleasePolicy {
   readonly policy: UnvalidatedPolicy;
-  /** The namespace and the name of the lock that the proposed policy matches, or placeholders in capitals if they are unknown. */
+  /** The namespace and the name of the lock, or placeholders in capitals if they are unknown. */
   readonly namespace: string;
   readonly name: string;
   readonly hasBlanks: boolean;
@@ -105,8 +96,7 @@ export interface ProposedEarlyReleasePolicy {
 /** Builds a policy that matches only the diagnosed lock, and makes lockwarden release that lock early when its holder dies. */
 export function proposeEarlyReleasePolicy({ around, deployed }: RemedyInputs): ProposedEarlyReleasePolicy {
   const lock = parseLockRef(around.loss.lock);
-  // Unknown parts of the lock's name become placeholders in capitals. The API server rejects those, so the policy cannot be applied before
-  // the user fills them in.
+  // The API server rejects these placeholders in capitals, so the policy cannot be applied before the user fills them in.
   const namespace = isLockNameIncomplete(lock.namespace) ? 'NAMESPACE' : lock.namespace;
   const name = isLockNameIncomplete(lock.name) ? 'NAME' : lock.name;
   const isAmbiguous = deployed !== null && deployed.container === null;

@@ -48,17 +48,11 @@ import { gatherRemedyInputs, type ClusterLookupsForRemedy, type RemedyInputs } f
 
 export type { ClusterLookupsForRemedy } from './subject.ts';
 
-/**
- * The advice on how to prevent a lost lock, as it appears under the key `remedy` of an incident in the JSON output of `lockwarden
- * diagnose`.
- */
+/** How to prevent a lost lock: the key `remedy` of an incident in the JSON output of `lockwarden diagnose`. */
 export interface LockLossRemedy {
   /** The advised lease duration, renew deadline and retry period. Null if longer durations are not advised. */
   readonly durations: LeaderElectionDurations | null;
-  /**
-   * A few sentences that give the advised election durations and the fault that they outlast, or else say what to do instead of changing
-   * the durations.
-   */
+  /** The advised election durations and the fault that they outlast, in words; or else what to do instead of changing them. */
   readonly summary: string | null;
   /** The steps that the user should take to prevent the loss of the lock, in order. */
   readonly steps: readonly RemedyStep[];
@@ -138,8 +132,7 @@ function planFor(
   if (program !== null && Object.keys(program.settings).length === 0)
     return { durations, summary, steps: [stepForHardCodedDurations(program, subject)] };
   const bounds = stepToRaisePolicyLeaseLimit(subject, durations.leaseMs);
-  // The policy for releasing a dead holder's lock early is applied before the durations are raised, so that the long lease is never in
-  // force without that policy.
+  // The early-release policy comes before the longer durations, so that the long lease is never in force without it.
   const steps = [
     slowerFailoverWarningStep(subject, prospect, durations),
     stepToApplyEarlyReleasePolicy(subject, prospect, durations),
@@ -151,10 +144,7 @@ function planFor(
   return { durations, summary, steps };
 }
 
-/**
- * Returns the advice that remains if the election durations are long enough already: a policy that releases a dead holder's lock early, and
- * a more patient liveness probe.
- */
+/** Returns the advice that remains if the durations are long enough: an early-release policy, and a more patient liveness probe. */
 function remainingSteps(subject: RemedyInputs, prospect: EarlyLockReleasePrediction): Steps {
   const { deployed, program, around } = subject;
   const durations = presentOf(subject);
@@ -180,10 +170,7 @@ const faults: readonly LockLossCause[] = [
   'Unknown',
 ];
 
-/**
- * Whether the holder's renewals failed or were late for a reason that may pass by itself, so that longer election durations could have
- * saved the lock.
- */
+/** Whether renewals failed or were late for a reason that may pass by itself, so that longer durations could have helped. */
 function wasFault(cause: LockLossCause, around: LockLossCircumstances): boolean {
   const { loss, end } = around;
   const failure = mostInformativeFailedRequest(around);
@@ -203,10 +190,7 @@ function wasFault(cause: LockLossCause, around: LockLossCircumstances): boolean 
     : !wasContainerKilledBySignal(end) && end.exitCode !== 0;
 }
 
-/**
- * Returns a caveat of the form "This helps only if …" for the advised longer durations, if the evidence does not show that a leader tried
- * to renew; otherwise null.
- */
+/** Returns a caveat for the advised longer durations if the evidence does not show that a leader tried to renew; else null. */
 function doubtAbout(cause: LockLossCause, around: LockLossCircumstances): string | null {
   const { loss, failures, end } = around;
   if (loss.ending === 'blocked')
@@ -221,8 +205,7 @@ function doubtAbout(cause: LockLossCause, around: LockLossCircumstances): string
 
 function podSteps({ deployed, program, around }: RemedyInputs, durations: LeaderElectionDurations): Steps {
   if (deployed === null) return [];
-  // The warning about probes is left out if a standby pod is ready, because that shows that the probes also pass in a pod that does not
-  // lead.
+  // A ready standby pod shows that the probes also pass in a pod that does not lead, so no warning about them is needed.
   const hasStandby = (deployed.workload?.object.status?.readyReplicas ?? 0) > 1;
   return [
     hasStandby
@@ -261,12 +244,11 @@ function remedyAfterEnd(cause: LockLossCause, subject: RemedyInputs): LockLossRe
   const { around, deployed } = subject;
   const { loss, leaseMs, end } = around;
   const isVacant = loss.next === null && loss.vacantMs !== null;
-  // A probe is suspected only after several restarts of the container, because a single restart does not show that the probe kills each new
-  // process.
+  // A probe is suspected only after several restarts: a single one does not show that the probe kills each new process.
   const wasProbed = end === null ? cause === 'ProbeFailed' : end.restarts > 1 && end.reason !== 'OOMKilled';
   const hasWaited =
     ends.includes(cause) && loss.releasedMs === null && !mayDeletedPodHaveReleasedLock(around);
-  // An early release of the lock is not advised if the candidates' requests fail, because they could not take the released lock either.
+  // An early release is not advised if the candidates' requests fail, because they could not take the released lock either.
   const release = hasWaited && !around.isBlocked ? releaseAfterEnd(cause, subject) : null;
   const steps = [
     deployed && wasProbed && isVacant ? probeKillsWaitingCandidateHint(deployed, leaseMs, true) : null,

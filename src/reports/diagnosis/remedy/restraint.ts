@@ -1,7 +1,4 @@
-/**
- * Finds the reasons not to advise a longer lease: the longer lease would do harm, the program does not need it, or the current lease is
- * long enough. Pure.
- */
+/** Finds the reasons not to advise a longer lease: it would do harm, the program does not need it, or the lease is long enough. Pure. */
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import {
   identityContainsNodeName,
@@ -70,8 +67,8 @@ function hasStoodAgain({ around: { loss, end, ranUntilMs } }: RemedyInputs): boo
   if (end !== null && end.container === (loss.container ?? end.container)) return false;
   if (loss.hasStoodAgain === true) return true;
   const { holder, next } = loss;
-  // If the same identity leads again, the process has survived only if the identity contains a UUID, which a restart would change, or if
-  // the pod has not restarted.
+  // If the same identity leads again, it is known to be the same process only if the identity contains a UUID, which a restart would
+  // change, or if the pod has not restarted.
   return (
     holder !== null &&
     holder === next?.holder &&
@@ -79,17 +76,13 @@ function hasStoodAgain({ around: { loss, end, ranUntilMs } }: RemedyInputs): boo
   );
 }
 
-/** Whether the workload's lease duration or renew deadline has been raised since the lock was lost. */
 export function wereDurationsRaisedSinceLoss({ past, present }: RemedyInputs): boolean {
   return (['leaseMs', 'renewDeadlineMs'] as const).some(
     (key) => (present[key] ?? 0) > (past[key] ?? Infinity),
   );
 }
 
-/**
- * Returns the renew deadline that the program currently uses. A lock object does not store the deadline, so the result is an estimate
- * unless a flag or variable sets it.
- */
+/** Returns the program's current renew deadline. A lock does not store it, so it is an estimate unless a setting gives it. */
 export function currentRenewDeadlineMs(subject: RemedyInputs): number {
   const { present, settings, program, around } = subject;
   if (present.renewDeadlineMs !== undefined) return present.renewDeadlineMs;

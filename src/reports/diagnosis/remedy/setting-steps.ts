@@ -14,10 +14,7 @@ import {
 import { buildRemedyStep, type RemedyStep } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
-/**
- * Returns the advice that tells the user how to set the advised election durations. If `mayPatch` is false, the advice has no kubectl
- * command, because the user must decide something first.
- */
+/** Returns the advice to set the election durations, without a command if the user must decide something first (`mayPatch`). */
 export function stepToSetElectionDurations(
   subject: RemedyInputs,
   durations: LeaderElectionDurations,
@@ -87,10 +84,7 @@ function placeOfSettings({ program, deployed, settings }: RemedyInputs): string 
   );
 }
 
-/**
- * Returns the advice that names the settings of the program's election durations, for a user who wants to raise the durations although the
- * diagnosis advises against it.
- */
+/** Tells a user who wants to raise the election durations against the diagnosis's advice where they are set. */
 export function stepNamingDurationSettings(subject: RemedyInputs): RemedyStep | null {
   const names = Object.values(subject.program?.settings ?? {});
   if (names.length === 0) return null;
@@ -99,10 +93,6 @@ export function stepNamingDurationSettings(subject: RemedyInputs): RemedyStep | 
   ]);
 }
 
-/**
- * Returns the advice for a program whose election durations are hard-coded: ask its maintainers for settings, and until then add a replica
- * or turn the election off.
- */
 export function stepForHardCodedDurations(
   program: KnownProgramElectionSettings,
   { deployed }: RemedyInputs,

@@ -14,7 +14,6 @@ import {
 import type { LeaderElectionDurations } from './durations.ts';
 import type { KnownProgramElectionSettings, DurationUnit } from './programs.ts';
 
-/** A command-line flag or an environment variable of a container, with its value. */
 export interface ContainerFlagOrEnvVar {
   readonly name: string;
   readonly value: string;
@@ -75,10 +74,7 @@ function means(key: keyof LeaderElectionDurations, name: string): boolean {
   return rest !== letters && (election.test(name) || /^(?:lease)?(?:seconds|ms)?$/.test(rest));
 }
 
-/**
- * Finds the container's flags and environment variables that set the lease duration, renew deadline and retry period. The last occurrence
- * counts, and a flag overrides a variable.
- */
+/** Finds the settings of a container's election durations. The last occurrence counts, and a flag overrides a variable. */
 export function findElectionDurationSettings(
   container: Container | null | undefined,
   program: KnownProgramElectionSettings | null,
@@ -109,18 +105,14 @@ function guessedSettings(all: readonly ContainerFlagOrEnvVar[]): ElectionDuratio
     (key, each) =>
       means(key, each.name) && unitOf(each) !== null && (election.test(each.name) || mayBePlain(key)),
   );
-  // A guessed retry period that is not shorter than the renew deadline is discarded as an unrelated setting, because no election library
-  // would start with it.
+  // A guessed retry period that is not below the renew deadline is an unrelated setting: no election library would accept it.
   const { retryPeriodMs = 0, renewDeadlineMs = Infinity } = parseConfiguredElectionDurations(settings);
   return retryPeriodMs < renewDeadlineMs
     ? settings
     : Object.fromEntries(Object.entries(settings).filter(([key]) => key !== 'retryPeriodMs'));
 }
 
-/**
- * Returns the name of the pod's container whose flags or environment variables mention leader election; undefined unless exactly one
- * container does.
- */
+/** Names the pod's container whose flags or variables mention leader election; undefined unless exactly one does. */
 export function nameOfContainerRunningElection(pod: Pod): string | undefined {
   const elects = (container: Container): boolean =>
     [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].some(
@@ -130,10 +122,7 @@ export function nameOfContainerRunningElection(pod: Pod): string | undefined {
   return others.length > 0 ? undefined : only?.name;
 }
 
-/**
- * Infers whether the value of a flag or variable is a Go duration, seconds or milliseconds. Null for any other value, such as a value that
- * the pod takes from a ConfigMap.
- */
+/** Infers the unit of a setting's value; null if it is no duration or number, as when it comes from a ConfigMap. */
 function unitOf({ name, value }: ContainerFlagOrEnvVar): DurationUnit | null {
   if (parseDurationToMs(value) !== null) return 'duration';
   if (!/^\d+$/.test(value)) return null;
@@ -179,9 +168,7 @@ export function settingChangesForDurations(
   });
 }
 
-/**
- * Returns the kubectl commands that change the container's flags and environment variables; null if the user must make the changes by hand.
- */
+/** Returns the kubectl commands that change a container's flags and variables; null if the user must do that by hand. */
 export function kubectlCommandsToChangeSettings(
   deployed: CandidateWorkloadAndContainer,
   changes: readonly FlagOrEnvVarChange[],
@@ -206,8 +193,7 @@ function flagChanges(
 ): readonly ContainerJsonPatchOperation[] | null {
   const words = new Map<string, string>();
   const added: string[] = [];
-  // If one argument contains several flags, their values are replaced from last to first, so that the offsets of the earlier values stay
-  // valid.
+  // Values are replaced from the end of each argument, so that the offsets of earlier flags in that argument stay valid.
   const offsetOf = ({ present }: FlagOrEnvVarChange): number => present?.word?.offset ?? 0;
   for (const { name, value, present } of flags.toSorted((a, b) => offsetOf(b) - offsetOf(a))) {
     if (present?.word === undefined) added.push(`${name}=${value}`);

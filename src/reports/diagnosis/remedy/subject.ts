@@ -25,20 +25,16 @@ import {
   type ElectionDurationFlagsOrEnvVars,
 } from './settings.ts';
 
-/**
- * The state of a namespace that decides whether lockwarden can release a dead holder's lock there before the lease expires: the policies,
- * and lockwarden's permissions.
- */
+/** What decides whether lockwarden can release a dead holder's lock in one namespace before the lease expires. */
 export interface EarlyReleasePrerequisites {
   readonly policies: PolicyStore;
-  /** The reason why lockwarden currently releases no dead holder's lock in the namespace; null if nothing prevents such releases. */
+  /** Why lockwarden currently releases no dead holder's lock in the namespace; null if nothing prevents it. */
   readonly obstacle: string | null;
   /** Whether lockwarden has reported that it lacks permission to patch Leases in the namespace. */
   readonly lacksPermission: boolean;
   readonly hasRoleBinding: boolean;
 }
 
-/** The current state of a lock in the cluster, with its holder's pod and the policies that decide about releasing the lock early. */
 export interface CurrentLockInCluster {
   readonly state: LockState;
   readonly olderKind: LockKind | null;
@@ -48,16 +44,12 @@ export interface CurrentLockInCluster {
     readonly report: PodProcessStatus;
     readonly isSeen: boolean;
   } | null;
-  /**
-   * The policies and permissions that decide whether lockwarden can release this lock early; null if the user lacks permission to read the
-   * policies.
-   */
+  /** The policies and permissions for releasing this lock early; null if the user lacks permission to read the policies. */
   readonly setup: EarlyReleasePrerequisites | null;
   /** Whether a fence is known to reject the writes of the lock's former holders. */
   readonly isFenced: boolean;
 }
 
-/** The lookups in a cluster that the advice for a lost lock needs: the candidate's pod and workload, and the current state of the lock. */
 export interface ClusterLookupsForRemedy {
   readonly ownNamespace: string;
   readonly candidateOf: (loss: LockLoss) => CandidatePodWithWorkload | null;
@@ -70,7 +62,6 @@ export interface ClusterLookupsForRemedy {
   readonly isElectionOff?: (lock: string) => boolean;
 }
 
-/** All inputs from which the advice for one lost lock is built: the evidence, the program, its workload, and its election durations. */
 export interface RemedyInputs {
   readonly around: LockLossCircumstances;
   readonly ownNamespace: string;
@@ -78,10 +69,7 @@ export interface RemedyInputs {
   readonly program: KnownProgramElectionSettings | null;
   readonly settings: ElectionDurationFlagsOrEnvVars;
   readonly live: CurrentLockInCluster | null;
-  /**
-   * The election durations at the time when the lock was lost. The workload may have been changed since, for example by a user who followed
-   * the advice of an earlier diagnosis.
-   */
+  /** The election durations when the lock was lost. The workload may have been changed since, as after an earlier diagnosis. */
   readonly past: Partial<LeaderElectionDurations>;
   readonly present: Partial<LeaderElectionDurations>;
 }

@@ -1,7 +1,4 @@
-/**
- * Describes for the user a period in which an audit log shows two pods doing a leader's work at once, with the evidence and the advice.
- * Pure.
- */
+/** Describes for the user a period in which an audit log shows two pods doing a leader's work at once. Pure. */
 import { parseLockRef } from '../../../core/lock.ts';
 import {
   workloadHolderIdentityPattern,
@@ -15,9 +12,7 @@ import { truncatedIdentity } from '../evidence.ts';
 import type { ConcurrentPodWritesPeriod, ConcurrentPodWritesCause } from './overlaps.ts';
 import type { LeadershipTermOfPod } from './role.ts';
 
-/**
- * A period in which two pods did a leader's work at once, as it appears in the JSON output of `lockwarden diagnose`. Times are RFC 3339.
- */
+/** A period in which two pods did a leader's work at once, in the JSON output of `lockwarden diagnose`. Times are RFC 3339. */
 export interface ConcurrentPodWritesReport {
   readonly cause: ConcurrentPodWritesCause['cause'];
   readonly isTwoLeaders: boolean;
@@ -33,10 +28,7 @@ export interface ConcurrentPodWritesReport {
   readonly advice: string;
 }
 
-/**
- * Builds the report, with evidence and advice, for a period in which two pods did a leader's work at once. `hasLeases` tells whether the
- * audit log contains a write to any Lease.
- */
+/** Builds the report of two pods working at once. `hasLeases` tells whether the audit log contains a write to any Lease. */
 export function describeConcurrentPodWrites(
   overlap: ConcurrentPodWritesPeriod,
   hasLeases: boolean,
@@ -169,10 +161,7 @@ function haveOneIdentity(a: LeadershipTermOfPod, b: LeadershipTermOfPod): boolea
   return a.record !== null && a.record.holder === b.record?.holder;
 }
 
-/**
- * Returns the sentence that advises the user to add a fence; empty if no fence would help. The sentence names `lockwarden fence suggest`
- * only for a lock that this command accepts.
- */
+/** Advises a fence; empty if none would help. Names `lockwarden fence suggest` only for a lock that this command accepts. */
 function fenceFor(
   term: LeadershipTermOfPod,
   { writer: { fencedMs }, impersonated, hasSeveralLocks }: ConcurrentPodWritesPeriod,

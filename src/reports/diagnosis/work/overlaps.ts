@@ -42,14 +42,13 @@ export interface ConcurrentPodWritesPeriod {
    * fence let pass, presumably because they changed nothing.
    */
   readonly late: Record<'stored' | 'rejected' | 'unchanged', number>;
-  /** The user that one of the pods impersonated when it made the concurrent writes; null if no pod impersonated a user. */
+  /** The user that one of the pods impersonated for the concurrent writes; null if none did. */
   impersonated: string | null;
   /** Whether the workload of the concurrently writing pods holds more than one lock. */
   readonly hasSeveralLocks: boolean;
   isReported: boolean;
 }
 
-/** A summary of one Kubernetes user's writes in an audit log: the locks and the other resources that the user wrote. */
 export interface UserWritesInAuditLog {
   readonly user: string;
   locks: readonly string[];
@@ -58,17 +57,12 @@ export interface UserWritesInAuditLog {
    * user has written a known lock.
    */
   readonly possibleLocks: LockLikeObjectDetector;
-  /**
-   * The number of this user's stored writes to objects other than locks. Only writes whose ServiceAccount token names a pod are counted.
-   */
+  /** The number of this user's stored writes to objects other than locks. Only writes whose token names a pod are counted. */
   writes: number;
   hasPodNames: boolean;
   /** When a fence last rejected a write of this user; null if no fence has. */
   fencedMs: number | null;
-  /**
-   * For each API resource that this user wrote, whether a pod wrote it while holding a lock, and whether a pod wrote it while being a
-   * standby.
-   */
+  /** For each API resource that this user wrote, whether a pod wrote it as a holder, and whether a pod wrote it as a standby. */
   readonly resources: Map<string, WrittenBy>;
 }
 
@@ -81,7 +75,7 @@ interface Write {
   readonly isLate: boolean;
 }
 
-/** The audited write that is being compared with other pods' writes, with its user, its request, and the pod's role in the election. */
+/** The audited write that is being compared with other pods' writes. */
 interface Work extends Write {
   readonly writer: UserWritesInAuditLog;
   readonly request: PodRequestInAuditLog;
@@ -95,30 +89,18 @@ interface WrittenObject extends WrittenBy {
   turns: Partial<Record<ConcurrentPodWritesCause['cause'], number>>;
 }
 
-/**
- * LIMIT: two pods' writes count as concurrent work only if they are less than ten minutes apart. Most controllers reconcile their objects
- * at least that often.
- */
+/** LIMIT: two pods' writes are concurrent only if they are this close. Most controllers reconcile at least this often. */
 const pauseMaxMs = 600_000;
-/**
- * LIMIT: pods are reported only after they have taken three turns in writing, because pods that start or stop together may write in turn
- * once or twice.
- */
+/** LIMIT: pods that start or stop together may write in turn once or twice, so fewer turns are not reported. */
 const turnsMin = 3;
-/** LIMIT: the numbers of objects, users and periods of concurrent writes that are remembered. Together they take about 50 MiB. */
+/** LIMIT: this many objects, users and periods of concurrent writes take about 50 MiB in all. */
 const [objectsMax, writersMax, overlapsMax] = [50_000, 10_000, 2_000];
-/**
- * LIMIT: lists of pods or locks keep 16 elements, more than an election has replicas. For each user, 64 API resources are remembered, more
- * than most operators write.
- */
+/** LIMIT: more pods than an election has replicas, and more API resources per user than most operators write. */
 const [podsMax, resourcesMax] = [16, 64];
-/** LIMIT: a report of concurrent writes names three of the written objects, enough for the user to recognise the work. */
+/** LIMIT: a report of concurrent writes names this many of the written objects, enough to recognise the work. */
 const objectsNamed = 3;
 
-/**
- * Matches the API resources whose writes are not a leader's work: every candidate writes Leases and Events, and requests such as
- * TokenReviews or exec store nothing.
- */
+/** Matches what is not a leader's work: every candidate writes Leases and Events, and TokenReviews or exec store nothing. */
 const noWork =
   /^(coordination|events|authentication|authorization)\.k8s\.io\/|^\/events\/|\/(token|exec|attach|portforward|proxy)$/;
 
@@ -133,7 +115,7 @@ export function mayBeLeaderOnlyWrite(
 export class ConcurrentPodWritesDetector {
   readonly found: ConcurrentPodWritesPeriod[] = [];
   readonly writers = new Map<string, UserWritesInAuditLog>();
-  /** Whether concurrent writes may have been missed, because a limit on memory forced the detector to forget users, objects or findings. */
+  /** Whether concurrent writes may have been missed, because a limit on memory made the detector forget something. */
   isCut = false;
   readonly #objects = new Map<string, WrittenObject>();
   readonly #latest = new Map<string, ConcurrentPodWritesPeriod>();
@@ -145,8 +127,7 @@ export class ConcurrentPodWritesDetector {
     if (lock === null && !mayBeLeaderOnlyWrite(target)) return;
     const writer = this.#writerOf(request);
     if (lock !== null) writer.locks = withItems(writer.locks, [lock], podsMax);
-    // A write to an object that is named after the writing pod, such as its own Pod, is ignored, because a pod may make such writes whether
-    // it leads or not.
+    // A pod may write an object that is named after it, such as its own Pod, whether it leads or not, so that is ignored.
     if (lock !== null || pod === null || identityContainsPodName(target.name, pod.name)) return;
     const role = roleOf();
     const { held, lost } = role;
@@ -219,15 +200,13 @@ export class ConcurrentPodWritesDetector {
     }
     for (const each of [resource, object]) {
       each.holder ||= held.length > 0;
-      // Only a pod that has never led shows which objects standbys write. A holder that keeps working between the expiry of its lease and
-      // the takeover is no standby.
+      // Only a pod that has never led shows what standbys write. A holder that works on after its lease expired is no standby.
       each.standby ||= own.length === 0 && leader !== null && isKnownToLast(leader, atMs);
     }
     const sign = other === null || (other.isLate && !object.standby) ? null : signOfTurn(other, work);
     if (other === null || sign === null) return;
     const turns = (object.turns[sign.cause] = (object.turns[sign.cause] ?? 0) + 1);
-    // The period of concurrent work is extended only to the other pod's write, because the other pod may have stopped right after that
-    // write.
+    // The period of concurrent work is extended only to the other pod's write, because that pod may have stopped right after it.
     const overlap = this.#note(work, sign, [other.pod, pod], other.atMs);
     overlap.turns += 1;
     nameObject(overlap, work);
@@ -251,8 +230,7 @@ export class ConcurrentPodWritesDetector {
       terms.map(({ writer }) => writer),
       work.atMs,
     );
-    // The report names the objects whose changes a fence rejected only as long as the former holder has not succeeded in changing any
-    // object.
+    // Objects whose changes a fence rejected are named only as long as the former holder has not changed any object.
     if (fate === 'stored' && overlap.late.stored + overlap.turns === 0) overlap.objects = [];
     if (fate === 'stored' || overlap.late.stored === 0) nameObject(overlap, work);
     overlap.late[fate] += 1;
@@ -275,8 +253,7 @@ export class ConcurrentPodWritesDetector {
     const subjects = subjectsOf(sign);
     const key = [work.writer.user, sign.cause, ...subjects].join(' ');
     const last = this.#latest.get(key);
-    // Concurrent writes that may be intended are reported only once, however long the pauses between them, because such writes go on for
-    // ever.
+    // Concurrent writes that may be intended go on for ever, so they are reported only once, however long their pauses.
     const goesOn =
       last !== undefined && (atMs - last.toMs < pauseMaxMs || (last.isReported && subjects.length === 0));
     const overlap = goesOn ? last : overlapOf(work, sign, atMs);

@@ -11,14 +11,11 @@ import { medianRenewalIntervalMs, type LeadershipTerm } from '../../history/term
 import { setInLruMap } from '../../records/lru.ts';
 import type { PodRequestInAuditLog } from './role.ts';
 
-/**
- * LIMIT: only a user's 64 most recently written objects are tracked as possible locks. A real lock is renewed before its program has
- * written that many other objects of the kinds that can be locks.
- */
+/** LIMIT: a lock is renewed before its program has written this many other objects of the kinds that can be locks. */
 const objectsMax = 64;
 /**
- * LIMIT: an object counts as written at a steady pace if three intervals between its writes are within 25 % of the median interval.
- * Election libraries pause equally long after each renewal, and other work seldom does.
+ * LIMIT: an object's pace is steady if this many intervals between its writes are within this share of their median. Election libraries
+ * pause equally long after each renewal, and other work seldom does.
  */
 const [steadyGapsMin, jitter] = [3, 0.25];
 

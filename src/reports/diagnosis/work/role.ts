@@ -10,10 +10,7 @@ export interface PodRequestInAuditLog {
   readonly user: string;
   /** The pod that sent the request. Null if the request's token is not bound to a pod. */
   readonly pod: PodBoundToToken | null;
-  /**
-   * The user that the pod impersonated for this request; null without impersonation. Admission, and so a fence, sees only the impersonated
-   * user.
-   */
+  /** The user that the pod impersonated, or null. Admission, and so a fence, sees only the impersonated user. */
   readonly impersonated: string | null;
   /** The beginning of the request's user agent, which is usually the name of the client's binary. */
   readonly program: string;
@@ -28,10 +25,7 @@ export interface PodRequestInAuditLog {
   readonly isDryRun: boolean;
   /** The name of the lock that the request targets; null unless the target is known to be a lock. */
   readonly lock: string | null;
-  /**
-   * The name of the request's target, if the target is of a kind that can be a lock and the audit log lacks the content that would tell;
-   * otherwise null.
-   */
+  /** The name of the request's target, if its kind can be a lock and the audit log lacks the content that would tell; else null. */
   readonly possibleLock: string | null;
   readonly arrivedMs: number;
   readonly doneMs: number;
@@ -46,10 +40,7 @@ export interface LeadershipTermOfPod extends LeadershipTerm {
 export interface PodElectionRole {
   /** All leadership terms, by any holder, of the locks that the pod or its ServiceAccount has written. */
   readonly terms: readonly LeadershipTermOfPod[];
-  /**
-   * `own` lists the pod's leadership terms that began before the request, and `held` lists those that had not ended at the time of the
-   * request.
-   */
+  /** `own` lists the pod's leadership terms that began before the request, and `held` those that had not ended by then. */
   readonly own: readonly LeadershipTermOfPod[];
   readonly held: readonly LeadershipTermOfPod[];
   /**
@@ -104,7 +95,7 @@ export function podElectionRoleAtRequest(
       successor !== undefined && term.writes >= minWritesToCountAsLeader && !held.includes(term);
     return hasLost ? { term, successor } : [];
   });
-  // Holding a Lease that is named after the pod itself does not make the pod a leader. Such a Lease shows only that the pod is alive.
+  // A Lease that is named after the pod itself shows only that the pod is alive, and not that it leads.
   const leads = held.some((term) => !identityContainsPodName(term.lock, term.writer.name));
   const lost = leads ? null : (losses.at(-1) ?? null);
   const leader = pod && leaderAt(terms, pod, arrivedMs);
