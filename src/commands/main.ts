@@ -1,4 +1,4 @@
-/** The entry point of the `lockwarden` executable. It runs the requested subcommand, and turns errors into a message and an exit code. */
+/** The entry point of the `lockwarden` executable. It runs the subcommand, and turns errors into a message and an exit code. */
 import { inspect } from 'node:util';
 import { CommanderError } from 'commander';
 import { buildCommandTree } from './cli/program.ts';
@@ -7,14 +7,10 @@ import { asLockwardenError, KubeError } from '../api-server/errors.ts';
 import { printableLines } from '../text/print/text.ts';
 import { ownVersion } from '../runtime/version.ts';
 
-/**
- * Runs the command line, and resolves to the exit code: 0 for success, 1 for a failure, 2 for wrong usage, 3 if a check has found a
- * problem. The promise never rejects.
- */
+/** Resolves to the exit code: 0 for success, 1 for a failure, 2 for wrong usage, 3 if a check has found a problem. It never rejects. */
 export async function main(args: readonly string[]): Promise<number> {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', ignoreGoneReader);
-  // `demo-candidate` is an internal command: the demo of `lockwarden start` runs this executable again for each candidate of its leader
-  // election.
+  // `demo-candidate` is internal: the demo of `lockwarden start` runs this executable again for each candidate of its election.
   if (args[0] === 'demo-candidate') {
     const { runCandidate } = await import('./sandbox/demo/candidate.ts');
     return runCandidate(args.slice(1));
@@ -34,8 +30,7 @@ function ignoreGoneReader(error: Error): void {
 }
 
 function reportFailure(error: unknown, command: string): number {
-  // An error of the commander library needs only an exit code, because commander has already printed the message. It also throws, with the
-  // code 0, after printing the help.
+  // The commander library has already printed the message of its own errors. It also throws, with the code 0, after printing help.
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
   const known = error instanceof KubeError ? asLockwardenError(error) : error;
   const help = known instanceof LockwardenError && known.code === 'UsageInvalid';

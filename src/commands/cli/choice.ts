@@ -11,10 +11,7 @@ export function parseFlagChoice<T extends string>(flag: string, text: string, ch
   throw usageError(`${flag} does not take \`${text}\`: ${advice}`);
 }
 
-/**
- * Parses a flag's optional, comma-separated list of allowed values. The value `any` stands for every value in `all`. @throws
- * LockwardenError that lists the allowed values
- */
+/** Parses a flag's comma-separated list of choices, in which `any` stands for `all`. @throws LockwardenError that lists the choices */
 export function parseFlagChoiceList<T extends string>(
   flag: string,
   text: string | undefined,

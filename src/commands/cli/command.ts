@@ -21,10 +21,9 @@ export const lockArgumentHelp = `${lockArgumentFormsText}, also KIND/NAMESPACE/N
 /** `-o text` and `-o table` both select a command's default output, so that nobody has to remember which word it uses. */
 const usualOutputs = ['text', 'table'];
 
-/** A function that tells from a command's flags and arguments whether this run of the command will contact a cluster. */
+/** Tells from a command's flags and arguments whether this run will contact a cluster. */
 type ReadsCluster = (given: Readonly<Record<string, unknown>>) => boolean;
 
-/** A command of the `commander` library, extended with methods that add the flags which many lockwarden commands share. */
 export class CliCommand extends Command {
   /** The process exit code that the subcommand returned when it ran. */
   exitCode = 0;
@@ -59,8 +58,8 @@ export class CliCommand extends Command {
   }
 
   /**
-   * Sets the function that runs this command. That function takes the flags and arguments, and resolves to the exit code. Its module is
-   * loaded lazily, so that help and usage errors need not wait for the Kubernetes client to load.
+   * Sets the function that runs this command and resolves to its exit code. Its module is loaded lazily, so that help and usage errors need
+   * not wait for the Kubernetes client to load.
    */
   runs(load: () => Promise<(options: never) => Promise<number>>): this {
     return this.action(async () => {
@@ -75,7 +74,6 @@ export class CliCommand extends Command {
     });
   }
 
-  /** Returns the command's parsed flags and positional arguments as one object, keyed by their names. */
   given(): Readonly<Record<string, unknown>> {
     const values: readonly unknown[] = this.processedArgs;
     const named = this.registeredArguments.map(
@@ -90,13 +88,11 @@ export class CliCommand extends Command {
     return super.error(`${rewordInvalidEnvVariableError(message)}\n(${next})`, options);
   }
 
-  /** Sets the hint that is added to the error message when a user passes more arguments than the command takes. */
   argumentHint(hint: string): this {
     this.#argumentHint = hint;
     return this;
   }
 
-  /** Declares the command's positional arguments that name one lock, such as `lease/NAME` or `lease NAME`. */
   lockArguments(): this {
     return this.argument('<lock>', lockArgumentHelp).argument(
       '[name]',
@@ -113,10 +109,7 @@ export class CliCommand extends Command {
     );
   }
 
-  /**
-   * Parses the command line, and appends the files given with `-f` to the positional arguments, so that commander does not report a missing
-   * argument.
-   */
+  /** Appends the files given with `-f` to the positional arguments, so that commander does not report a missing argument. */
   override parseOptions(args: string[]): ParseOptionsResult {
     const commands = this.commands.map((each) => each.name());
     const parsed = super.parseOptions(this.#withoutEqualsSigns(moveCommandBeforeFlags(args, commands)));
@@ -124,7 +117,7 @@ export class CliCommand extends Command {
     return { ...parsed, operands: [...parsed.operands, ...filename] };
   }
 
-  /** Rewrites arguments such as `-o=json` to `-o json`, as kubectl reads them. The commander library would take `=json` as the value. */
+  /** Rewrites `-o=json` to `-o json`, as kubectl reads it. The commander library would take `=json` as the value. */
   #withoutEqualsSigns(args: readonly string[]): string[] {
     const takesValue = (name = ''): boolean =>
       this.options.some(({ short, long, required }) => required && [short, long].includes(name));
@@ -144,7 +137,7 @@ export class CliCommand extends Command {
     );
   }
 
-  /** Adds `-n` as the flag for the namespace in which lockwarden is installed, for commands about lockwarden itself, such as `status`. */
+  /** Adds `-n` as the flag for lockwarden's own namespace, for commands about lockwarden itself, such as `status`. */
   ownNamespaceFlag(readsCluster: ReadsCluster = () => true): this {
     return this.#namespaceOption(
       envFlag('-n, --namespace <name>', 'lockwarden’s own namespace'),
@@ -152,10 +145,7 @@ export class CliCommand extends Command {
     );
   }
 
-  /**
-   * Adds `--lockwarden-namespace`, which names the namespace in which lockwarden is installed, for commands whose `-n` is the namespace of
-   * a lock.
-   */
+  /** Adds the flag for lockwarden's own namespace to commands whose `-n` is the namespace of a lock. */
   lockwardenNamespaceFlag(when = '', readsCluster: ReadsCluster = () => true): this {
     const option = new Option('--lockwarden-namespace <name>', `${when}lockwarden’s own namespace`);
     return this.#namespaceOption(option.env('LOCKWARDEN_NAMESPACE'), readsCluster);
@@ -173,10 +163,7 @@ export class CliCommand extends Command {
     return this.addOption(option.default(defaultLockwardenNamespace, description));
   }
 
-  /**
-   * Looks up in the cluster in which namespace lockwarden is installed, and sets the namespace flag to it, unless the user has set that
-   * flag.
-   */
+  /** Unless the user has named lockwarden's namespace, looks it up in the cluster and sets the flag to it. */
   async #findOwnNamespace(): Promise<void> {
     if (this.#ownNamespace === null) return;
     const { key, readsCluster } = this.#ownNamespace;
@@ -187,7 +174,7 @@ export class CliCommand extends Command {
     if (found !== null) this.setOptionValueWithSource(key, found, 'implied');
   }
 
-  /** Adds the flag `-o`/`--output` with the given output formats. The first format is the default. */
+  /** Adds the flag `-o`. The first of the output formats is the default. */
   outputFlag(...formats: readonly [string, ...string[]]): this {
     const option = new Option('-o, --output <format>', 'output format').choices(formats).default(formats[0]);
     const parse = (text: string): string => {
@@ -203,18 +190,13 @@ export class CliCommand extends Command {
   }
 }
 
-/**
- * Creates a flag that can also be set by an environment variable of the same name, for example `--health-port` by `LOCKWARDEN_HEALTH_PORT`.
- */
+/** Creates a flag that an environment variable can set too: for example, `LOCKWARDEN_HEALTH_PORT` sets `--health-port`. */
 export function envFlag(flags: string, description: string): Option {
   const option = new Option(flags, description);
   return option.env(`LOCKWARDEN_${option.name().toUpperCase().replaceAll('-', '_')}`);
 }
 
-/**
- * Lists a flag's possible values in the help and in shell completion, without enforcing them. The command validates the value itself, so it
- * can also accept a comma-separated list.
- */
+/** Lists a flag's values for help and shell completion only. The command validates the value itself, so it can accept a list. */
 export function withSuggestedValues(option: Option, words: readonly string[]): Option {
   return option.choices(words).argParser((text: string) => text);
 }
@@ -224,31 +206,22 @@ export function booleanFlag(name: string, description: string): Option {
   return envFlag(`${name} [boolean]`, description).preset('true').argParser(booleanOf);
 }
 
-/**
- * Parses the value of a boolean flag or of its environment variable. For a plain on/off flag, commander would treat any value of the
- * variable as true, even `false`.
- */
+/** Parses a boolean flag's value. For a plain on/off flag, commander would take even `false` in its environment variable as true. */
 function booleanOf(value: string): boolean {
   if (value === 'true') return true;
   if (value === 'false') return false;
   throw new InvalidArgumentError('Give true or false.');
 }
 
-/**
- * Collects the values of a flag that is given several times into a list. Commander's variadic flags are avoided, because they also consume
- * the positional argument that follows.
- */
+/** Collects the values of a repeated flag. A variadic flag of commander would also consume the positional argument after it. */
 export function collectRepeatedFlag(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value];
 }
 
-/**
- * Creates the flag `--fail-on`, which makes a command exit with code 3 if it finds one of the listed things. `words` are the values that
- * the help suggests.
- */
+/** Creates `--fail-on`, which makes a command exit with code 3 if it finds a listed problem. The help suggests `words` as values. */
 export function failOnFlag(what: string, words: readonly string[]): Option {
   const description = 'exit with 3 if one of these is found; separate several by commas';
-  // A repeated `--fail-on` adds its values to the earlier ones. If it replaced them, a check in CI could pass by mistake.
+  // A repeated `--fail-on` adds to the earlier values. If it replaced them, a check in CI could pass by mistake.
   const add = (text: string, before?: string): string => (before === undefined ? text : `${before},${text}`);
   return withSuggestedValues(new Option(`--fail-on <${what}>`, description), words).argParser(add);
 }

@@ -2,17 +2,14 @@
 import { Help } from 'commander';
 import { wrapText } from './shared/wrap.ts';
 
-/** LIMIT: help text is wrapped at this many columns even in a wider terminal, because longer lines are hard to read. */
+/** LIMIT: help text is wrapped at this width even in a wider terminal, because longer lines are hard to read. */
 const helpWidthMax = 100;
 
 export class TerminalWidthHelp extends Help {
-  /**
-   * The smallest width at which commander still wraps the descriptions of flags. It is set low, because commander does not wrap at all if a
-   * long flag leaves fewer columns.
-   */
+  /** This minimum is set low, because commander does not wrap the descriptions of flags at all if a long flag leaves fewer columns. */
   override minWidthToWrap = 10;
 
-  /** Sets the width of the help text. Commander passes a width only if the output is a terminal, so other output gets the maximum width. */
+  /** Commander passes a width only if the output is a terminal, so other output gets the help text at its maximum width. */
   override prepareContext({ helpWidth = helpWidthMax }: { helpWidth?: number }): void {
     this.helpWidth = Math.min(helpWidth, helpWidthMax);
   }

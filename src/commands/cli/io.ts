@@ -10,9 +10,7 @@ export interface CommandIo {
   readonly stdin: () => AsyncIterable<Buffer>;
   readonly env: Readonly<Partial<Record<string, string>>>;
   readonly clock: Clock;
-  /** Sleeps for `ms` milliseconds, or until `signal` aborts. */
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<unknown>;
-  /** Returns a promise that resolves when the user interrupts the command, for example with Ctrl-C. */
   readonly interrupted: () => Promise<unknown>;
 }
 
@@ -28,5 +26,5 @@ export function processIo(): CommandIo {
   };
 }
 
-/** The exit code of a check that has found something, such as a problem named in `--fail-on` or a write that would be rejected. */
+/** The exit code of a check that has found something, such as a problem named in `--fail-on`. */
 export const exitCodeForFindings = 3;

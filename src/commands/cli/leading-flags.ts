@@ -2,13 +2,9 @@
 
 export const allNamespacesFlags: readonly string[] = ['-A', '--all-namespaces'];
 
-/** Matches the flags that may come before the subcommand and take a value: `-n`, `--namespace`, `--context` and `--kubeconfig`. */
 const leadingFlag = /^(?:-n(?<attached>.+)?|--(?:namespace|context|kubeconfig)(?<assigned>=.*)?)$/s;
 
-/**
- * Moves the subcommand in front of the flags that precede it: `-n team locks -A` becomes `locks -n team -A`. If no subcommand follows the
- * flags, the words stay as they are.
- */
+/** Turns `-n team locks -A` into `locks -n team -A`. If no subcommand follows the flags, the words stay as they are. */
 export function moveCommandBeforeFlags(
   words: readonly string[],
   commands: readonly string[],
@@ -20,10 +16,7 @@ export function moveCommandBeforeFlags(
   return [command, ...words.slice(0, end), ...words.slice(end + 1)];
 }
 
-/**
- * Returns how many command-line words a flag before the subcommand takes: 2 for `-n team`, 1 for `-A` or `--context=prod`. Returns 0 if
- * `word` is not a flag that is allowed there.
- */
+/** Counts the words of a flag before the subcommand: 2 for `-n team`, 1 for `--context=prod`, 0 if the flag is not allowed there. */
 export function wordCountOfLeadingFlag(word = ''): number {
   if (allNamespacesFlags.includes(word)) return 1;
   const parts = leadingFlag.exec(word)?.groups;

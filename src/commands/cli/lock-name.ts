@@ -16,25 +16,21 @@ const kinds: ReadonlyMap<string, LockKind> = new Map(
   }),
 );
 
-/** The arguments and flags of commands that act on one lock, such as `explain` and `release`. */
 export interface LockArgumentOptions extends KubeconfigFlags {
-  /** The lock argument: `lease/NAME` or `lease/NAMESPACE/NAME`, or only the kind if the name follows as a second argument. */
+  /** The lock argument: `lease/NAME`, `lease/NAMESPACE/NAME`, or only the kind if the name follows as a second argument. */
   readonly lock: string;
   readonly name?: string;
   readonly namespace?: string;
 }
 
-/** A lock's kind, namespace and name, as parsed from the command line. The parts that the user did not give are null. */
+/** A lock as the user has named it on the command line. The parts that were not given are null. */
 export interface ParsedLockArgument {
   readonly kind: LockKind | null;
   readonly namespace: string | null;
   readonly name: string;
 }
 
-/**
- * Parses the lock argument and loads the kubeconfig, whose context supplies the default namespace. @throws LockwardenError if the argument
- * or the kubeconfig is invalid
- */
+/** The kubeconfig's context supplies the lock's default namespace. @throws LockwardenError for an invalid argument or kubeconfig */
 export function parseLockAndLoadKubeconfig(options: LockArgumentOptions): {
   readonly lock: LockRef;
   readonly config: KubeConfig;

@@ -20,7 +20,7 @@ import { addStatusCommand } from './status/flags.ts';
 import { addSuspendAndResumeCommands } from './suspend/flags.ts';
 import { addUiCommand } from './ui/flags.ts';
 
-/** The subcommands as `--help` lists them: grouped under headings, in this order, each with a one-line description. */
+/** The subcommands as `--help` lists them: in this order, under these headings, each with a one-line description. */
 const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'Start here:': {
     diagnose: 'Say why leaders lost their locks',
@@ -70,17 +70,14 @@ Both -o text and -o table give a command’s usual output.
 
 Run \`lockwarden COMMAND --help\` for its flags and examples.`;
 
-/**
- * Builds the `lockwarden` command with all its subcommands. A subcommand's implementation is loaded only after the arguments are parsed.
- */
+/** Builds the `lockwarden` command with all its subcommands, whose code is loaded only after the arguments are parsed. */
 export function buildCommandTree(version: string): CliCommand {
   const program = new CliCommand('lockwarden')
     .description(
       'Makes the Kubernetes API server reject takeovers that break leader-election lease semantics.',
     )
     .version(version)
-    // Commander's positional options tie each flag to the subcommand that it follows. Without them here and on `review`, `review` would
-    // consume the flags that are meant for `review show`.
+    // Without commander's positional options here and on `review`, `review` would consume the flags that are meant for `review show`.
     .enablePositionalOptions()
     .exitOverride()
     .addHelpText('after', examples);
@@ -116,8 +113,7 @@ function groupByTask(program: CliCommand): void {
       ([name, summary]) => named.get(name)?.helpGroup(heading).summary(summary) ?? [],
     ),
   );
-  // The help lists the subcommands in the order of the table `tasks`. By default, commander would list them in the order of their
-  // declaration.
+  // The help lists the subcommands in the order of `tasks`. Commander would list them in the order of their declaration.
   program.configureHelp({
     visibleCommands: (command) => [...new Set([...listed, ...new Help().visibleCommands(command)])],
     groupItems: (_declared, visible, groupOf) => Map.groupBy(visible, groupOf),

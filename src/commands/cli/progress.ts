@@ -1,9 +1,7 @@
 /** Shows a progress line on the terminal while a long command runs. */
 import { showProgress, type ProgressStream } from '../../text/print/progress.ts';
 
-/**
- * A status line that is updated while a long command runs. It is shown only on a terminal, so that redirected output has only the report.
- */
+/** The progress line of a long command. It is shown only on a terminal, so that redirected output has only the report. */
 export class ProgressLine {
   readonly #stream: ProgressStream;
   readonly #prefix: string;

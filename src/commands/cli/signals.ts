@@ -1,21 +1,14 @@
 /** Signal handling for a graceful shutdown. */
 
-/**
- * Two promises, which resolve at the first and at the second SIGTERM or SIGINT. The signals themselves do not end the process, so the
- * caller must.
- */
+/** Promises for the first and the second SIGTERM or SIGINT. The signals themselves do not end the process, so the caller must. */
 export interface ShutdownSignalPromises {
   readonly first: Promise<NodeJS.Signals>;
   readonly second: Promise<NodeJS.Signals>;
 }
 
-/**
- * LIMIT: when run by npm, the command checks at this interval whether its parent process has exited, so that it appears to end together
- * with npm.
- */
+/** LIMIT: under npm, the parent process is checked at this interval, so that the command appears to end together with npm. */
 const parentCheckMs = 500;
 
-/** Installs handlers for SIGTERM and SIGINT, and returns promises for the first and the second signal. */
 export function listenForShutdownSignals(): ShutdownSignalPromises {
   const first = Promise.withResolvers<NodeJS.Signals>();
   const second = Promise.withResolvers<NodeJS.Signals>();
@@ -29,10 +22,7 @@ export function listenForShutdownSignals(): ShutdownSignalPromises {
   return { first: first.promise, second: second.promise };
 }
 
-/**
- * If npm has started this command, calls `listener` when the parent process exits. npm runs commands in a shell, and a signal to npm ends
- * that shell but not the command.
- */
+/** Calls `listener` when the parent exits, if npm started the command. A signal to npm ends only the shell that runs the command. */
 function onNpmExit(listener: () => void): void {
   if (process.env['npm_lifecycle_event'] === undefined) return;
   const parent = process.ppid;
@@ -43,10 +33,7 @@ function onNpmExit(listener: () => void): void {
   }, parentCheckMs).unref();
 }
 
-/**
- * Returns an AbortSignal that aborts at the first SIGTERM or SIGINT, for a graceful shutdown. A second SIGTERM or SIGINT exits the process
- * at once.
- */
+/** Aborts at the first SIGTERM or SIGINT, for a graceful shutdown. A second such signal exits the process at once. */
 export function abortOnSignal(): AbortSignal {
   const { first, second } = listenForShutdownSignals();
   const interrupt = new AbortController();

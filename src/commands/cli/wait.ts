@@ -14,12 +14,9 @@ export interface WaitOptions {
   readonly timeoutMs: number;
 }
 
-/**
- * LIMIT: `--wait` polls the cluster at this interval. Polling more often is not worth it: each awaited step takes a second or more, and a
- * poll costs a dozen small API requests.
- */
+/** LIMIT: `--wait` polls at this interval. Each awaited step takes a second or more, and a poll costs a dozen small API requests. */
 const pollMs = 500;
-/** LIMIT: the description of what `--wait` is waiting for is cut to this many characters, because it is printed as one line. */
+/** LIMIT: the description of what `--wait` is waiting for is cut to this length, because it is printed as one line. */
 const lineMax = 400;
 
 /**
@@ -48,16 +45,13 @@ export async function waitUntil(
   }
 }
 
-/**
- * Turns a failed API request into a reason to keep waiting, so that a brief outage does not end `--wait`. Unauthorized and Forbidden errors
- * are rethrown, because waiting will not fix them.
- */
+/** Keeps `--wait` going through a brief API outage. Unauthorized and Forbidden errors are rethrown, because waiting cannot fix them. */
 function unreachable(error: unknown): { readonly missing: string; readonly waitMs: number } {
   if (!(error instanceof KubeError) || ['unauthorized', 'forbidden'].includes(error.kind)) throw error;
   return { missing: `the API server (${error.message})`, waitMs: Math.max(pollMs, error.retryAfterMs) };
 }
 
-/** Parses the duration of `--timeout` into milliseconds. @throws LockwardenError if the text is not a duration */
+/** @throws LockwardenError if the value of `--timeout` is not a duration */
 export function parseTimeoutFlagMs(text: string): number {
   const ms = parseDurationToMs(text);
   if (ms !== null) return ms;

@@ -23,14 +23,11 @@ export interface ValidatedAuditRequest {
   readonly objectRef: Readonly<
     Record<'apiGroup' | 'resource' | 'subresource' | 'namespace' | 'name', string>
   >;
-  /** The HTTP status of the API server's response. The code is null for an audit stage before the response, such as RequestReceived. */
+  /** The status of the API server's response. The code is null for an audit stage before the response, such as RequestReceived. */
   readonly responseStatus: { readonly code: number | null; readonly message: string };
 }
 
-/**
- * The fields of a Kubernetes audit event that lockwarden reads. A string field that is missing or has the wrong type becomes an empty
- * string.
- */
+/** The fields of an audit event that lockwarden reads. A string field that is missing or has the wrong type is empty. */
 export interface AuditEvent extends ValidatedAuditRequest {
   readonly level: string;
   readonly auditID: string;
@@ -46,10 +43,7 @@ export interface AuditEvent extends ValidatedAuditRequest {
   readonly annotations: JsonObject;
 }
 
-/**
- * The unvalidated request or response body of an audit event: an object of any kind, a list, a patch, DeleteOptions or a Status. Bodies
- * that are locks are validated later, by `readLock`.
- */
+/** The unvalidated body in an audit event: any object, a list, a patch, DeleteOptions or a Status. `readLock` validates locks later. */
 export type AuditRequestOrResponseBody = Unchecked<
   LockObjectFields & Record<'items' | 'dryRun' | 'message', unknown>
 >;

@@ -26,9 +26,7 @@ export interface WriteLoggedWithoutContent {
   readonly shows: 'nothing';
   /** The resource of the write and the audit level at which it was logged, for example `leases at Metadata`. */
   readonly loggedAs: string;
-  /**
-   * The lock that was written. Its name is empty for a `deletecollection` request. Null for a dry run, or for a create with `generateName`.
-   */
+  /** The lock that was written. Its name is empty for `deletecollection`. Null for a dry run, or for a create with `generateName`. */
   readonly lock: LockRef | null;
 }
 
@@ -38,16 +36,12 @@ type Content = Pick<ObservedLockWrite, 'shows' | 'object'>;
 
 const verbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection'];
 
-/**
- * Whether a JSON object is a Kubernetes audit event. The items of an EventList may omit `kind` and `apiVersion`, so they are recognised by
- * `auditID` and `stage`.
- */
+/** The items of an EventList may omit `kind` and `apiVersion`, so such audit events are recognised by `auditID` and `stage`. */
 export function isAuditEvent({ kind, apiVersion, auditID, stage }: UnvalidatedAuditEvent): boolean {
   if (kind === undefined) return auditID !== '' && asText(stage) !== '';
   return kind === 'Event' && asText(apiVersion).startsWith('audit.k8s.io/');
 }
 
-/** Whether an audit event is about a write to a Lease, ConfigMap or Endpoints object, in any audit stage and with any result. */
 export function isLockWrite(event: AuditEvent): boolean {
   return lockKindOfAuditEvent(event) !== null && isWriteVerb(event.verb);
 }
@@ -61,10 +55,7 @@ export function isTruncated(event: AuditEvent): boolean {
   return event.annotations['audit.k8s.io/truncated'] === 'true';
 }
 
-/**
- * Returns the writes to locks in an audit event, or the reason why it has none. The event must be in the API server's own format, to which
- * `AuditReader` converts exported logs.
- */
+/** Returns the writes to locks in an audit event, or why it has none. The event must be in the API server's own format. */
 export const extractLockWritesFromAuditEvent = memoizeLast(writesOf);
 
 function writesOf(event: AuditEvent): readonly AuditLoggedLockWrite[] | AuditEventSkipReason {
@@ -93,9 +84,7 @@ export function lockKindOfAuditEvent({ objectRef }: AuditEvent): LockKind | null
   return lockKindOfObjectRef(objectRef);
 }
 
-/**
- * Returns the kind of lock (Lease, ConfigMap or Endpoints) that an audited request is for. Null for other resources, and for subresources.
- */
+/** Returns the kind of lock that an audited request is for. Null for other resources, and for subresources. */
 export function lockKindOfObjectRef(
   target: Pick<AuditRequestFields, 'apiGroup' | 'resource' | 'subresource'>,
 ): LockKind | null {
@@ -109,10 +98,7 @@ function failureOf(event: AuditEvent, status: number): AuditEventSkipReason {
   return isOwn ? 'refusedByLockwarden' : 'refusedByOthers';
 }
 
-/**
- * Returns the lock objects in an audit event's response or request body. If the event has no usable object, returns a description of its
- * audit level instead, for the report.
- */
+/** Returns the lock objects in an audit event's bodies. If there is no usable one, describes the audit level for the report instead. */
 function contentsOf(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | string {
   const { level } = event;
   if (isTruncated(event)) return 'truncated';
@@ -130,8 +116,8 @@ function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | n
   }
   const responseKind = asText(response.kind);
   if (verb === 'delete' && !(responseKind === kind && isTerminating(response))) return null;
-  // A response without the Lease's spec is useless, and clients that ask for metadata only, such as the garbage collector, get just that.
-  // ConfigMap and Endpoints locks are not affected, because their leader annotation is in the metadata.
+  // Clients that ask for metadata only, such as the garbage collector, get a Lease without its spec, which is useless here. ConfigMap and
+  // Endpoints locks are not affected, because their leader annotation is in the metadata.
   if (
     !hasRecordInAnnotation(kind) &&
     ((responseKind !== '' && responseKind !== kind) || !hasLeaseSpec(response))
@@ -140,10 +126,7 @@ function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | n
   return [{ shows: 'stored', object: response }];
 }
 
-/**
- * Whether a logged Lease still has its spec as the API server wrote it, with keys in camel case. A log shipper may have removed or renamed
- * those keys.
- */
+/** Whether a logged Lease still has its spec, with keys in camel case. A log shipper may have removed or renamed those keys. */
 function hasLeaseSpec({ spec }: AuditRequestOrResponseBody): boolean {
   return (
     isObject(spec) &&
@@ -154,12 +137,10 @@ function hasLeaseSpec({ spec }: AuditRequestOrResponseBody): boolean {
 function fromRequest(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | null {
   const { verb, requestObject: object } = event;
   if (verb === 'delete') return [{ shows: 'deleted', object: null }];
-  // Some request bodies do not show the resulting lock: a JSON patch is a list instead of an object, and an object with only `generateName`
-  // does not say which lock it became.
+  // The request does not show the resulting lock if it is a JSON patch (a list), or if the object has only `generateName`.
   if (verb === 'deletecollection' || object === null || lockOf(event, kind, object).name === '') return null;
   if (verb !== 'patch' || isCreate) return [{ shows: 'sent', object }];
-  // A strategic merge patch with directives such as `$patch` is treated as unknown content, because applying it would need the schema of
-  // the object's kind.
+  // A strategic merge patch with directives such as `$patch` counts as unknown content, because applying it needs the kind's schema.
   return hasDirectives(object) ? null : [{ shows: 'patch', object }];
 }
 
@@ -195,17 +176,12 @@ function hasDirectives(value: unknown): boolean {
   return Object.entries(value).some(([key, each]) => key.startsWith('$') || hasDirectives(each));
 }
 
-/**
- * Whether an object has a `deletionTimestamp` and still waits for its finalizers. A DELETE request only marks such an object, which stays
- * in the cluster.
- */
+/** Whether an object is being deleted but waits for its finalizers. A DELETE request only marks such an object. */
 function isTerminating({ metadata }: AuditRequestOrResponseBody): boolean {
   return asText(metadata?.deletionTimestamp) !== '' && asList(metadata?.finalizers).length > 0;
 }
 
-/**
- * Whether an audited request was a dry run. Most requests say so in the URL, but a deletion may carry `dryRun` in its body (DeleteOptions).
- */
+/** Most requests mark a dry run in the URL, but a deletion may carry `dryRun` in its body (DeleteOptions). */
 export function isDryRun(event: AuditEvent): boolean {
   return (
     /[?&]dryRun=All(&|$)/.test(event.requestURI) ||
@@ -219,10 +195,7 @@ function lockOf(event: AuditEvent, kind: LockKind, object: JsonObject | null): L
   return { kind, namespace, name: asText(own.name) || asked.name };
 }
 
-/**
- * Parses an audit timestamp to Unix milliseconds, and keeps the fraction, because two writes may arrive in the same millisecond. Null if
- * the text is not a valid time.
- */
+/** Parses an audit timestamp to fractional Unix milliseconds, because two writes may arrive in the same one. Null if it is invalid. */
 export function parseAuditTimestampMs(text: string): MonotonicMs | null {
   const ms = millisecondsOf(text);
   if (ms === null) return null;

@@ -1,7 +1,4 @@
-/**
- * Filters that select the events of an audit log which each command needs. Most events are of no interest, so the filters can discard a
- * line without parsing its JSON.
- */
+/** Filters that select the audit events which each command needs. They discard most lines without parsing their JSON. */
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import { workloadKindOfResource } from '../../reports/diagnosis/abandoned.ts';
 import { mayBeLeaderOnlyWrite } from '../../reports/diagnosis/work/overlaps.ts';
@@ -10,10 +7,7 @@ import type { AuditRequestFields } from './audit-line.ts';
 import type { ValidatedAuditRequest } from './audit-check.ts';
 
 export interface EventFilter {
-  /**
-   * A quick test of a raw log line before it is parsed. It may pass too many lines, but must pass every line that has a matching event, in
-   * any export format.
-   */
+  /** A quick test of an unparsed log line. It may pass too many, but must pass every line with a matching event, in any export format. */
   readonly mayMatch: (line: string) => boolean;
   readonly matches: (request: AuditRequestFields) => boolean;
 }
@@ -33,10 +27,7 @@ export function filterFieldsOfAuditRequest({
 const lockResource = new RegExp(`"(?:${lockKindPatterns.resource})`);
 const podRemoval = /"(?:delete|eviction)/;
 
-/**
- * Selects the audit events for writes to Leases, ConfigMaps and Endpoints, for failed reads of those resources, and for deletions and
- * evictions of pods.
- */
+/** Selects the audit events for writes to locks, for failed reads of locks, and for deletions and evictions of pods. */
 export const lockWriteAndPodDeletionFilter: EventFilter = {
   mayMatch: (line) => lockResource.test(line) || (line.includes('"pods') && podRemoval.test(line)),
   matches: (request) => {
@@ -50,8 +41,8 @@ const write = /"(?:create|update|patch|delete)/;
 const serviceAccounts = 'system:serviceaccount:';
 
 /**
- * Selects the audit events about locks and deleted pods, and also the other writes of ServiceAccounts and the writes to workloads such as
- * Deployments. Only `lockwarden diagnose` uses this filter, because the extra events take much time to process.
+ * Selects the audit events about locks and deleted pods, the writes of ServiceAccounts that may be a leader's work, and the writes to
+ * workloads. Only `lockwarden diagnose` uses this filter, because the extra events are slow to process.
  */
 export const lockAndControllerWriteFilter: EventFilter = {
   mayMatch: (line) =>
@@ -65,7 +56,6 @@ export const lockAndControllerWriteFilter: EventFilter = {
   },
 };
 
-/** Returns a filter that selects the audit events for the requests of one user. */
 export function auditFilterForUser(username: string): EventFilter {
   return {
     mayMatch: (line) => line.includes(`"${username}`),

@@ -1,6 +1,4 @@
-/**
- * Recognises audit events in the export formats of cloud providers and log tools, and converts them to `audit.k8s.io/v1`. It never throws.
- */
+/** Converts audit events from the export formats of cloud providers and log tools to `audit.k8s.io/v1`. It never throws. */
 import { csvCellsOf } from '../../text/input/csv.ts';
 import { parseNumberOrNumericText } from '../../text/input/spellings.ts';
 import {
@@ -15,10 +13,7 @@ import {
 import { isAuditEvent } from './audit-event.ts';
 import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } from './audit-check.ts';
 
-/**
- * Returns the audit events in a JSON object from an exported log: a single event, or the rows of a query result table. Null if the object
- * is neither.
- */
+/** Returns the audit events in an exported JSON object: a single event, or the rows of a query result. Null if it is neither. */
 export function auditEventsFromExportedJson(value: JsonObject): readonly UnvalidatedAuditEvent[] | null {
   if (isAuditEvent(value)) return [value];
   const event = fromRow(value) ?? fromGoogle(value) ?? fromRecording(value);
@@ -53,10 +48,7 @@ const fieldsByColumn: ReadonlyMap<string, keyof AuditEvent> = new Map([
   ['stagereceivedtime', 'stageTimestamp'],
 ]);
 
-/**
- * Returns the field of an audit event that a column of an exported table holds. A time zone that the Azure portal adds to the column's name
- * is ignored, as in `StageReceivedTime [UTC]`.
- */
+/** Maps a column of an exported table to an audit event's field. The Azure portal adds a time zone: `StageReceivedTime [UTC]`. */
 function fieldOf(column: string): keyof AuditEvent | undefined {
   return fieldsByColumn.get((column.split(' [')[0] ?? '').replaceAll(/[\s_]/g, '').toLowerCase());
 }
@@ -89,13 +81,10 @@ function fromTable(
   return asList(table.rows).map((cells) => rowOf(columns, asList(cells)));
 }
 
-/**
- * A function that converts one data line of a CSV export to an audit event. It returns null if the line has another number of cells than
- * the header.
- */
+/** Converts one line of a CSV export to an audit event. Returns null if the line has another number of cells than the header. */
 export type CsvAuditRowParser = (line: string) => UnvalidatedAuditEvent | null;
 
-/** Returns a parser for the rows of a CSV file, given its header line. Null if the line is not the header of a table of audit events. */
+/** Returns a parser for the rows of a CSV file. Null if the line is not the header of a table of audit events. */
 export function csvAuditRowParserForHeader(header: string): CsvAuditRowParser | null {
   if (!/audit.?id/i.test(header)) return null;
   const separator = [',', ';', '\t'].find((each) => namesEvents(csvCellsOf(header, each)));
@@ -107,10 +96,7 @@ export function csvAuditRowParserForHeader(header: string): CsvAuditRowParser | 
   };
 }
 
-/**
- * The `apiVersion` that marks audit events which were converted from Google Cloud Logging, so that reports can mention what GKE's logs
- * lack.
- */
+/** The `apiVersion` of audit events that were converted from Google Cloud Logging, so that reports can say what GKE's logs lack. */
 export const cloudLoggingApiVersionMarker = 'google.cloud.audit';
 
 /**
@@ -163,8 +149,7 @@ function fromGoogle(entry: Unchecked<GoogleEntry>): UnvalidatedAuditEvent | null
     verb,
     user: { username: asText(payload.authenticationInfo?.principalEmail) },
     sourceIPs: [asText(payload.requestMetadata?.callerIp)],
-    // Google Cloud Logging records no request URI, and marks a dry run with a label. So a URI is made up for dry runs, where later code
-    // looks for `dryRun=All`.
+    // Google Cloud Logging has no request URI, and marks a dry run with a label. That becomes `dryRun=All`, which later code looks for.
     requestURI: asText(fieldsOf(entry.labels)['command.gke.io/dryRun']) === '' ? '' : '?dryRun=All',
     userAgent: asText(payload.requestMetadata?.callerSuppliedUserAgent),
     objectRef: { apiGroup: group === 'core' ? '' : group, namespace, resource, name, subresource },
@@ -176,7 +161,7 @@ function fromGoogle(entry: Unchecked<GoogleEntry>): UnvalidatedAuditEvent | null
   };
 }
 
-/** One API request in the compact format of this project's test fixtures, which record the traffic of real leader-election clients. */
+/** One API request in the compact format of the test fixtures, which record the traffic of real leader-election clients. */
 type Recording = Pick<AuditEvent, 'objectRef'> &
   Record<'at' | 'done' | 'uri' | 'code', unknown> &
   Record<'request' | 'response', AuditRequestOrResponseBody>;
@@ -189,8 +174,7 @@ function fromRecording(value: Unchecked<Recording>): UnvalidatedAuditEvent | nul
     ...rest,
     level: 'RequestResponse',
     stage: 'ResponseComplete',
-    // Recorded test traffic has no audit ID, so one is made from the arrival time and the object's name. No two requests for one object
-    // arrive in the same microsecond.
+    // Recorded test traffic has no audit ID, so one is made up. No two requests for one object arrive in the same microsecond.
     auditID: `${arrived} ${asText(objectRef.name)}`,
     objectRef,
     requestURI: uri,

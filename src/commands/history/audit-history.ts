@@ -1,7 +1,4 @@
-/**
- * Reconstructs who held each lock when from the successful writes in an audit log. The audit events must come in time order. It never
- * throws.
- */
+/** Reconstructs who held each lock when from the successful writes in an audit log, which must come in time order. It never throws. */
 import { isIdentityOfOnePod } from '../../core/identity.ts';
 import { describeLock, emptyLockRecord, type LockRef } from '../../core/lock.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
@@ -35,10 +32,7 @@ export interface LockHistoryFromAuditLog {
   history: LockLeadershipHistory;
   /** The lock's most recent leadership terms that have ended, oldest first. */
   past: readonly LeadershipTerm[];
-  /**
-   * The lock's last known state. It is kept because the audit log may show a patch only as its changes, which must be applied to this
-   * state.
-   */
+  /** The lock's last known state, which is needed because the audit log may show only the changes that a patch made. */
   state: KnownLockState | null;
 }
 
@@ -48,12 +42,9 @@ export interface AuditedWriteWithLockHistory {
   readonly write: LockWriteEvent;
 }
 
-/**
- * LIMIT: histories are kept for as many locks as `lockwarden replay` tracks. Each keeps only this many ended leadership terms, because only
- * the latest ones matter.
- */
+/** LIMIT: histories are kept for as many locks as `lockwarden replay` tracks. Only each lock's latest leadership terms matter. */
 const [locksMax, pastMax] = [20_000, 32];
-/** LIMIT: a write that takes longer than this counts as slow, because a healthy API server stores a write within a few milliseconds. */
+/** LIMIT: a write that takes longer than this counts as slow, because a healthy API server needs only a few milliseconds. */
 const promptMs = 100;
 
 export class AuditLogLockHistories {
@@ -75,8 +66,8 @@ export class AuditLogLockHistories {
   }
 
   /**
-   * Adds the writes in an audit event to the histories of their locks, and returns those writes. Several consumers share this object, so
-   * the same event may be passed twice in a row, and counts only once.
+   * Adds an audit event's writes to their locks' histories. Several consumers share this object, so an event that is passed twice in a row
+   * counts only once.
    */
   read(event: AuditEvent): readonly AuditedWriteWithLockHistory[] {
     if (event === this.#last?.event) return this.#last.steps;
@@ -100,8 +91,7 @@ export class AuditLogLockHistories {
       state: null,
     };
     const state = logged.shows === 'nothing' ? null : lockStateAfterWrite(logged, followed.state);
-    // A ConfigMap or an Endpoints object is tracked only after it was seen with a leader annotation, because nothing else shows that it is
-    // a lock.
+    // A ConfigMap or Endpoints object is tracked only once it has a leader annotation, because nothing else shows that it is a lock.
     if (lock.kind !== 'Lease' && !this.#locks.has(key) && lockRecordOf(state?.state ?? null) === null)
       return null;
     const write = writeEventOf(event, logged, followed.state, state);
@@ -123,7 +113,7 @@ function writeEventOf(
   const { verb } = event;
   const isShown = logged.shows !== 'nothing';
   const client = clientOfAuditEvent(event);
-  // A patch by lockwarden itself is always a release of the lock, so its effect is known even if the audit log lacks the object.
+  // lockwarden patches a lock only to release it, so the effect of such a patch is known even if the audit log lacks the object.
   const isRelease = verb === 'patch' && classifyNonHolderFieldManager(client.agent) === 'lockwarden';
   const record =
     after === null && !isRelease ? null : (lockRecordOf(after?.state ?? null) ?? emptyLockRecord);
@@ -138,8 +128,7 @@ function writeEventOf(
     did: isDeletion ? 'deleted' : record === null ? 'wrote' : 'stored',
     record,
     atMs: storedMs(event, logged),
-    // The write's `resourceVersion` precondition shows whether it directly follows the last known write. Writes can be missing, because the
-    // log of one API server lacks those that went to another.
+    // The `resourceVersion` precondition reveals missing writes: the log of one API server lacks those that went to another.
     isNext: basedOn === '' || version === '' || basedOn === version,
     client,
     pod: isOfPod ? `${pod.namespace}/${pod.name}` : null,
@@ -173,8 +162,8 @@ export function apiServerLatencyOfStageMs({ annotations }: AuditEvent, stage: st
 }
 
 /**
- * Returns the user, pod, IP address and user agent behind an audited request. If a controller impersonates a tenant, the request is
- * attributed to the controller's own ServiceAccount and pod, which only the event's `user` field names.
+ * Returns who sent an audited request. A controller that impersonates a tenant is reported as its own ServiceAccount and pod, which only
+ * the event's `user` field names.
  */
 export function clientOfAuditEvent({
   impersonatedUser,

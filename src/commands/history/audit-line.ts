@@ -5,9 +5,7 @@
  */
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
-/**
- * The fields of an audit event that are needed to filter and sort it without parsing the whole line. An absent field is an empty string.
- */
+/** The fields of an audit event that are needed to filter and sort it without parsing its line. An absent field is an empty string. */
 export interface AuditLineKeyFields extends AuditRequestFields {
   readonly level: string;
   readonly requestReceivedTimestamp: string;
@@ -30,10 +28,7 @@ const objectRef =
   /Ref":\{"resource":"([\w.-]+)"(?:,"namespace":"[^"]*")?(?:,"name":"[^"]*")?(?:,"uid":"[^"]*")?(?:,"apiGroup":"([\w.-]*)")?(?:,"apiVersion":"[^"]*")?(?:,"resourceVersion":"[^"]*")?(?:,"subresource":"([\w/.-]*)")?\},(?:"responseStatus":\{"metadata":\{\},(?:"status":"Success",)?"code":(\d+)\}|"requestReceivedTimestamp")/y;
 const times =
   /ReceivedTimestamp":"([\d-]{10}T[\d:]{8}\.\d{6}Z)","stageTimestamp":"([\d-]{10}T[\d:]{8}\.\d{6}Z)"(?:\}$|,"annotations":\{)/y;
-/**
- * Finds a second audit event on the same line. A crash of the API server leaves half an event with the next one behind it, and some exports
- * join events.
- */
+/** Finds a second audit event on a line. A crash leaves half an event with the next one behind it, and some exports join events. */
 const anotherEvent = /auditID\\*"/g;
 
 /**
@@ -43,7 +38,7 @@ const anotherEvent = /auditID\\*"/g;
 export function scanAuditLineKeyFields(line: string): AuditLineKeyFields | null {
   const head = matchAt(start, line, 0);
   if (head === null || hasAnotherEvent(line, start.lastIndex)) return null;
-  // The search looks for `Ref":{` instead of `"objectRef":{`, because a string search is fastest if it begins with a rare character.
+  // The search is for `Ref":{` instead of `"objectRef":{`, because a string search is fastest if it begins with a rare character.
   const target = matchAt(objectRef, line, line.indexOf('Ref":{'));
   const tail = matchAt(times, line, line.lastIndexOf('ReceivedTimestamp":"'));
   if (target === null || tail === null) return null;

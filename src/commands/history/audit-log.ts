@@ -1,7 +1,4 @@
-/**
- * The entry point through which all commands read audit logs. The logs may be rotated, exported in any order, or come from several API
- * servers.
- */
+/** All commands read audit logs here. The logs may be rotated, exported in any order, or come from several API servers. */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
@@ -18,7 +15,7 @@ import { AuditReader, AuditLogReadStatistics } from './audit-reader.ts';
 import { maxLinesOutOfTimeOrder, type FilePathAndSize } from './audit-scan.ts';
 import type { AuditEvent } from './audit-check.ts';
 
-/** LIMIT: audit logs are read in chunks of this many bytes, about 500 events. Smaller reads are slower, and larger ones gain nothing. */
+/** LIMIT: audit logs are read in chunks of this size, about 500 events. Smaller reads are slower, and larger ones gain nothing. */
 const highWaterMark = 2 ** 20;
 /**
  * LIMIT: this many writes to Leases are sampled before warning that the audit log has only the level Metadata. That includes every Lease of
@@ -30,12 +27,9 @@ export interface AuditLogSource {
   /** The paths of the audit logs to read; `-` is standard input. */
   readonly files: readonly string[];
   readonly stdin: () => AsyncIterable<Buffer>;
-  /** A progress display for the time in which the logs are read. `begin` receives a function that returns the current progress text. */
+  /** Shows the progress while the logs are read. `begin` receives a function that returns the current progress text. */
   readonly progress?: { begin(describe: () => string): void; end(): void };
-  /**
-   * Called once if the first writes to Leases are all logged at the audit level Metadata, so that a user learns early that the log lacks
-   * the objects.
-   */
+  /** Called once if the first writes to Leases are all logged at the level Metadata, to tell the user early that objects are missing. */
   readonly onMetadataOnly?: () => void;
 }
 
@@ -85,8 +79,7 @@ async function* entriesOf(
   const levels: string[] = [];
   for (const { path: file, size } of work.files) {
     const reader = new AuditReader(counts, filter);
-    // A file that an earlier scan found nearly sorted is read only up to its size at that scan, because lines that were appended since may
-    // be in any order.
+    // A file that a scan found nearly sorted is read only up to its size at that scan, because later lines may be in any order.
     const end = work.isStreamed ? size - 1 : Infinity;
     const chunks = file === '-' ? stdin() : createReadStream(file, { highWaterMark, end });
     for await (const pieces of splitLogIntoLinesOrObjects(streamLogAsUtf8(file, work.counted(chunks)))) {
@@ -145,7 +138,7 @@ class Work {
     }
   }
 
-  /** Returns the progress text: the MiB read so far, or the number of events checked. Compressed files count with their compressed size. */
+  /** Returns the progress text. Compressed files count with their compressed size. */
   #describe(): string {
     const share = (part: number, whole: number): string => `(${Math.floor((100 * part) / whole)} %)`;
     if (this.checked > 0 && !this.isStreamed)

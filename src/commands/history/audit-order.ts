@@ -17,8 +17,8 @@ import type { AuditRequestOrResponseBody, AuditEvent } from './audit-check.ts';
  */
 const windowMs = 5_000;
 /**
- * LIMIT: at most this many audit events are held back for reordering. That is enough for 5,000 nodes, which renew their Leases 2,500 times
- * in the five seconds that events are held.
+ * LIMIT: at most this many audit events are held back for reordering. In the five seconds that they are held, 5,000 nodes renew their
+ * Leases 2,500 times.
  */
 const windowEventsMax = 4_096;
 const ringLength = windowEventsMax + 1;
@@ -36,14 +36,10 @@ export class UnparsedAuditLine {
   }
 }
 
-/**
- * An item to be sorted: a parsed audit event, or a raw log line. A parsed event must have its timestamps in the API server's format, so
- * that they sort as strings.
- */
+/** An audit event to be sorted. If it is parsed, its timestamps must be in the API server's format, so that they sort as strings. */
 export type AuditEventOrUnparsedLine = AuditEvent | UnparsedAuditLine;
 
 export interface SortedAuditEventCallbacks {
-  /** Parses a raw audit log line after sorting, and returns its events in the API server's own format. */
   readonly parse: (text: string, lineNumber: number) => readonly AuditEvent[];
   readonly onEvent: (event: AuditEvent) => void;
   readonly onRepeated: () => void;
@@ -82,16 +78,10 @@ export async function emitAuditEventsInStorageOrder(
 class Copies {
   readonly #requests = new Map<string, { readonly rank: number; readonly versions: Set<ResourceVersion> }>();
   #times = '';
-  /**
-   * The first audit event with the current timestamps. Duplicates have equal timestamps, which is rare, so this event is indexed only if a
-   * second one with those timestamps follows.
-   */
+  /** The first audit event with the current timestamps. Equal timestamps are rare, so it is indexed only if a second event has them. */
   #first: AuditEvent | null = null;
 
-  /**
-   * Whether an audit event duplicates an earlier one. Events must come sorted by their timestamps, and for equal timestamps with the most
-   * detailed audit level first.
-   */
+  /** Whether an audit event is a duplicate. Events must come sorted by time, and then with the most detailed audit level first. */
   isRepeated(event: AuditEvent, times: string): boolean {
     if (times !== this.#times || this.#requests.size >= windowEventsMax) {
       if (this.#requests.size > 0) this.#requests.clear();
@@ -103,7 +93,7 @@ class Copies {
     return !this.#add(event);
   }
 
-  /** Remembers an audit event, and returns false if it duplicates one that was remembered before. */
+  /** Remembers an audit event, and returns false if it is a duplicate. */
   #add(event: AuditEvent): boolean {
     // A request is identified by more than its audit ID, because a client can choose that ID with the `Audit-ID` header.
     const [pod] = event.user.extra[podNameKey] ?? [];
@@ -116,10 +106,7 @@ class Copies {
   }
 }
 
-/**
- * Returns a one-digit sort key for an event's audit level. More detailed levels get lower digits, so that the most detailed of several
- * duplicates comes first.
- */
+/** Returns a one-digit sort key that is lower for more detailed audit levels, so that the most detailed duplicate comes first. */
 function rankOf(event: AuditEvent): number {
   return rankOfLevel(isTruncated(event) ? 'Metadata' : event.level);
 }
@@ -153,20 +140,14 @@ async function* linesOf(
     });
 }
 
-/**
- * Removes `data` and `binaryData` from a logged ConfigMap, because they are large and may be confidential, and sorting may write the event
- * to a temporary file.
- */
+/** A ConfigMap's data is removed, because it is large and may be confidential, and sorting may write the event to a temporary file. */
 function withoutData(object: AuditRequestOrResponseBody | null): AuditRequestOrResponseBody | null {
   if (object === null) return null;
   const items = 'items' in object ? asList(object.items).filter(isObject).map(withoutData) : undefined;
   return { ...object, data: undefined, binaryData: undefined, items };
 }
 
-/**
- * Reduces a logged object that is not a lock to its name, `resourceVersion` and dry-run option. The object may be a Secret, and sorting may
- * write it to a temporary file.
- */
+/** Keeps only what identifies a write to an object that is no lock. It may be a Secret, and sorting may write it to a temporary file. */
 function withoutContent(object: AuditRequestOrResponseBody | null): AuditRequestOrResponseBody | null {
   if (object === null) return null;
   const { name, resourceVersion } = metadataOf(object);
@@ -178,10 +159,7 @@ function objectKeyOf({ objectRef, responseObject }: AuditEvent): string {
   return `${resource}/${namespace}/${name || asText(responseObject?.metadata?.name)}`;
 }
 
-/**
- * Returns the `resourceVersion` that an audited create, update or patch has stored. Zero for other events, and if the log lacks the
- * response.
- */
+/** Returns the `resourceVersion` that an audited write has stored. Zero for other events, and if the log lacks the response. */
 function versionOf({ verb, responseObject }: AuditEvent): ResourceVersion {
   return verb === 'create' || verb === 'update' || verb === 'patch'
     ? (readResourceVersion(responseObject) ?? 0)
@@ -193,18 +171,13 @@ interface Slot {
   version: ResourceVersion;
   readonly key: string;
   readonly atMs: number;
-  /** The previous write to the same Kubernetes object, as long as that write is still held back for reordering. */
+  /** The previous write to the same object, as long as that write is still held back for reordering. */
   previous: Slot | undefined;
 }
 
-/**
- * Holds audit events back for a few seconds, and reorders the writes to each object by `resourceVersion`. Timestamps only suggest the order
- * of two writes, while resource versions prove it.
- */
+/** Holds audit events back briefly, and reorders the writes to each object by `resourceVersion`. Timestamps only suggest the order. */
 class VersionWindow {
-  /**
-   * The audit events that are held back for reordering. They are in a ring buffer, because removing the first item of a long array is slow.
-   */
+  /** The audit events that are held back for reordering, in a ring buffer, because removing the first item of a long array is slow. */
   readonly #slots: (Slot | undefined)[] = [];
   #added = 0;
   #taken = 0;

@@ -22,19 +22,13 @@ import { isDryRun, isWriteVerb, lockKindOfAuditEvent } from './audit-event.ts';
 import { clientOfAuditEvent, AuditLogLockHistories } from './audit-history.ts';
 
 /**
- * LIMIT: each request is held back for this long in log time, before deciding whether its pod was the leader. Even slow leaders renew twice
- * in that time, which shows who held the lock when the request was made.
+ * LIMIT: each request is held back for this long in log time, before deciding whether its pod was the leader. The slowest common leaders
+ * renew twice in that time, which shows who held the lock when the request was made.
  */
 const lookAheadMs = 60_000;
-/**
- * LIMIT: at most this many requests, about 10 MiB, are held back to wait for the renewals that show who led. In a busier log, requests are
- * classified after a shorter wait.
- */
+/** LIMIT: at most this many requests, about 10 MiB, wait for the renewals that show who led. In a busier log, the wait is shorter. */
 const waitingMax = 20_000;
-/**
- * LIMIT: this many pods and users are tracked, as many as `lockwarden replay` tracks locks. For each, only this many of the locks that it
- * wrote most recently are kept, because older ones do not matter.
- */
+/** LIMIT: as many pods and users are tracked as `lockwarden replay` tracks locks. Only the latest locks that each wrote matter. */
 const [writersMax, locksMax] = [20_000, 32];
 
 export class AuditLogPodRequestReader {
@@ -42,17 +36,12 @@ export class AuditLogPodRequestReader {
   readonly #history: AuditLogLockHistories;
   /** The locks that each writer has written, keyed both by the ID of the writer's pod and by its user name. */
   readonly #locks = new Map<string, Map<string, true>>();
-  /**
-   * Caches the object that pairs a leadership term with its pod. Callers keep such objects for many requests, so sharing them saves memory.
-   */
+  /** Caches each leadership term together with its pod. Callers keep these for many requests, so sharing them saves memory. */
   readonly #podTerms = new WeakMap<LeadershipTerm, LeadershipTermOfPod | null>();
   readonly #fencedMs = new Map<string, number>();
   #waiting: PodRequestInAuditLog[] = [];
 
-  /**
-   * `onRequest` is called for every request of the audit log, in order. Its argument `role` tells whether the requesting pod was the leader
-   * then, and may be called only during that call.
-   */
+  /** `onRequest` gets every request in order. Its `role` tells whether the pod was the leader then, and works only during that call. */
   constructor(
     onRequest: (request: PodRequestInAuditLog, role: () => PodElectionRole) => void,
     history = new AuditLogLockHistories(),
@@ -75,7 +64,7 @@ export class AuditLogPodRequestReader {
       this.#pass(this.#waiting.findIndex((each) => doneMs - each.doneMs <= lookAheadMs));
   }
 
-  /** Passes the requests that are still held back to `onRequest`. Call this method at the end of the audit log. */
+  /** Call this at the end of the audit log, to pass the requests that are still held back to `onRequest`. */
   end(): void {
     this.#pass(Infinity);
   }

@@ -1,7 +1,4 @@
-/**
- * Extracts audit events, and the writes to locks in them, from the lines of an audit log, and counts the input that is unusable. It never
- * throws, whatever the log contains.
- */
+/** Extracts audit events and their writes to locks from the lines of an audit log, and counts unusable input. It never throws. */
 import { fenceRejectionSuffix } from '../../enforcement/fence/expressions.ts';
 import { isObject } from '../../core/locks/json.ts';
 import type { LogLineOrJsonObject } from '../../text/input/log-pieces.ts';
@@ -26,56 +23,35 @@ import { validateAuditRequestFields, type AuditEvent, type UnvalidatedAuditEvent
  * SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/
  */
 const failureAnnotation = 'validation.policy.admission.k8s.io/validation_failure';
-/**
- * LIMIT: writes that were logged without their objects are counted for at most this many combinations of resource and audit level, which is
- * more than really exist. The cap is needed because the level comes from the log, and may be any text.
- */
+/** LIMIT: writes without objects are counted for this many pairs of resource and audit level, because a logged level may be any text. */
 const levelsMax = 32;
-/**
- * LIMIT: at most this many requests that violated a fence are remembered, a few megabytes, to avoid counting their duplicate audit events.
- * Beyond that, duplicates are counted again.
- */
+/** LIMIT: this many requests that violated a fence, a few megabytes, are remembered. Beyond that, duplicate events count twice. */
 const fencedMax = 50_000;
 
-/** Counts the lines of audit logs that were read, skipped or damaged. The readers of all files of one run share one instance. */
+/** Counts the audit log lines that were read, skipped or damaged. The readers of all files share one instance. */
 export class AuditLogReadStatistics {
   /** The number of audit log lines that were read. One line may hold several events. */
   lines = 0;
-  /**
-   * The number of audit log lines and events that were skipped, by reason. `cut` counts incomplete last lines, as in a log that is still
-   * being written.
-   */
+  /** The skipped lines and events of the audit log, by reason. `cut` counts incomplete last lines, as in a log that is still growing. */
   readonly skipped = { other: 0, unfinished: 0, notEvents: 0, tooLong: 0, cut: 0, repeated: 0 };
-  /**
-   * The number of relevant audit events that were damaged when the log was exported, and what is wrong with the first of them. These events
-   * are also counted in `skipped.notEvents`.
-   */
+  /** The relevant audit events that an export has damaged, and what is wrong with the first. `skipped.notEvents` counts them too. */
   readonly damaged = { count: 0, why: '' };
-  /** The number of failed writes to Leases, ConfigMaps and Endpoints in the audit log, by the cause of the failure. */
+  /** The number of failed writes to Leases, ConfigMaps and Endpoints, by cause. */
   readonly failed = { conflict: 0, refusedByLockwarden: 0, refusedByOthers: 0 };
   /** The number of writes by former leaders, to any resource, that a fence has rejected, warned about or audited. */
   fenced = 0;
-  /**
-   * The number of writes to Leases, ConfigMaps and Endpoints that were logged without a usable object, keyed by resource and audit level.
-   */
+  /** The number of writes to locks that were logged without a usable object, by resource and audit level. */
   readonly withoutObjects = new Map<string, number>();
   /** Whether the audit log has entries in the format of Google Cloud Logging, which means that it comes from GKE. */
   isFromGke = false;
-  /** An error message for each input file that contains no audit events at all. */
   readonly wrongFiles: string[] = [];
   readonly #fencedRequests = new Set<string>();
   #firstDamagedLine = Infinity;
-  /**
-   * The timestamps of the audit log's earliest and latest event. They are kept in the API server's format, so that they can be compared as
-   * strings.
-   */
+  /** The times of the log's earliest and latest event, in the API server's format, so that they can be compared as strings. */
   #firstTime = '';
   #lastTime = '';
 
-  /**
-   * The period that the audit log covers, from its earliest to its latest event, skipped events included, in Unix milliseconds. Null if no
-   * event has a timestamp.
-   */
+  /** The period that the audit log covers, skipped events included, in Unix milliseconds. Null if no event has a timestamp. */
   get span(): { readonly fromMs: number; readonly toMs: number } | null {
     if (this.#lastTime === '') return null;
     return { fromMs: Date.parse(this.#firstTime), toMs: Date.parse(this.#lastTime) };
@@ -96,10 +72,7 @@ export class AuditLogReadStatistics {
     if (this.#fencedRequests.size < fencedMax) this.#fencedRequests.add(request);
   }
 
-  /**
-   * Counts a damaged audit event, and keeps the reason for the earliest one. Line numbers decide which is the earliest, because lines are
-   * not parsed in the order of the file.
-   */
+  /** Counts a damaged audit event, and keeps the reason for the one with the lowest line number: lines are parsed out of order. */
   addDamaged(why: string, lineNumber: number): void {
     this.damaged.count += 1;
     if (lineNumber >= this.#firstDamagedLine) return;
@@ -143,8 +116,7 @@ export class AuditReader {
     const outline = text.includes(fenceRejectionSuffix) ? null : scanAuditLineKeyFields(text);
     if (outline === null) return this.#eventsInText(text, true);
     const isWanted = this.#filter.matches(outline);
-    // Events about resources other than Leases are parsed now, so that confidential content can be removed before sorting writes them to a
-    // temporary file.
+    // Events about other resources than Leases are parsed here, to remove confidential content before sorting writes them to disk.
     if (isWanted && outline.resource !== 'leases') return this.#eventsInText(text, true);
     this.#counts.addTime(outline.stageTimestamp);
     if (!isWanted) return this.#skipLine('other');
@@ -152,17 +124,14 @@ export class AuditReader {
     return [new UnparsedAuditLine(text, outline, this.#counts.lines)];
   }
 
-  /**
-   * Parses a line or JSON object of an audit log, and returns the events that match the filter, converted back to the API server's own
-   * format.
-   */
+  /** Parses a line or JSON object of an audit log, and returns the events that match the filter, in the API server's own format. */
   eventsIn(piece: LogLineOrJsonObject): readonly AuditEvent[] {
     if (!('tooLong' in piece)) return this.#eventsInText(piece.bytes.toString('utf8'), piece.complete);
     this.format.skippedLongLine();
     return this.#skipLine('tooLong');
   }
 
-  /** Parses the audit events in a log line, without adding to the count of lines, because the caller has counted this line already. */
+  /** Parses the audit events in a log line that the caller has already counted. */
   eventsInLine(text: string, lineNumber: number, complete = true): readonly AuditEvent[] {
     const events = this.#parse(text);
     if (typeof events === 'string') {
@@ -202,8 +171,8 @@ export class AuditReader {
   }
 
   /**
-   * Whether binary data begins in this line of a text log, which happens if a compressed or UTF-16 file was appended to it. A single run of
-   * NUL bytes does not count, because log rotation or a crash can leave one.
+   * Whether binary data begins in this line of a text log, as when a compressed or UTF-16 file was appended. NUL bytes count only between
+   * other characters, because log rotation or a crash can leave a run of them at the edge of a line.
    */
   #beginsBinaryPart(text: string): boolean {
     if (this.#hasBinaryPart || !this.format.hasRecords) return false;
@@ -249,10 +218,7 @@ export class AuditReader {
   }
 }
 
-/**
- * A faster `flatMap` for lists that nearly always have one item, like the events of one audit log line. The built-in copy would take longer
- * than some of the checks on an event.
- */
+/** A faster `flatMap` for lists that nearly always have one item, like the events of one audit log line. */
 function flatMapped<Item, Result>(
   items: readonly Item[],
   map: (item: Item) => readonly Result[],
@@ -277,7 +243,7 @@ function isFenced({ annotations = '' }: UnvalidatedAuditEvent): boolean {
   return text.includes(failureAnnotation) && text.includes(fenceRejectionSuffix);
 }
 
-/** Returns the writes to locks in an audit event. If the event has no write that can be checked, the reason is counted in `counts`. */
+/** Returns the writes to locks in an audit event. If none can be checked, the reason is counted in `counts`. */
 export function extractLockWritesAndCountSkips(
   event: AuditEvent,
   counts: AuditLogReadStatistics,

@@ -1,7 +1,4 @@
-/**
- * Undoes the changes that log shippers and databases make to the values in audit events, such as numbers turned into strings or reformatted
- * times. It never throws.
- */
+/** Undoes what log shippers and databases do to the values in audit events, such as turning numbers into strings. It never throws. */
 import { hasRecordInAnnotation, kindOfResource } from '../../core/lock.ts';
 import { quoteValueForMessage } from '../../text/input/manifests.ts';
 import { parseNumberOrNumericText, parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
@@ -101,7 +98,6 @@ const body = fields<AuditRequestOrResponseBody>({
 });
 const user = fields<AuditEvent['user']>({ groups: list, extra: prefixedKeys(list) });
 
-/** Repairs the fields of an exported audit event that filters look at: the users, the target object and the response status. */
 export const repairAuditRequestFields = fields<AuditEvent>({
   user,
   impersonatedUser: user,
@@ -147,10 +143,7 @@ export function repairedAuditEvent(
   return { ...event, level, requestReceivedTimestamp: arrived.text, stageTimestamp };
 }
 
-/**
- * Infers an event's audit level from the objects that it contains, because log shippers may overwrite the field `level` with their own
- * severity.
- */
+/** Infers an event's audit level from its objects, because log shippers may overwrite `level` with their own severity. */
 function levelOf({ requestObject, responseObject }: AuditEvent): string {
   if (responseObject !== null) return 'RequestResponse';
   return requestObject !== null ? 'Request' : 'Metadata';
@@ -176,10 +169,7 @@ function hasOnlyCutObjects(given: UnvalidatedAuditEvent, event: AuditEvent): boo
  */
 const zoneMsMin = 10 * 60_000;
 
-/**
- * Whether an audit timestamp without a UTC offset is evidently in local time. It is compared with the managedFields times of the updated
- * object, which are always in UTC.
- */
+/** Whether an audit timestamp without an offset is in local time, as shown by the object's managedFields times, which are in UTC. */
 function contradictsStamps(event: AuditEvent, time: string): boolean {
   const [sent, stored] = [metadataOf(event.requestObject), metadataOf(event.responseObject)];
   const [before, after] = [asText(sent.resourceVersion), asText(stored.resourceVersion)];

@@ -9,10 +9,7 @@ import { open } from 'node:fs/promises';
  * busy API server writes that many in about a second, and delays a line by far less.
  */
 const reachMax = 4_096;
-/**
- * LIMIT: audit logs are scanned in blocks of this many bytes, enough for a line with a 1 MiB ConfigMap as both request and response. A file
- * with a longer line is sorted on disk.
- */
+/** LIMIT: a block of this size fits a line with a 1 MiB ConfigMap as request and response. Logs with longer lines are sorted on disk. */
 const blockBytes = 4 * 2 ** 20;
 
 export interface FilePathAndSize {
@@ -30,7 +27,7 @@ export async function maxLinesOutOfTimeOrder(files: readonly FilePathAndSize[]):
   if (!files.every(({ size }) => size > 0)) return null;
   const [times, block] = [new Disorder(), Buffer.allocUnsafe(blockBytes)];
   for (const file of files) {
-    // A read error is ignored during this scan, because the main pass over the audit log meets the same error, and reports it.
+    // The scan ignores a read error, because the main pass over the audit log meets the same error, and reports it.
     if (!(await scan(file, block, times).catch(() => false))) return null;
   }
   return times.reach;
@@ -82,17 +79,14 @@ const timeKey = Buffer.from('stageTimestamp":"');
 const quotedTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z"$/;
 const quotedTimeBytes = 28;
 
-/**
- * Passes every `stageTimestamp` in a block of audit log lines to `times`, because a line may hold several events. A fake timestamp inside a
- * client's object is harmless: it can only make the log seem less sorted.
- */
+/** Passes every `stageTimestamp` to `times`, because a line may hold several events. A fake one can only make the log seem less sorted. */
 function scanLines(bytes: Buffer, times: Disorder): boolean {
   let keyAt = bytes.indexOf(timeKey);
   for (let start = 0; start < bytes.length;) {
     const lineEnd = bytes.indexOf(lineFeed, start);
     const end = lineEnd === -1 ? bytes.length : lineEnd;
     if (bytes.toString('latin1', start, start + lineStart.length) !== lineStart) return false;
-    // A line without a `stageTimestamp` ends the scan with a failure, unless it is the file's last line and is still being written.
+    // A line without a `stageTimestamp` fails the scan, unless it is the file's last line and is still being written.
     if (keyAt === -1 || keyAt > end) return lineEnd === -1 && bytes.at(-1) !== closingBrace;
     while (keyAt !== -1 && keyAt < end) {
       const timeAt = keyAt + timeKey.length;

@@ -7,7 +7,7 @@ import { policyTestAuditAnnotationKey } from '../../enforcement/judge/handler.ts
 import { lockKindOfAuditEvent } from './audit-event.ts';
 import type { AuditEvent } from './audit-check.ts';
 
-/** The end of the prefix of lockwarden's audit annotations. The API server puts the webhook's name before the key of each annotation. */
+/** Part of the key of each of lockwarden's audit annotations, because the API server prefixes those keys with the webhook's name. */
 const ofWebhook = '.lockwarden.dev/';
 const markEnd = ofWebhook + policyTestAuditAnnotationKey;
 
@@ -18,10 +18,7 @@ export class PolicyTestRequestDetector {
    */
   readonly #untilMs = new Map<string, number>();
 
-  /**
-   * Whether an audit event belongs to a policy test. Call this method for every event, in time order, because it remembers which locks are
-   * being tested.
-   */
+  /** Whether an audit event belongs to a policy test. Call it for every event in time order, because it remembers the tested locks. */
   includes(event: AuditEvent): boolean {
     const annotations = Object.keys(event.annotations);
     const mark = annotations.find((key) => key.endsWith(markEnd));
@@ -33,8 +30,7 @@ export class PolicyTestRequestDetector {
       this.#untilMs.set(lock, Date.parse(asText(event.annotations[mark])));
       return true;
     }
-    // A policy test on a lock is over once the lock is created again, or the webhook answers a write to it without the test's audit
-    // annotation.
+    // A policy test is over once its lock is created again, or the webhook answers a write to it without the test's audit annotation.
     const isOver =
       (event.verb === 'create' && event.stage === 'ResponseComplete') ||
       annotations.some((key) => key.includes(ofWebhook));

@@ -1,19 +1,13 @@
-/**
- * Builds the caveats in the reports of `preflight` and `replay`: sentences on which input was missing or skipped, and how that limits the
- * result.
- */
+/** Builds the caveats of `preflight` and `replay`: which input was missing or skipped, and how that limits the result. */
 import { countWithNoun } from '../../text/print/words.ts';
 import { printable } from '../../text/print/text.ts';
 import type { AuditLogReadStatistics } from './audit-reader.ts';
 import type { PastWriteChecker } from './past-write-checker.ts';
 
-/** LIMIT: the name of an audit level is cut to this many characters in messages, because it comes from the log, and may be any text. */
+/** LIMIT: an audit level is cut to this length in messages, because it comes from the log, and may be any text. */
 const levelMax = 256;
 
-/**
- * Returns the report's caveats that apply to both a watch and an audit log: for example, that there were too many locks to track, or that
- * nobody can tell any more whether a holder's pod was running.
- */
+/** Returns the caveats that apply to both a watch and an audit log, for example that there were too many locks to track. */
 export function caveatsOfWriteChecking({
   counts,
   locks,
@@ -31,7 +25,6 @@ export function caveatsOfWriteChecking({
   ].filter((caveat) => caveat !== false);
 }
 
-/** Returns the report's caveats about audit log files and lines that could not be read. */
 export function caveatsOfUnreadableInput(read: AuditLogReadStatistics): readonly string[] {
   const { tooLong, cut } = read.skipped;
   const notEvents = read.skipped.notEvents - read.damaged.count;
@@ -44,10 +37,6 @@ export function caveatsOfUnreadableInput(read: AuditLogReadStatistics): readonly
   ].filter((caveat) => caveat !== false);
 }
 
-/**
- * Returns all caveats for a report that is based on an audit log: unreadable lines, writes logged with too little detail, missing writes,
- * and the caveats that apply to any source.
- */
 export function caveatsOfAuditLog(
   read: AuditLogReadStatistics,
   history: PastWriteChecker,
@@ -77,7 +66,7 @@ const leftOutReasons = {
   unguarded: 'to locks that are excluded',
 } as const;
 
-/** For each reason why writes were not checked, the words that follow their number in a report, as in "3 that were logged out of order". */
+/** The words that follow each count of unchecked writes in a report, as in "3 that were logged out of order". */
 export const uncheckedWriteReasonTexts = {
   ...leftOutReasons,
   withoutObjects: 'that were logged without their objects (locks or not)',
@@ -86,10 +75,7 @@ export const uncheckedWriteReasonTexts = {
   refusedByOthers: 'that the API server or another webhook had rejected',
 } as const;
 
-/**
- * Returns a sentence on how many successful writes in the audit log could not be checked, and why; null if all were checked. Failed writes
- * do not count, because they changed nothing.
- */
+/** Says how many successful writes could not be checked, and why; null if all were. Failed writes changed nothing, and do not count. */
 export function describeUncheckedWrites(
   read: AuditLogReadStatistics,
   { notJudged }: PastWriteChecker,
@@ -112,7 +98,7 @@ const policyAdvice =
 export const managedClusterAuditLogAdvice =
   'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and manifests/overlays/audit-only checks every write without rejecting any';
 
-/** Returns why an audit log is of no use for checking writes to locks, and what the user can do about it. Null if the log is usable. */
+/** Returns why an audit log is of no use for checking writes to locks, and what to do about it. Null if the log is usable. */
 export function whyAuditLogIsUnusable(
   read: AuditLogReadStatistics,
   { counts, notJudged }: PastWriteChecker,

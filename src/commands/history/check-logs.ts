@@ -1,7 +1,4 @@
-/**
- * Checks the writes in audit logs against policies for `replay` and `preflight`, and finds out in the same pass why leaders lost their
- * locks.
- */
+/** Checks the writes in audit logs for `replay` and `preflight`, and finds out in the same pass why leaders lost their locks. */
 import { parseLockRef } from '../../core/lock.ts';
 import { lockLossIncidentsInEvidence, type LockLossIncident } from '../../reports/diagnosis/incident.ts';
 import { lockWriteAndPodDeletionFilter } from './audit-filters.ts';

@@ -24,7 +24,6 @@ export interface DetectedElectionClient {
   readonly judgesBy: JudgesBy;
 }
 
-/** The observations from which a lock's leader-election library is identified. */
 export interface ElectionClientEvidence {
   readonly lock: LockRef;
   /** The lock's Kubernetes object, as last seen while the lock had a holder. */
@@ -32,16 +31,11 @@ export interface ElectionClientEvidence {
   readonly record: LockRecord;
   /** The user agents and field managers of the clients that took or renewed the lock. */
   readonly agents: Iterable<string>;
-  /**
-   * Whether at least three `renewTime` values were seen, all with only millisecond precision, which is typical of the official Java client.
-   */
+  /** Whether several `renewTime` values were seen, all with only millisecond precision, which is typical of the official Java client. */
   readonly onlyMilliseconds: boolean;
 }
 
-/**
- * Patterns that recognise leader-election libraries by user agent or field manager. One pattern can match both, because the API server
- * derives the default field manager from the user agent, up to the first slash.
- */
+/** Patterns that match both a library's user agent and its field manager, which the API server derives from the user agent. */
 const knownAgents: readonly { agent: RegExp; name: string; judgesBy: JudgesBy }[] = [
   { agent: /^fabric8-kubernetes-client/, name: 'fabric8 (Java)', judgesBy: 'the recorded time' },
   { agent: /^Kubernetes Java Client/, name: 'official Java client', judgesBy: 'what it observed' },
@@ -64,10 +58,7 @@ export function detectElectionClientLibrary(traits: ElectionClientEvidence): Det
   return byRecord(traits);
 }
 
-/**
- * Whether a Lease has the label that Apache Camel sets. Anybody who may write the Lease can set that label, so it is used only for advice,
- * never to allow a takeover.
- */
+/** Anybody who may write a Lease can set Apache Camel's label on it, so the label is used only for advice, never to allow a takeover. */
 export function hasApacheCamelLabel(object: unknown): boolean {
   return labelOf(object, 'provider') === 'camel';
 }
@@ -76,10 +67,7 @@ function form(name: string, judgesBy: JudgesBy = 'other rules'): DetectedElectio
   return { name, by: 'form', judgesBy };
 }
 
-/**
- * Recognises programs that use locks by their own rules, whichever client library they are built on: for example Istio, Apache Camel and
- * the kubelet. Null for other programs.
- */
+/** Recognises programs that use locks by their own rules, whichever library they use, such as Istio and the kubelet. Null for others. */
 function specialForm({ lock, object, record }: ElectionClientEvidence): DetectedElectionClient | null {
   if (asText(specOf(object).strategy) !== '') return form('coordinated leader election', 'the recorded time');
   const istio =

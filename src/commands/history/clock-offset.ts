@@ -6,7 +6,7 @@
 import type { ClientWrittenTime } from '../../core/lock.ts';
 import { enclosingInterval, intersect, type Interval } from '../../core/time.ts';
 
-/** The extra uncertainty of a renew time without a fraction of a second, as in the leader annotation of ConfigMap and Endpoints locks. */
+/** The extra uncertainty of a renew time in whole seconds, as in the leader annotation of ConfigMap and Endpoints locks. */
 const wholeSecondMs = 1_000;
 
 /**
@@ -21,14 +21,11 @@ export function clockOffsetFromOneRenewal(renewTime: ClientWrittenTime, readAt: 
   return { min: renewTime.at - readAt.max, max: renewTime.at + roundingMs - readAt.min };
 }
 
-/** Narrows down how far one holder's clock is off from the API server's, by intersecting the bounds that each of its renewals gives. */
+/** Narrows down how far a holder's clock is off from the API server's, by intersecting the bounds from each of its renewals. */
 export class HolderClockOffsetEstimator {
   #holder: string | null = null;
   #known: Interval | null = null;
-  /**
-   * The latest measurement of the clock offset, if it contradicts the earlier ones. Either that request was slow or the holder's clock was
-   * adjusted, and the next renewal shows which.
-   */
+  /** A measured clock offset that contradicts the earlier ones. The next renewal shows whether a request was slow or the clock was set. */
   #outlier: Interval | null = null;
 
   renewed(holder: string, sample: Interval): void {
@@ -43,10 +40,7 @@ export class HolderClockOffsetEstimator {
     this.#outlier = agreed === null && confirmed === null ? sample : null;
   }
 
-  /**
-   * Returns the bounds of the holder's clock offset in milliseconds, positive if that clock is ahead of the API server's. Null before the
-   * first renewal.
-   */
+  /** The bounds of the holder's clock offset in milliseconds, positive if it is ahead of the API server. Null before the first renewal. */
   bounds(): Interval | null {
     if (this.#known === null) return null;
     return this.#outlier === null ? this.#known : enclosingInterval(this.#known, this.#outlier);

@@ -24,14 +24,11 @@ export type PolicyExceptionSettings = Pick<ClusterLockPolicySpec, 'exempt' | 'ru
 export interface ExceptionPolicy {
   readonly ref: PolicyRef;
   readonly spec: ClusterLockPolicySpec;
-  /** Sentences that tell the user what the suggested policy allows. They are printed as YAML comments above the policy. */
+  /** Sentences that say what the suggested policy allows. They are printed as YAML comments above it. */
   readonly comments: readonly string[];
 }
 
-/**
- * The rules that only concern the values which a writer puts into the lock, such as a skewed `renewTime`. A write that breaks only these
- * rules takes nothing from another holder.
- */
+/** The rules about the values that a writer puts into the lock. A write that breaks only these takes nothing from another holder. */
 const harmless: readonly ViolationReason[] = [
   'StaleRenewTime',
   'RenewTimeSkewed',
@@ -75,7 +72,6 @@ export function settingsToAllowRejectedWriters(
   };
 }
 
-/** Returns sentences that tell the user which protection is lost through a suggested policy's exempt users and relaxed rules. */
 export function describeExceptionRisks({ exempt, rules = [] }: PolicyExceptionSettings): readonly string[] {
   const users = exempt?.users ?? [];
   const sentences = [];
@@ -90,10 +86,7 @@ export function describeExceptionRisks({ exempt, rules = [] }: PolicyExceptionSe
   return sentences;
 }
 
-/**
- * LIMIT: the name of a suggested policy is cut to this length, because Kubernetes allows 253 characters, and ten are reserved for a hash
- * suffix.
- */
+/** LIMIT: Kubernetes allows 253 characters in a policy's name, and ten are reserved for a hash suffix. */
 const nameMax = 243;
 
 /**
@@ -106,7 +99,7 @@ export function exceptionPolicyRefForLock(
   purpose = 'allow',
 ): PolicyRef {
   const isLocal = kind === 'LockPolicy';
-  // A dot separates the namespace from the lock's name. Namespace names have no dots, so two locks never get the same policy name.
+  // Namespace names have no dots, so with a dot between namespace and lock, two locks never get the same policy name.
   const name = `${purpose}-${lock.kind.toLowerCase()}-${isLocal ? '' : `${lock.namespace}.`}${lock.name}`;
   const hash = createHash('sha256').update(name).digest('hex').slice(0, 9);
   return {
@@ -138,10 +131,7 @@ export function exceptionPolicyForLock(
 export const apacheCamelTakeoverExplanation =
   'Apache Camel takes the lock as soon as its holder’s pod is not ready';
 
-/**
- * Policy settings that only audit early takeovers instead of rejecting them. They are suggested if the ServiceAccount of a lock's
- * candidates is unknown, and so cannot be exempted.
- */
+/** Settings that only audit early takeovers, suggested if the candidates' ServiceAccount is unknown and so cannot be exempted. */
 export const auditOnlyTakeoverSettings: PolicyExceptionSettings = {
   rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }],
 };
@@ -173,10 +163,7 @@ export function wouldRejectApacheCamelTakeover(
   return !isExempt(anyAccount, exempt) && !exempt.usernames.some((each) => each.startsWith(accounts));
 }
 
-/**
- * Returns the YAML of a policy that allows Apache Camel's early takeovers of a lock. Null if the lock is not Camel's, or if those takeovers
- * already pass.
- */
+/** Returns a policy that allows Apache Camel's early takeovers of a lock. Null if the lock is not Camel's, or if they already pass. */
 export function policyYamlForApacheCamelLock(
   lock: LockRef,
   object: unknown,
@@ -191,15 +178,13 @@ export function policyYamlForApacheCamelLock(
     holder === null
       ? auditOnlyTakeoverSettings
       : settingsToAllowRejectedWriters([{ user: holder.username, reasons: ['PrematureTakeover'] }], kept);
-  // The suggested policy is a namespaced LockPolicy if one already covers the lock, because the existing LockPolicy would override a
-  // ClusterLockPolicy.
+  // If a LockPolicy already covers the lock, it would override a ClusterLockPolicy, so the suggested policy must be a LockPolicy too.
   const isLocal = effective.policies.some(({ kind }) => kind === 'LockPolicy');
   const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
   const why = holder === null ? [unknownServiceAccountPolicyHint] : [];
   return formatPolicyAsYaml({ ...exception, comments: [...exception.comments, ...why] });
 }
 
-/** Formats a suggested policy as one YAML document with explanatory comments, ready for `kubectl apply`. */
 export function formatPolicyAsYaml({
   ref: { kind, namespace, name },
   spec,

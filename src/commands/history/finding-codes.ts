@@ -1,9 +1,6 @@
-/**
- * The short names of the problems that commands can find with a lock, such as `expired`. This file imports nothing, because `--help` lists
- * these names and must load quickly.
- */
+/** The names of the problems that a lock can have. This file imports nothing, because `--help` lists them and must load quickly. */
 
-/** The names of all problems that can be found with a lock, in the order in which reports list them: the most severe first. */
+/** The problems that a lock can have, in the order in which reports list them: the most severe first. */
 export const findingCodes = [
   'expired',
   'no-election',
@@ -29,10 +26,7 @@ export const findingCodes = [
 
 export type FindingCode = (typeof findingCodes)[number];
 
-/**
- * Whether something that was found with a lock needs the user's attention. `abandoned` (no program uses the lock) and `unguarded`
- * (lockwarden excludes it, as with node Leases) are only informational.
- */
+/** A lock that no program uses (`abandoned`) or that is excluded (`unguarded`) is reported only for information. */
 export function findingNeedsAttention(code: string): boolean {
   return code !== 'abandoned' && code !== 'unguarded';
 }

@@ -15,7 +15,7 @@ import type { AuditEvent } from './audit-check.ts';
 import { lockKindOfAuditEvent, extractLockWritesFromAuditEvent } from './audit-event.ts';
 import { clientOfAuditEvent, AuditLogLockHistories, apiServerLatencyOfStageMs } from './audit-history.ts';
 
-/** LIMIT: at most this many locks are remembered as having writes missing from the audit log, as many as `lockwarden replay` tracks. */
+/** LIMIT: missing writes are noted for at most this many locks, as many as `lockwarden replay` tracks. */
 const locksMax = 20_000;
 
 export class AuditLogDiagnosisCollector {
@@ -42,18 +42,14 @@ export class AuditLogDiagnosisCollector {
     else if (typeof extractLockWritesFromAuditEvent(event) !== 'string') this.#wrote(event, doneMs);
   }
 
-  /**
-   * Returns the collected evidence on why leaders lost their locks. Call it at the end of the audit log, with the time of the log's last
-   * event of any kind as `endMs`.
-   */
+  /** Returns the evidence on why leaders lost their locks. Call it at the log's end; `endMs` is the time of its last event of any kind. */
   evidence(endMs = 0): DiagnosisEvidence {
     return this.locks.evidence(Math.max(this.#lastMs, endMs));
   }
 
   #wrote(event: AuditEvent, doneMs: number): void {
     const steps = this.#history.read(event);
-    // Writes to the Leases of nodes and API servers are not tracked as elections, but they still count as evidence that the API server was
-    // working at that time.
+    // The Leases of nodes and API servers are no elections, but writes to them still show that the API server worked at that time.
     if (steps.length > 0 || lockKindOfAuditEvent(event) === 'Lease')
       this.locks.stored(timesOf(event, doneMs));
     for (const { followed, write } of steps) {

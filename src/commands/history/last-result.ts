@@ -1,7 +1,4 @@
-/**
- * Wraps a function so that it caches the result for its most recent argument. `replay` passes each audit event to two consumers in a row,
- * which would otherwise both compute the same result.
- */
+/** Caches a function's result for its latest argument, because `replay` passes each audit event to two consumers in a row. */
 export function memoizeLast<Argument extends object, Result>(
   compute: (argument: Argument) => Result,
 ): (argument: Argument) => Result {

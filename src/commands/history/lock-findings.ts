@@ -15,7 +15,6 @@ import type { TimestampedFindingMessage } from './lock-renewals.ts';
 
 export interface LockFinding {
   readonly code: FindingCode;
-  /** A sentence that describes what was observed about the lock's problem. */
   readonly message: string;
   /** Advice on how to fix the lock's problem. Absent if the problem's message already includes the advice. */
   readonly remedy?: string;
@@ -34,10 +33,7 @@ type HazardCode =
   | 'near-miss'
   | 'webhook';
 
-/**
- * Messages about risks to a lock's election, keyed by the kind of problem. They come from other objects than the lock itself: admission
- * webhooks, pods and Events.
- */
+/** Messages about risks to a lock's election that come from other objects than the lock: admission webhooks, pods and Events. */
 export type ElectionRiskMessages = Readonly<Partial<Record<HazardCode, string | undefined>>>;
 
 const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
@@ -56,16 +52,10 @@ const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
     'Exclude locks from that webhook’s rules, or give it `failurePolicy: Ignore` and a timeout below a third of the lease.',
 };
 
-/**
- * LIMIT: a renewal that came so late that the leader nearly lost its lock is reported for this long, which is as long as Kubernetes keeps
- * the Event about it.
- */
+/** LIMIT: a renewal so late that the leader nearly lost its lock is reported for as long as Kubernetes keeps the Event about it. */
 const nearMissShownMs = 3_600_000;
 
-/**
- * Returns the problems that put a lock's election at risk, such as dangerously late renewals or two pods with one identity, however long
- * ago they were observed.
- */
+/** Returns the risks to a lock's election, such as dangerously late renewals, however long ago they were observed. */
 export function electionRiskFindings(
   history: LockHistory,
   ownNamespace: string,
@@ -76,10 +66,7 @@ export function electionRiskFindings(
 
 type Messages = Readonly<Partial<Record<FindingCode, string | null | undefined>>>;
 
-/**
- * Returns a message for each problem that puts a lock's election at risk, such as dangerously late renewals. Problems that were last
- * observed long before the time `atMs` are left out.
- */
+/** Describes the risks to a lock's election, such as dangerously late renewals, except those last observed long before `atMs`. */
 export function recentElectionRiskMessages(
   { lock, renewals, record }: LockHistory,
   ownNamespace: string,
@@ -91,12 +78,10 @@ export function recentElectionRiskMessages(
     seen !== null && atMs - seen.atMs < shownMs ? seen.message : null;
   return {
     ...hazards,
-    // The problem that no pod tries to take the lock is dropped if the lock has a holder, because it may have been taken since the pods
-    // were read.
+    // `no-candidate` is dropped if the lock has a holder, because it may have been taken since the pods were read.
     'no-candidate': record?.holder == null ? hazards['no-candidate'] : null,
     'near-miss': ifRecent(renewals.nearMiss, nearMissShownMs) ?? hazards['near-miss'],
-    // A lockwarden replica's report that two pods share one holder identity is preferred to a guess from the timing of renewals, because
-    // the replica may have seen the pods' ServiceAccount tokens.
+    // A replica's report of a shared identity beats a guess from the timing of renewals, because it may have seen the pods' tokens.
     'shared-identity':
       hazards['shared-identity'] ?? ifRecent(renewals.sharedIdentity, sharedIdentityEvidenceMaxAgeMs),
   };

@@ -35,19 +35,14 @@ import type { OnTimeRenewal } from './routine.ts';
 import type { AuditedRequest, KnownLockState, ObservedLockWrite } from './seen-write.ts';
 import { ViolationCounts } from './verdicts.ts';
 
-/**
- * LIMIT: at most this many user agents are kept for each lock. That is enough, because the replicas of a program share a user agent, and
- * few programs share a lock.
- */
+/** LIMIT: this many user agents per lock are enough, because a program's replicas share one, and few programs share a lock. */
 const agentsMax = 8;
 /**
- * LIMIT: a client counts as having a millisecond clock only after this many `renewTime` values that all end in 000 microseconds. A single
- * value does so by chance once in a thousand times.
+ * LIMIT: a client counts as having a millisecond clock after this many `renewTime` values that end in 000 microseconds. A single value does
+ * so by chance once in a thousand times.
  */
 const renewTimesMin = 3;
-/**
- * LIMIT: the times of at most this many changes of holder are kept for each lock, which is more than enough to detect flapping leadership.
- */
+/** LIMIT: this many changes of holder are kept for each lock, which is more than enough to detect flapping leadership. */
 const changesMax = 64;
 /**
  * LIMIT: a client is assumed to read its clock for `renewTime` at most this long before its request reaches the API server. On a healthy
@@ -64,20 +59,11 @@ export class LockHistory {
   readonly agents = new Set<string>();
   /** The lock's last observed state. Null if the lock was deleted, or if its last write was missed. */
   last: KnownLockState | null = null;
-  /**
-   * The lock's last renewal, if it came on time and broke no rule. Further on-time renewals by the same client then skip the evaluation of
-   * the rules.
-   */
+  /** The lock's last renewal, if it came on time and broke no rule. Further such renewals by the same client skip the rules. */
   routine: OnTimeRenewal | null = null;
-  /**
-   * The lock's last on-time renewal, if the remembered state of the lock already names the pod that renews it. Further renewals then only
-   * need to update the time.
-   */
+  /** The lock's last on-time renewal, if the renewing pod is already remembered. Further renewals then only update the time. */
   settled: OnTimeRenewal | null = null;
-  /**
-   * The lock's last state in which it had a holder. Reports take the client library and the lease duration from that state, even if the
-   * lock is free now.
-   */
+  /** The lock's last state with a holder. Reports take the client library and the lease duration from it, even if the lock is free. */
   lastHeld: Pick<ElectionClientEvidence, 'object' | 'record'> | null = null;
   writes = 0;
   deletions = 0;
@@ -88,10 +74,7 @@ export class LockHistory {
   unseen = 0;
   /** The lock's leadership terms: who held it when. Null if the command reports only rule violations, and so does not track terms. */
   #terms;
-  /**
-   * Whether the holder's last write was observed as it happened, and not merely found in a list. Only then is the time until its next write
-   * a true interval between renewals.
-   */
+  /** Whether the holder's last write was seen live, and not in a list. Only then is the time until its next write a renewal interval. */
   #isFollowed = false;
   #renewTimes = 0;
   #onlyMilliseconds = true;
@@ -196,19 +179,13 @@ export class LockHistory {
       : record.renewTime && clockOffsetFromOneRenewal(record.renewTime, oneSecondIntervalFrom(stamp));
   }
 
-  /**
-   * Returns the pod of the lock's current holder, if a lockwarden replica saw that pod take the lock and has published this knowledge.
-   * Otherwise null.
-   */
+  /** Returns the holder's pod, if a lockwarden replica saw that pod take the lock and has published that. Otherwise null. */
   holderPod(): PodRef | null {
     const { stored, known } = this.memory;
     return stored && holderPodOf(stored, known.asserted);
   }
 
-  /**
-   * Adds a write to the lock's leadership terms, and returns the term that the write has begun or renewed. Null for a release, and for an
-   * unrelated edit such as a new label.
-   */
+  /** Returns the leadership term that a write has begun or renewed. Null for a release, and for an edit such as a new label. */
   #follow(event: LockWriteEvent | null, at: MonotonicMs): LeadershipTerm | null {
     if (event === null || this.#terms === null) return null;
     const earlier = mostRecentlyRenewedTerm(this.#terms);
@@ -231,8 +208,7 @@ export class LockHistory {
 
   #recordHolder({ object, state }: KnownLockState, agent: string): void {
     const record = lockRecordOf(state);
-    // A released lock is not recorded as held, even if it still names a holder. Some clients release a lock by shortening its lease,
-    // without clearing the holder.
+    // A released lock may still name a holder, because some clients release a lock only by shortening its lease.
     if (record?.holder == null || this.#terms?.term?.release !== null) return;
     if (agent !== '' && this.agents.size < agentsMax) this.agents.add(agent);
     this.lastHeld = { object, record };

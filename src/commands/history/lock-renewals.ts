@@ -18,7 +18,6 @@ import {
   evidenceOfPodsRenewingInTurn,
 } from '../../reports/records/shared-identity.ts';
 
-/** The description of a problem that a lock's renewals have shown, and the time at which it was last observed. */
 export interface TimestampedFindingMessage {
   readonly message: string;
   readonly atMs: number;
@@ -26,10 +25,7 @@ export interface TimestampedFindingMessage {
 
 export class LockRenewalStatistics {
   count = 0;
-  /**
-   * The longest interval between two renewals of the lock, in milliseconds. Intervals in which writes may have been missed are ignored.
-   * Null if none was measured.
-   */
+  /** The longest interval between two renewals, ignoring intervals in which writes may have been missed. Null if none was measured. */
   longestMs: number | null = null;
   nearMiss: TimestampedFindingMessage | null = null;
   sharedIdentity: TimestampedFindingMessage | null = null;
@@ -38,10 +34,7 @@ export class LockRenewalStatistics {
    * a new holder's first renewal may come immediately.
    */
   #paced: Pick<LeadershipTerm, 'gapsMs'> = { gapsMs: [] };
-  /**
-   * An interval between two renewals that used up most of the lease. It is kept until enough renewals were seen to tell whether it is
-   * unusual for this holder.
-   */
+  /** An interval between renewals that used up most of the lease. It is kept until more renewals show whether it is unusual. */
   #suspect: IntervalBetweenRenewals | null = null;
   #lastAtMs: number | null = null;
   #sharing = new SharedIdentityDetector();
@@ -50,17 +43,13 @@ export class LockRenewalStatistics {
     return medianRenewalIntervalMs(this.#paced);
   }
 
-  /**
-   * Restarts the measurement of renewal intervals, because the lock's holder has changed at the time `atMs`, or because renewals were
-   * missed.
-   */
+  /** Restarts the measurement of renewal intervals, because the holder has changed at `atMs`, or renewals were missed. */
   restart(atMs: number | null = null): void {
     this.#suspect = null;
     this.#lastAtMs = atMs;
     this.#sharing = new SharedIdentityDetector();
   }
 
-  /** Records one renewal of the lock, and checks whether it came dangerously late or suggests that two pods share the holder's identity. */
   renewed(before: LockState, after: LockState, term: LeadershipTerm, atMs: number): void {
     const { gapsMs, client } = term;
     this.count += 1;
@@ -74,8 +63,7 @@ export class LockRenewalStatistics {
     );
     this.#lastAtMs = atMs;
     if (gap !== null) this.#addGap(gap, term, atMs);
-    // The timing of renewals is used to guess that two pods share an identity only if the writing pod is unknown. An audit log may name
-    // that pod, which is better evidence.
+    // A shared identity is guessed from the timing of renewals only if no audit log names the writing pod, which is better evidence.
     const sign = client?.pod == null ? this.#sharing.stored(before, after, atMs) : null;
     if (sign !== null) this.sharedIdentity = { message: sign.message, atMs };
   }

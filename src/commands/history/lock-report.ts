@@ -41,23 +41,14 @@ export interface PreflightLockReport extends LockRef, Readonly<Omit<ViolationCou
   readonly deletions: number;
   /** How many times the watch or the audit log has missed writes to this lock, or may have. */
   readonly unseen: number;
-  /**
-   * The lower and upper bound of the holder's clock minus the API server's clock, in milliseconds. Positive means that the holder's clock
-   * is ahead.
-   */
+  /** The bounds of the holder's clock minus the API server's clock. Positive means that the holder's clock is ahead. */
   readonly clockOffsetMs: Interval | null;
-  /**
-   * Whether the holder's clock is so far behind that lockwarden would reject its next takeover, because the new lease would already look
-   * expired.
-   */
+  /** Whether the holder's clock is so far behind that its next takeover would be rejected, because the new lease would look expired. */
   readonly nextTakeoverDenied: boolean;
-  /**
-   * Whether the lock belongs to Apache Camel, which by design takes locks before their lease has expired, and would be rejected unless a
-   * policy allows that.
-   */
+  /** Whether the lock belongs to Apache Camel, which takes locks early by design, and would be rejected without a policy. */
   readonly needsPolicy: boolean;
   readonly remarks: readonly string[];
-  /** Problems that put the lock's election at risk whether or not lockwarden is installed, such as dangerously late renewals. */
+  /** Risks to the lock's election with or without lockwarden, such as dangerously late renewals. */
   readonly findings: readonly LockFinding[];
 }
 

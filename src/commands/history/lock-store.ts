@@ -1,7 +1,4 @@
-/**
- * The in-memory table of locks and their histories that commands fill from list calls, watches and audit logs. Deleted locks stay in the
- * table, because reports still need their history.
- */
+/** The locks that commands have seen in lists, watches and audit logs. Deleted locks are kept, because reports need their history. */
 import { describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
 import type { SharedLockFacts } from '../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
@@ -15,26 +12,17 @@ import {
   type ObservedLockWrite,
 } from './seen-write.ts';
 
-/**
- * LIMIT: by default a command tracks at most this many locks, as many as a lockwarden replica remembers. A cluster of 5,000 nodes has
- * fewer.
- */
+/** LIMIT: by default a command tracks as many locks as a lockwarden replica remembers. A cluster of 5,000 nodes has fewer. */
 const locksMaxDefault = 100_000;
 
 export class LockHistoryStore extends LockTable<LockHistory> {
   /** How many times an existing lock was evicted from this table, because the table was full. */
   evictions = 0;
-  /**
-   * The names of the locks that list calls have returned so far. When the list of a kind is complete, known locks that are not in this set
-   * count as deleted.
-   */
+  /** The locks that a running list call has returned so far. At its end, known locks that are not in this set count as deleted. */
   readonly #found = new Set<string>();
   readonly #hasTerms: boolean;
 
-  /**
-   * If `hasTerms` is false, the store tracks no leadership terms and no renewal statistics. `lockwarden replay` reports only rule
-   * violations, and saves time that way.
-   */
+  /** If `hasTerms` is false, no leadership terms and renewal statistics are tracked. `lockwarden replay` saves time that way. */
   constructor(locksMax = locksMaxDefault, hasTerms = true) {
     super(locksMax);
     this.#hasTerms = hasTerms;
@@ -48,24 +36,17 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     return this.entryOf(lock)?.notes ?? null;
   }
 
-  /**
-   * Adds what lockwarden's replicas have published about a lock, such as the pod of its holder, to this command's own knowledge of the
-   * lock.
-   */
+  /** Adds what lockwarden's replicas have published about a lock, such as the pod of its holder. */
   applyFacts(lock: LockRef, facts: SharedLockFacts, at: MonotonicMs): void {
     this.entryOf(lock)?.apply({ kind: 'shared', facts, at });
   }
 
-  /** Records a lock that a list call to the API server has returned. */
   found(lock: LockRef, object: JsonObject, at: MonotonicMs): void {
     this.#found.add(describeLock(lock));
     this.open(lock).found(lockStateFromStoredObject(lock, object), at);
   }
 
-  /**
-   * Call this method when all locks of one kind have been listed. Known locks of that kind that the list did not contain are marked as
-   * deleted.
-   */
+  /** Call this when all locks of one kind have been listed. Known locks of that kind that were not listed are marked as deleted. */
   listed(kind: LockKind, at: MonotonicMs): void {
     for (const { lock, last } of this.all())
       if (lock.kind === kind && !this.#found.delete(describeLock(lock)) && last !== null)
@@ -80,10 +61,7 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     history.gone(null, at, this.serverTimeAt(at));
   }
 
-  /**
-   * Records a write in the history of its lock. A caller that has already computed the lock's new state passes it as `after`, so that the
-   * object is parsed only once.
-   */
+  /** Records a write to a lock. A caller that already has the new state passes it as `after`, so that the object is parsed only once. */
   wrote(seen: ObservedLockWrite, after = lockStateAfterWrite(seen, this.get(seen.lock)?.last ?? null)): void {
     const { lock, shows, storedAt } = seen;
     const history = this.open(lock);
@@ -99,20 +77,14 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     else history.wrote(previous, after, seen);
   }
 
-  /**
-   * Records that a lock was written with unknown content, so that its last known state is forgotten. An empty lock name, as for
-   * `deletecollection`, means every lock of that kind in the namespace.
-   */
+  /** Forgets a lock's state after a write with unknown content. An empty name means every lock of that kind in the namespace. */
   missedWrite(lock: LockRef): void {
     for (const history of lock.name === '' ? this.all() : [this.get(lock)])
       if (history?.lock.kind === lock.kind && history.lock.namespace === lock.namespace)
         history.missedWrite();
   }
 
-  /**
-   * Returns a lock's history, creates it if needed, and marks it as recently used. If the table is full, the least recently used lock is
-   * evicted.
-   */
+  /** Gets or creates a lock's history, and marks it as recently used. A full table evicts the least recently used lock. */
   open(lock: LockRef): LockHistory {
     const entry = this.touch(lock);
     const quietest = this.surplus();

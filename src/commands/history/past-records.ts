@@ -1,7 +1,4 @@
-/**
- * Collects the rule violations that are found in past writes, in the same format as lockwarden's own log. Repetitions of one violation are
- * merged into one record.
- */
+/** Collects the rule violations in past writes, in the format of lockwarden's own log. Repetitions are merged into one record. */
 import type { Enforcement } from '../../core/reasons.ts';
 import { mergeRecordCountsAndTimes } from '../../reports/records/record.ts';
 import type { RejectionRecord } from '../../reports/records/record-schema.ts';
@@ -14,14 +11,11 @@ export type PastViolationRecord = RejectionRecord & {
   readonly manager: string;
 };
 
-/**
- * The value that violations found in past writes have in the log field for the replica's name, because no real replica checked those
- * writes.
- */
+/** Violations found in past writes are logged under this replica name, because no real replica checked those writes. */
 export const replicaNameInReplayRecords = 'replay';
 
 export class PastViolationRecords {
-  /** The number of writes that broke a rule, by the enforcement level (Deny, Warn or Audit) of each write's most severe violation. */
+  /** The number of writes that broke a rule, by the enforcement level of each write's most severe violation. */
   readonly writes: Record<Enforcement, number> = { Deny: 0, Warn: 0, Audit: 0 };
   /** How many violation records were dropped to bound memory use, and how many writes those records represented. */
   readonly dropped = { records: 0, writes: 0 };
@@ -43,7 +37,6 @@ export class PastViolationRecords {
     this.dropped.writes += evicted.count;
   }
 
-  /** Returns the collected violation records, sorted by the time at which each violation first occurred. */
   list(): readonly PastViolationRecord[] {
     return [...this.#records.values()].sort((a, b) => (a.firstSeen < b.firstSeen ? -1 : 1));
   }

@@ -46,10 +46,7 @@ export interface PastWriteCheckerOptions {
   readonly ownNamespace: string;
   /** The only namespace whose writes are checked. Null means all namespaces. */
   readonly namespace: string | null;
-  /**
-   * Whether only rule violations are wanted, as in `replay`. The statistics that `preflight` reports are then skipped, and repeated on-time
-   * renewals are not checked one by one. The default is false.
-   */
+  /** Whether to skip the statistics that only `preflight` needs, and the rules for repeated on-time renewals. False by default. */
   readonly onlyViolations?: boolean;
   readonly locksMax?: number;
   readonly recordsMax?: number;
@@ -60,27 +57,18 @@ export interface PastWriteCheckerOptions {
  * the renewals of one lock are all alike.
  */
 const sampledRenewalsMax = 16;
-/**
- * LIMIT: by default at most this many locks are tracked, at about 8 KiB each. Even a cluster of 5,000 nodes has only 5,000 node Leases, and
- * far fewer leader elections.
- */
+/** LIMIT: by default this many locks are tracked, at about 8 KiB each. 5,000 nodes have 5,000 Leases, and far fewer elections. */
 const locksMaxDefault = 20_000;
 /** LIMIT: by default at most this many distinct rule violations are kept for the report, at about 2 KiB each. Nobody reads more. */
 const recordsMaxDefault = 10_000;
-/**
- * LIMIT: user agents and field managers are cut to this many characters in reports, which is enough for a program's name, version and
- * platform.
- */
+/** LIMIT: user agents and field managers are cut to this length, which is enough for a program's name, version and platform. */
 const agentMax = 256;
 
 const auditAll = Object.fromEntries(
   Object.keys(strictEnforcementProfile).map((reason) => [reason, 'Audit']),
 ) as Settings['enforcement'];
 
-/**
- * Settings that turn off the rules about who may write a lock. They are used for writes from a watch, which does not show the requesting
- * user, so every write would violate those rules.
- */
+/** Turns off the rules about who may write a lock. A watch does not show the user, so every watched write would violate them. */
 const anyRequester: Partial<Settings> = {
   deletion: 'Tombstone',
   candidates: { usernames: null, holder: 'Any', holderCondition: null },
@@ -121,7 +109,7 @@ export class PastWriteChecker {
    * - `unguarded`: lockwarden excludes the lock from its checks.
    */
   readonly notJudged = { firstSeen: 0, gap: 0, late: 0, unguarded: 0 };
-  /** The times of the first and the last write to a lock in the audit log, in Unix milliseconds. Null before the first write. */
+  /** The times of the first and the last write to a lock, in Unix milliseconds. Null before the first write. */
   readonly span: { from: number | null; to: number | null } = { from: null, to: null };
   readonly #webhooks: ReturnType<typeof webhooksForPolicies>;
 
@@ -141,13 +129,10 @@ export class PastWriteChecker {
     } else if (write.lock !== null) this.locks.missedWrite(write.lock);
   }
 
-  /**
-   * Checks a write to a lock against the policies, and updates the lock's history. Writes should come in the order in which they were
-   * stored, as far as the watch or the audit log shows it.
-   */
+  /** Checks a write to a lock, and updates the lock's history. Writes should come in the order in which they were stored. */
   wrote(seen: ObservedLockWrite): void {
     const { lock, object, shows, request } = seen;
-    // The dry-run thefts with which `lockwarden suspend` and `lockwarden resume` test the webhook are ignored, because they are deliberate.
+    // The dry-run thefts with which `lockwarden suspend` and `resume` test the webhook are ignored, because they are deliberate.
     if (request?.dryRun === true && specOf(object).holderIdentity === dryRunHolderIdentity) return;
     const followed = this.locks.get(lock);
     const known = followed?.last ?? null;
@@ -179,8 +164,7 @@ export class PastWriteChecker {
     if (isWriteOlderThanKnownState(seen, known))
       return store.effectiveFor(lock)?.settings == null ? 'unguarded' : 'late';
     const isStored = request?.dryRun !== true;
-    // If a lock that is believed to exist is created again, the watch or the audit log has missed its deletion, so that deletion is
-    // recorded now.
+    // If a lock that is believed to exist is created again, the watch or the audit log has missed its deletion.
     if (isStored && operation === 'CREATE' && known !== null) this.locks.vanished(lock, arrivedAt);
     const before = lockStateBeforeWrite(seen, known);
     const after = lockStateAfterWrite(seen, known);
@@ -198,10 +182,7 @@ export class PastWriteChecker {
     return known === null ? 'firstSeen' : 'gap';
   }
 
-  /**
-   * The fast path for an on-time renewal by the same client as the previous renewal: it updates the lock's state without evaluating the
-   * rules again. Returns false for any other write, which needs a full check.
-   */
+  /** The fast path for a further on-time renewal by the same client, which skips the rules. Returns false for any other write. */
   #takeRoutine(seen: ObservedLockWrite, change: LockStateChange, earlier: OnTimeRenewal | null): boolean {
     const routine = nextOnTimeRenewalBySameWriter(earlier, seen, change);
     if (routine === null) return false;
@@ -233,8 +214,7 @@ export class PastWriteChecker {
     const isPlain = isNotable && this.#isPlainRenewal(write, change);
     this.#count(seen, write);
 
-    // The lock's memory is told who sent this write, as in the webhook, because the decisions about later writes depend on which pod holds
-    // the lock.
+    // The sender of the write is remembered, as in the webhook, because later decisions depend on which pod holds the lock.
     if (seen.request !== null) {
       const { effect } =
         isDenied && !isPlain
@@ -250,10 +230,7 @@ export class PastWriteChecker {
     if (decision.violations.length > 0) this.#recordViolations(seen, write, decision);
   }
 
-  /**
-   * Collects statistics for `preflight`: whether the Strict profile or the built-in defaults would have rejected a write, and whether a
-   * renewal would reach the webhook.
-   */
+  /** Counts whether the Strict profile or the defaults would have rejected a write, and whether a renewal would reach the webhook. */
   #compare({ write, change, facts, settings }: Case, decision: Decision, isPlain: boolean): void {
     const { verdicts } = this.locks.open(write.lock);
     if (decision.transition === 'renew' && !write.dryRun && verdicts.calls.renewals < sampledRenewalsMax) {
@@ -295,17 +272,13 @@ export class PastWriteChecker {
     this.records.add({ ...record, agent: printable(agent, agentMax), manager: printable(manager, agentMax) });
   }
 
-  /**
-   * Whether a write is an ordinary renewal that the webhook's `matchConditions` filter out. The API server would not have called lockwarden
-   * for it, so its rule violations are not reported.
-   */
+  /** Whether the `matchConditions` filter out a write as an ordinary renewal. lockwarden would not see it, so no violation is reported. */
   #isPlainRenewal(write: LockWrite, change: LockStateChange): boolean {
     const { lock, before, after } = write;
     if (before === null || after === null || !['renew', 'unchanged'].includes(lockWriteKindOf(write)))
       return false;
     if (after.stamps.count > 0) return !this.#reachesWebhook(lock, change);
-    // The `matchConditions` cannot be evaluated if the audit log omits managedFields, which the API server did see. So the old and new
-    // renew time and lease duration are compared instead.
+    // If the audit log omits managedFields, the `matchConditions` cannot be evaluated, so renew times and lease durations are compared.
     const [previous, next] = [lockRecordOf(before), lockRecordOf(after)];
     const [from, to] = [previous?.renewTime?.at ?? null, next?.renewTime?.at ?? null];
     return from !== null && to !== null && to >= from && previous?.leaseDurationMs === next?.leaseDurationMs;

@@ -1,7 +1,4 @@
-/**
- * Builds the data of the `lockwarden preflight` report, without any I/O: the results for each lock, and a recommendation on how to install
- * lockwarden.
- */
+/** Builds the data of the `lockwarden preflight` report: the results for each lock, and how to install lockwarden. It does no I/O. */
 import type { LockLossIncident } from '../../reports/diagnosis/incident.ts';
 import type { Settings } from '../../core/settings.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -12,17 +9,13 @@ import { compareLocksByName } from './lock-store.ts';
 import { suggestExceptionPoliciesYaml, suggestStrictPoliciesYaml } from './suggested-policies.ts';
 import { countWarnings } from './verdicts.ts';
 
-/**
- * Where `lockwarden preflight` got its writes: from watching a cluster, or from an audit log. `from` and `to` are the times of the log's
- * first and last write in Unix milliseconds, or null if it has none.
- */
+/** Where `preflight` got its writes. `from` and `to` are the log's first and last write in Unix milliseconds, or null if it has none. */
 export type PreflightDataSource =
   | {
       readonly kind: 'watch';
       readonly server: string;
       readonly namespace: string | null;
       readonly watchedMs: number;
-      /** The kinds of lock (Lease, ConfigMap, Endpoints) that the command was able to watch. */
       readonly kinds: readonly string[];
     }
   | {
@@ -34,43 +27,33 @@ export type PreflightDataSource =
       readonly to: number | null;
     };
 
-/**
- * The overall result of `lockwarden preflight`. `denied` counts the writes that would be rejected, and `deniedLocks` the locks that those
- * writes went to.
- */
+/** The overall result of `preflight`. `denied` counts the writes that would be rejected, and `deniedLocks` the locks they went to. */
 interface Conclusion {
-  /**
-   * The recommended way to install lockwarden. `audit-only`: with the kustomize component that only records violations. `defaults`:
-   * unchanged, so that thefts are rejected.
-   */
+  /** How to install lockwarden: with the kustomize component that only records violations, or unchanged, so that thefts are rejected. */
   readonly startWith: 'audit-only' | 'defaults';
-  /**
-   * `verdict` says in words what `lockwarden preflight` has found, and `advice` says how to install lockwarden. `sentence` joins the two.
-   */
+  /** `verdict` says what `preflight` has found, and `advice` says how to install lockwarden. `sentence` joins the two. */
   readonly verdict: string;
   readonly advice: string;
   readonly sentence: string;
   readonly denied: number;
   readonly deniedLocks: number;
   readonly warned: number;
-  /**
-   * How many changes of holder were observed on locks that lockwarden would check. With none, the rules about takeovers were never tested.
-   */
+  /** How many changes of holder were seen on locks that lockwarden would check. With none, the takeover rules were never tested. */
   readonly holderChanges: number;
 }
 
 export interface PreflightReport {
   readonly source: PreflightDataSource;
   readonly conclusion: Conclusion;
-  /** Sentences that warn the reader about input that was missing or skipped, and so limits what the report proves. */
+  /** Warnings about missing or skipped input, which limits what the report proves. */
   readonly limits: readonly string[];
   readonly policies: readonly string[];
   readonly locks: readonly PreflightLockReport[];
   /** The occasions in the audit log on which a leader lost its lock, each with its cause. */
   readonly incidents?: readonly LockLossIncident[];
-  /** The YAML of suggested policies that make exceptions for the clients which would be rejected. Empty if no exception is needed. */
+  /** The YAML of policies that make exceptions for the clients which would be rejected. Empty if none is needed. */
   readonly suggestedPolicies: string;
-  /** The YAML of optional policies that turn on the stricter rule profile `Strict` for the locks whose clients would pass it. */
+  /** The YAML of optional policies that turn on the rule profile `Strict` for the locks whose clients would pass it. */
   readonly strictPolicies: string;
 }
 
@@ -81,10 +64,7 @@ const auditOnly = 'Install it audit-only first (docs/install.md)';
 
 type Finding = Pick<Conclusion, 'verdict' | 'advice'>;
 
-/**
- * Builds the preflight report from the writes that were checked so far. `caveats` are warnings about what the watch or the audit log did
- * not show.
- */
+/** `caveats` are warnings for the preflight report about what the watch or the audit log did not show. */
 export function preflightReport(
   history: PastWriteChecker,
   source: PreflightDataSource,
@@ -166,10 +146,7 @@ function nothingJudged(lockCount: number, source: PreflightDataSource): Finding 
   };
 }
 
-/**
- * Returns why lockwarden should first be installed in audit-only mode, with advice. Null if the observed writes show that the default
- * settings would reject nobody.
- */
+/** Returns why lockwarden should first be installed in audit-only mode. Null if the observed writes show that the defaults fit. */
 function whyAuditOnly(locks: readonly PreflightLockReport[], source: PreflightDataSource): Finding | null {
   const denied = locks.filter((lock) => lock.denied > 0);
   if (denied.length > 0)

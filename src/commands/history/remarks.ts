@@ -1,7 +1,4 @@
-/**
- * Builds the warnings that `preflight` and `locks` print about misconfigured locks, such as a lease that is too short. Each function
- * returns null if its warning does not apply.
- */
+/** The warnings of `preflight` and `locks` about misconfigured locks. Each function returns null if its warning does not apply. */
 import { protectedLeaseDurationMaxMs, type LockRecord, type LockRef } from '../../core/lock.ts';
 import { releaseCommandLine, formatDurationInSeconds } from '../../core/message.ts';
 import { formatTimeSpan } from '../../core/span.ts';
@@ -20,16 +17,13 @@ export function unreadableLockWarning({ last }: LockHistory): string | null {
   return `its record cannot be read (${last.state.reading.why}), so there is no promise to protect`;
 }
 
-/** Returns a warning if a lock is held without a renew time or without a lease duration, because lockwarden cannot protect such a lock. */
+/** Warns about a lock that is held without a renew time or a lease duration, because lockwarden cannot protect it. */
 export function missingLeaseTimingWarning(held: LockRecord | null): string | null {
   if (held === null || (held.renewTime !== null && held.leaseDurationMs !== null)) return null;
   return `it is held without ${held.leaseDurationMs === null ? 'a duration' : 'a renew time'}, so it promises no time: takeovers of it pass, and no setting of lockwarden changes that`;
 }
 
-/**
- * Returns a warning if a lock's lease is too short to be protected, because lockwarden always allows takeovers in the last moments of a
- * lease (the tolerance).
- */
+/** A short lease cannot be protected, because lockwarden always allows takeovers in the last moments of a lease (the tolerance). */
 export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: number): string | null {
   const leaseDurationMs = held?.leaseDurationMs ?? null;
   if (held?.renewTime == null || leaseDurationMs === null) return null;
@@ -40,14 +34,13 @@ export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: numbe
   return null;
 }
 
-/** Returns a warning if a lock's lease lasts more than a day, because candidates would wait that long to replace a dead holder. */
+/** Warns about a very long lease, because candidates would wait that long to replace a dead holder. */
 export function leaseTooLongWarning(lock: LockRef, held: LockRecord | null): string | null {
   const leaseMs = held?.leaseDurationMs ?? 0;
   if (leaseMs <= protectedLeaseDurationMaxMs) return null;
   return `its lease lasts ${formatTimeSpan(leaseMs)}, and candidates wait that long for a holder that has died: make it shorter. If this one is dead: ${releaseCommandLine(lock)}`;
 }
 
-/** Returns a warning if a holder has renewed its lock only after the lease had expired, either regularly or once. */
 export function renewalAfterExpiryWarning(
   { longestMs, everyMs }: LockRenewalStatistics,
   leaseMs: number | null,
@@ -59,8 +52,8 @@ export function renewalAfterExpiryWarning(
 }
 
 /**
- * Returns a warning if the holder's clock is ahead of or behind the API server's. `hint` is appended if the estimate is uncertain, because
- * no renewal was observed as it happened.
+ * Returns a warning if the holder's clock is ahead of or behind the API server's. `hint` is appended if the clock seems to be behind, but
+ * no renewal was observed that could confirm it.
  */
 export function holderClockSkewWarning(history: LockHistory, hint = ''): string | null {
   const { min, max } = history.clockOffset() ?? { min: 0, max: 0 };

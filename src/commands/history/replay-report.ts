@@ -1,4 +1,4 @@
-/** Builds the data of the `lockwarden replay` report, which says which writes in an audit log would have been rejected. It does no I/O. */
+/** Builds the data of the `lockwarden replay` report: which writes in an audit log would have been rejected. It does no I/O. */
 import type { LockLossIncident } from '../../reports/diagnosis/incident.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { AuditLogReadStatistics } from './audit-reader.ts';
@@ -16,26 +16,19 @@ export interface ReplayReport {
   };
   /** The names of the policies against which the audit log was replayed. Empty if only the built-in defaults applied. */
   readonly policies: readonly string[];
-  /**
-   * The number of writes that were checked. The next field, `wouldBe`, counts those that would be rejected, warned about or audited, each
-   * write once by its most severe violation.
-   */
+  /** The number of checked writes. `wouldBe` counts each write that broke a rule once, by its most severe violation. */
   readonly judged: number;
   readonly wouldBe: { readonly refused: number; readonly warned: number; readonly recorded: number };
   readonly dryRuns: number;
   /** The number of writes by former leaders that a fence has rejected, warned about or audited, according to the audit log. */
   readonly fenced: number;
-  /** The number of writes to locks that could not be checked against the policies, by reason. */
   readonly notJudged: PastWriteChecker['notJudged'] &
     AuditLogReadStatistics['failed'] & { readonly withoutObjects: number };
   /** The number of audit log lines and events that were skipped, by reason. */
   readonly left: AuditLogReadStatistics['skipped'];
-  /** Sentences that warn the reader about input that was missing or skipped, and so limits what the report proves. */
+  /** Warnings about missing or skipped input, which limits what the report proves. */
   readonly limits: readonly string[];
-  /**
-   * The number of violation records that are missing from the report, because there were too many to keep. The report's totals still
-   * include their writes.
-   */
+  /** The number of violation records that were too many to keep. The report's totals still include their writes. */
   readonly droppedRecords: number;
   readonly records: readonly PastViolationRecord[];
   /** The occasions in the audit log on which a leader lost its lock, each with its cause. */

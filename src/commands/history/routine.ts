@@ -18,16 +18,10 @@ export interface OnTimeRenewal {
   readonly effect: Extract<WriteEffectOnLockMemory, { kind: 'asserted' }>;
 }
 
-/**
- * LIMIT: a renewal skips the rules only if its `renewTime` is within this many milliseconds of the API server's time. That is half of the
- * clock skew at which lockwarden warns.
- */
+/** LIMIT: a renewal skips the rules only if its `renewTime` is this close to the API server's time: half the skew that causes a warning. */
 const punctualMaxMs = 30_000;
 
-/**
- * Returns a description of a checked write if it is an on-time renewal that broke no rule, so that the following renewals can skip the
- * rules. Otherwise null.
- */
+/** Describes a checked write if it is an on-time renewal that broke no rule, so that the next renewals can skip the rules. Else null. */
 export function onTimeRenewalWithoutViolation(
   seen: ObservedLockWrite,
   change: LockStateChange,
@@ -38,10 +32,7 @@ export function onTimeRenewalWithoutViolation(
   return effect?.kind === 'asserted' ? punctual(seen, change, effect) : null;
 }
 
-/**
- * Returns a description of a write if it is another on-time renewal by the same client as the previous one. Null if the write must be
- * checked against the rules.
- */
+/** Describes a write if it is another on-time renewal by the same client. Null if the write must be checked against the rules. */
 export function nextOnTimeRenewalBySameWriter(
   routine: OnTimeRenewal | null,
   seen: ObservedLockWrite,
@@ -52,10 +43,6 @@ export function nextOnTimeRenewalBySameWriter(
   return next !== null && isSameRequester(next.requester, routine.requester) ? next : null;
 }
 
-/**
- * Whether the remembered state of a lock already names the pod that sends its renewals, so that further renewals by that pod add no
- * information.
- */
 export function isRenewingPodAlreadyKnown({ stored, known }: LockMemory, { effect }: OnTimeRenewal): boolean {
   if (stored === null || effect.renews !== true) return false;
   if (effect.pod === null) return true;

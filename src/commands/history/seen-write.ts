@@ -1,7 +1,4 @@
-/**
- * Represents one write to a lock as a watch or an audit log shows it, and derives the lock's state before and after that write. It does no
- * I/O.
- */
+/** One write to a lock as a watch or an audit log shows it, and the lock's state before and after that write. It does no I/O. */
 import {
   hasRecordInAnnotation,
   type LockRef,
@@ -29,13 +26,10 @@ export interface ObservedLockWrite {
    */
   readonly shows: 'stored' | 'sent' | 'patch' | 'deleted';
   readonly object: JsonObject | null;
-  /**
-   * `arrivedAt` is when the write reached the API server, and `storedAt` when it was stored, both on the same clock. A watch shows only the
-   * stored write, so it gives one time for both.
-   */
+  /** When the write reached the API server and when it was stored, on the same clock. A watch gives the same time for both. */
   readonly arrivedAt: MonotonicMs;
   readonly storedAt: MonotonicMs;
-  /** The API request that made the write, from the audit log. Null for a write seen by a watch, which shows only the resulting object. */
+  /** The API request that made the write, from the audit log. Null for a watch, which shows only the resulting object. */
   readonly request: AuditedRequest | null;
 }
 
@@ -59,13 +53,10 @@ export function lockWriteFromWatchEvent(
 }
 
 export interface KnownLockState {
-  /** The lock's Kubernetes object, reduced to the parts that matter for leader election: its metadata and, for a Lease, its spec. */
+  /** The lock's object, reduced to its metadata and, for a Lease, its spec. */
   readonly object: JsonObject;
   readonly state: LockState;
-  /**
-   * Whether this state of the lock comes from a request body instead of a stored object. Such a state has no managedFields and no
-   * `resourceVersion`.
-   */
+  /** Whether this state of the lock comes from a request body. Such a state has no managedFields and no `resourceVersion`. */
   readonly isSent: boolean;
 }
 
@@ -76,10 +67,7 @@ export interface LockStateChange {
   readonly after: KnownLockState | null;
 }
 
-/**
- * Reads a lock's state from its stored Kubernetes object. Of a ConfigMap or Endpoints lock only the metadata is kept, because a ConfigMap
- * may hold a mebibyte of data.
- */
+/** Of a ConfigMap or Endpoints lock only the metadata is kept, because a ConfigMap may hold a mebibyte of data. */
 export function lockStateFromStoredObject({ kind }: LockRef, object: JsonObject): KnownLockState {
   if (kind === 'Lease') return leaseState(object);
   const { metadata, spec } = asUnchecked<LockObjectFields>(object);
@@ -93,10 +81,7 @@ const leaseState = memoizeLast((object: JsonObject): KnownLockState => {
   return { object: kept, state: readLock('Lease', object), isSent: false };
 });
 
-/**
- * Whether a write has a lower `resourceVersion` than the lock's last known state. That happens because the merged audit logs of several API
- * servers may be out of order.
- */
+/** Whether a write has a lower `resourceVersion` than the lock's known state. Merged logs of several API servers may be out of order. */
 export function isWriteOlderThanKnownState(
   { shows, object }: ObservedLockWrite,
   known: KnownLockState | null,
@@ -104,10 +89,7 @@ export function isWriteOlderThanKnownState(
   return shows === 'stored' && (readResourceVersion(object) ?? Infinity) < (known?.state.version ?? 0);
 }
 
-/**
- * Returns a lock's state before a write: null for a create, and `unknown` if the watch or the audit log has missed that state. `known` is
- * the last state of the lock that was seen.
- */
+/** Returns a lock's state before a write: null for a create, and `unknown` if the watch or the audit log has missed that state. */
 export function lockStateBeforeWrite(
   seen: ObservedLockWrite,
   known: KnownLockState | null,
@@ -130,15 +112,13 @@ export function lockStateAfterWrite(
   const whole = shows === 'sent' ? object : known && mergePatch(known.object, object);
   if (whole === null) return null;
   const sent = lockStateFromStoredObject(lock, whole);
-  // The managedFields and the `resourceVersion` of a request body are dropped, because they describe the object that the client had read,
-  // not the result of this write.
+  // A request body's managedFields and `resourceVersion` are dropped, because they describe the object that the client had read.
   const state = { ...withoutStamps(sent.state), uid: (known ?? sent).state.uid, version: null };
   return { ...sent, state, isSent: true };
 }
 
 export const unknownRequester: Requester = { username: '', groups: [], pod: null };
 
-/** Converts a write from a watch or an audit log into the form in which the webhook checks an admission request. */
 export function lockWriteAsWebhookWouldSee(
   { lock, operation, request }: ObservedLockWrite,
   { before, after }: LockStateChange,
@@ -152,7 +132,7 @@ export function lockWriteAsWebhookWouldSee(
     operation,
     lock,
     before: stateOf(before),
-    // A DELETE never has a new state, because its admission request has none, even if finalizers keep the object in the cluster.
+    // The admission request of a DELETE has no new state, even if finalizers keep the object in the cluster.
     after: operation === 'DELETE' ? null : stateOf(after),
     requester: request?.requester ?? unknownRequester,
     dryRun: request?.dryRun ?? false,

@@ -30,10 +30,7 @@ const namesMax = 64;
  * has a bug, not bad luck. The policy API itself allows 10 s.
  */
 const toleranceMaxMs = 3_000;
-/**
- * LIMIT: a suggested policy allows early takeovers in at most this fraction of the lease (the `tolerance`), so that three quarters of the
- * lease stay protected.
- */
+/** LIMIT: a suggested `tolerance` for early takeovers is at most this share of the lease, so that most of the lease stays protected. */
 const toleranceShareMax = 0.25;
 const toleranceStepMs = 500;
 
@@ -42,19 +39,14 @@ const strictProfile: Proposal = {
   settings: { profile: 'Strict' },
 };
 
-/** Returns the YAML of policies that make exceptions for the locks whose clients would be rejected. Empty if no exception is needed. */
 export function suggestExceptionPoliciesYaml(locks: readonly PreflightLockReport[]): string {
   const denied = locks.filter((lock) => lock.guarded && (lock.denied > 0 || lock.needsPolicy));
   return policiesFor(denied, 'preflight', exceptionFor);
 }
 
-/**
- * Returns the YAML of policies that turn on the stricter rule profile `Strict` for the locks whose clients would pass it. Empty if there
- * are no such locks.
- */
 export function suggestStrictPoliciesYaml(locks: readonly PreflightLockReport[]): string {
-  // A Lease with a ConfigMap or Endpoints lock of the same name, as with client-go's MultiLock, does not get the `Strict` profile. It
-  // copies its `leaseTransitions` from the other lock, and `Strict` would reject every takeover once the two counts differ.
+  // A Lease beside a ConfigMap or Endpoints lock of the same name (client-go's MultiLock) copies its `leaseTransitions` from that lock. The
+  // profile `Strict` is not suggested for it, because it would reject every takeover once the two counts differ.
   const nameOf = ({ namespace, name }: PreflightLockReport): string => `${namespace}/${name}`;
   const older = new Set(locks.filter(({ kind }) => hasRecordInAnnotation(kind)).map(nameOf));
   const suitable = locks.filter((lock) => suitsStrict(lock) && !older.has(nameOf(lock)));
@@ -74,8 +66,7 @@ function exceptionFor(lock: PreflightLockReport): Proposal {
       ],
       settings: auditOnlyTakeoverSettings,
     };
-  // A longer `tolerance` for early takeovers is never suggested for Apache Camel's locks, because Camel's next takeover may come even
-  // earlier than those that were observed.
+  // No `tolerance` for early takeovers is suggested for Apache Camel, because its next takeover may come even earlier.
   const toleranceMs = lock.needsPolicy ? null : toleranceFor(lock, denials);
   if (toleranceMs !== null) {
     const tolerance = `${toleranceMs / 1_000}s`;
@@ -116,10 +107,7 @@ function toleranceFor(
   return denials.length > 0 && neededMs <= mostMs ? neededMs : null;
 }
 
-/**
- * Whether the stricter rule profile `Strict` is known to be safe for a lock: its client writes like client-go, and its holder has changed
- * without any warning or rejection.
- */
+/** Whether the profile `Strict` is safe for a lock: its client writes like client-go, and its holder has changed without a warning. */
 function suitsStrict(lock: PreflightLockReport): boolean {
   const { kind, client, offences } = lock;
   const isClientGo = client?.name === 'client-go' || client?.name === 'controller-runtime';
@@ -129,10 +117,7 @@ function suitsStrict(lock: PreflightLockReport): boolean {
   return kind === 'Lease' && isClientGo && isClean && isQuiet && isDefault && lock.holderChanges > 0;
 }
 
-/**
- * Formats the suggested policies for the given locks as YAML. Locks of one namespace and kind that need the same settings share a policy,
- * up to the number of names that a policy may list.
- */
+/** Locks of one namespace and kind that need the same settings share a suggested policy, up to the most names that it may list. */
 function policiesFor(
   locks: readonly PreflightLockReport[],
   prefix: string,
@@ -154,10 +139,7 @@ function policiesFor(
   return [...documents.values()].join('---\n');
 }
 
-/**
- * Whether the policy suggested for a lock must be a namespaced LockPolicy. That is so if a LockPolicy already covers the lock, because it
- * would override a ClusterLockPolicy.
- */
+/** If a LockPolicy already covers a lock, it would override a ClusterLockPolicy, so the suggested policy must be a LockPolicy too. */
 function needsLockPolicy({ policies }: PreflightLockReport): boolean {
   return policies.some((policy) => policy.startsWith('lockpolicy/'));
 }

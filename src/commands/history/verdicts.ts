@@ -1,7 +1,4 @@
-/**
- * Aggregates the rule violations in the past writes to one lock: for each rule, how often it was broken, by whom, and the first error
- * message.
- */
+/** Aggregates the rule violations in one lock's past writes: how often each rule was broken, by whom, and the first message. */
 import type { SpecClauseId, Decision } from '../../core/decision.ts';
 import { isLeaseWithDurationAndTime } from '../../core/expiry.ts';
 import { enforcementSeverity, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
@@ -14,54 +11,30 @@ export interface RuleViolations {
   readonly count: number;
   /** The error message for the first write that broke this rule. */
   readonly message: string;
-  /**
-   * The clients that broke this rule, the most frequent first. Each is named by user and pod, or by field manager if the writes come from a
-   * watch, which shows no users.
-   */
+  /** The clients that broke this rule, the most frequent first: user and pod, or the field manager if a watch showed the writes. */
   readonly by: readonly string[];
-  /**
-   * The user names of all clients that broke this rule. Null if the writes come from a watch, which shows no users, or if there are too
-   * many.
-   */
+  /** The users that broke this rule. Null if the writes come from a watch, which shows no users, or if there are too many. */
   readonly users: readonly string[] | null;
   /** The times of the first and the last write that broke this rule, in RFC 3339. */
   readonly firstAt: string;
   readonly lastAt: string;
-  /**
-   * How many of the writes that broke this rule would have been rejected only if the holder's pod was still running, which cannot be
-   * checked afterwards.
-   */
+  /** How many of these writes would have been rejected only if the holder's pod was still running, which nobody can tell afterwards. */
   readonly onlyIfPodRan: number;
-  /**
-   * How many milliseconds before the lease's expiry the earliest of the premature takeovers came. Null for other rules than
-   * `PrematureTakeover`.
-   */
+  /** How long before the lease's expiry the most premature takeover came. Null for other rules than `PrematureTakeover`. */
   readonly earlyMs: number | null;
 }
 
-/**
- * LIMIT: at most this many clients are listed for each violated rule, because the report has no room for more. Once lockwarden is
- * installed, its log shows the other clients.
- */
+/** LIMIT: the report has room for this many clients per violated rule. Once lockwarden is installed, its log shows the others. */
 const writersMax = 5;
 
 export class ViolationCounts {
-  /**
-   * The number of writes to the lock that could not be checked, because the watch or the audit log missed the write before them, or showed
-   * them out of order.
-   */
+  /** The number of writes to the lock that could not be checked, because the write before them was missed, or they came out of order. */
   unjudged = 0;
-  /**
-   * The number of writes to the lock that would be rejected. Writes of a second pod with the holder's identity are not counted, because a
-   * policy has explicitly asked to reject those.
-   */
+  /** The number of writes that would be rejected, except those of a second pod with the holder's identity: a policy asks for that. */
   denied = 0;
   deniedByDefaults = 0;
   deniedByStrict = 0;
-  /**
-   * How often the lock's renewals would call the webhook: `renewals` is the number of sampled renewals, and `asked` is how many of them the
-   * API server would send to lockwarden.
-   */
+  /** Of the lock's first `renewals` renewals, the API server would send the number `asked` to the webhook. */
   readonly calls = { renewals: 0, asked: 0 };
   readonly #offences = new Map<string, Omit<RuleViolations, 'by'> & { readonly by: Map<string, number> }>();
 
@@ -75,10 +48,7 @@ export class ViolationCounts {
       );
   }
 
-  /**
-   * Counts the rule violations in the decision about one write. If the decision has a `question`, it was made on the assumption that the
-   * holder's pod was still running.
-   */
+  /** Counts the violations in the decision about one write. A decision with a `question` assumes that the holder's pod was running. */
   add(
     { outcome, violations, expiry, question }: Decision,
     writer: string,
@@ -95,8 +65,7 @@ export class ViolationCounts {
       const by = known?.by ?? new Map<string, number>();
       if (by.has(writer) || by.size < writersMax) by.set(writer, (by.get(writer) ?? 0) + 1);
       const isConditional = outcome === 'Deny' && enforcement === 'Deny' && question !== null;
-      // How early the takeover came is computed from the lowest possible age of the lease, because the `tolerance` that is suggested from
-      // this value must cover the worst case.
+      // The lowest possible age of the lease is used, because the `tolerance` that is suggested from it must cover the worst case.
       const earlyMs =
         reason === 'PrematureTakeover' && isLeaseWithDurationAndTime(expiry)
           ? expiry.leaseDurationMs - expiry.ageMs.min

@@ -3,10 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createZstdDecompress, gunzipSync, zstdDecompressSync } from 'node:zlib';
 
-/**
- * LIMIT: a file that is read into memory whole, such as a policy file, must be smaller than this many bytes, which is ten times the size of
- * 5,000 typical policies. Logs are streamed, and may have any size.
- */
+/** LIMIT: a file that is read whole must be smaller than this: ten times 5,000 typical policies. Logs are streamed, and have no limit. */
 export const wholeFileBytesMax = 16 * 2 ** 20;
 export const fileTooLargeMessage = 'it has 16 MiB or more; split it';
 
@@ -46,15 +43,11 @@ export function decodeText(bytes: Buffer): string {
   return new TextDecoder(encoding).decode(plain).replaceAll(/\r\n?/g, '\n');
 }
 
-/**
- * Decompresses a stream of any size and converts it to UTF-8. Unlike `decodeText`, it keeps line endings and accepts invalid characters,
- * which logs may have.
- */
+/** Decodes a stream of any size to UTF-8. Unlike `decodeText`, it keeps line endings and accepts invalid characters, as logs need. */
 export async function* decodeStream(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, void> {
   let input = await peek(chunks);
   const compression = compressions.find(({ signature }) => hasSignature(input.start, signature));
-  // The callback of `pipeline` can ignore errors, because a read or decompression error destroys both streams, and is thrown to the code
-  // that reads the output.
+  // The callback of `pipeline` can ignore errors, because an error destroys both streams, and is thrown to the reader of the output.
   if (compression !== undefined)
     input = await peek(pipeline(Readable.from(input.all), compression.createStream(), () => undefined));
   const decoder = new TextDecoder(encodingOf(input.start));
@@ -87,15 +80,14 @@ async function* prepend(start: Buffer, rest: AsyncIterator<Buffer>): AsyncGenera
   }
 }
 
-/** Detects from a file's first bytes whether it is UTF-8 or UTF-16. @throws Error if the file is an archive, such as zip or tar */
+/** Detects UTF-8 or UTF-16 from a file's first bytes. @throws Error if the file is an archive, such as zip or tar */
 function encodingOf(start: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' {
   const archive = archives.find(({ signature, at }) => hasSignature(start, signature, at));
   if (archive !== undefined) throw new Error(`it is ${archive.name}; unpack it first`);
   const [first, second] = start;
   if (first === 0xff && second === 0xfe) return 'utf-16le';
   if (first === 0xfe && second === 0xff) return 'utf-16be';
-  // Without a byte-order mark, UTF-16 is recognised by a zero in one of the first two bytes, because all supported inputs begin with an
-  // ASCII character.
+  // Without a byte-order mark, a zero in one of the first two bytes means UTF-16, because all inputs begin with an ASCII character.
   if (first !== undefined && second !== undefined && (first === 0) !== (second === 0))
     return first === 0 ? 'utf-16be' : 'utf-16le';
   return 'utf-8';

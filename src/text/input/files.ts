@@ -5,7 +5,7 @@ import { decodeStream, wholeFileBytesMax, decodeText, fileTooLargeMessage } from
 
 export type StandardInput = () => AsyncIterable<Uint8Array | string>;
 
-/** Reads a whole file, or standard input for `-`, as text. @throws LockwardenError `UsageInvalid` that says why the file cannot be read */
+/** Reads a whole file, or standard input for `-`. @throws LockwardenError `UsageInvalid` that says why it cannot be read */
 export async function readText(path: string, stdin: StandardInput): Promise<string> {
   try {
     const source: AsyncIterable<Uint8Array | string> = path === '-' ? stdin() : createReadStream(path);
@@ -34,7 +34,6 @@ export async function* streamLogAsUtf8(
   }
 }
 
-/** Returns the name by which messages refer to an input file: its path, or "standard input" for `-`. */
 export function displayNameOfInputFile(path: string): string {
   return path === '-' ? 'standard input' : path;
 }
@@ -57,7 +56,6 @@ const explanations: Readonly<Partial<Record<string, string>>> = {
   Z_DATA_ERROR: 'it is compressed and damaged; copy it again',
 };
 
-/** Turns the error from reading a file into words for the user, such as "it is a folder; give files". */
 export function whyUnreadable(error: unknown): string {
   const code = systemErrorCodeOf(error) ?? '';
   if (code.startsWith('ZSTD_')) return explanations['Z_DATA_ERROR'] ?? code;

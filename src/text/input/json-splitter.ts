@@ -14,15 +14,9 @@ const listKeys: ReadonlySet<string> = new Set([
   'entries',
   'value',
 ]);
-/**
- * LIMIT: only this many characters of a JSON key are kept, which is enough to recognise every key that holds an array of log records, such
- * as `logEvents`.
- */
+/** LIMIT: this much of a JSON key is enough to recognise every key that holds an array of log records, such as `logEvents`. */
 const keyMax = 16;
-/**
- * LIMIT: JSON that is nested deeper than this is treated as plain text, because the API server's JSON decoder accepts no deeper nesting
- * either.
- */
+/** LIMIT: JSON that is nested deeper than this is treated as text, because the API server's decoder does not accept it either. */
 const depthMax = 10_000;
 
 const space = 0x20;
@@ -41,20 +35,13 @@ export class JsonSplitter {
   #place: 'between' | 'record' | 'text' | 'wrapper' = 'between';
   /** The stack of the brackets, `{` and `[`, that are still open in the current JSON record. */
   #open: string[] = [];
-  /**
-   * The last JSON character that was read, ignoring whitespace and the content of strings. It tells which characters may validly come next.
-   */
+  /** The last JSON character outside whitespace and strings. It tells which characters may validly come next. */
   #last = '';
   #inString = false;
   #isEscaped = false;
-  /**
-   * The first characters of the latest string at the top level of the current JSON object. They show whether an array that follows is a
-   * list of log records, as after the key `items`.
-   */
+  /** The start of the latest string at the top level of the JSON object. A key such as `items` announces an array of log records. */
   #key = '';
-  /**
-   * The nesting depth of arrays inside a wrapper object such as `{"items": […]}`. Zero while the splitter is not in such a wrapper's array.
-   */
+  /** The depth of open arrays in a wrapper object such as `{"items": […]}`. Zero outside such a wrapper's array. */
   #lists = 0;
   #isAtLineEnd = false;
   #spansLines = false;
@@ -64,10 +51,7 @@ export class JsonSplitter {
     this.#piece = new LineOrObjectByteBuffer(bytesMax);
   }
 
-  /**
-   * Whether a line can be the continuation of the JSON record that is being read. If it cannot, that record was truncated, and is emitted
-   * as it is.
-   */
+  /** Whether a line can continue the JSON record that is being read. If not, that record was truncated, and is emitted as it is. */
   continuesWith(line: Buffer): boolean {
     if (this.#place === 'between') return false;
     const indent = line.findIndex((byte) => byte > space);
@@ -76,7 +60,6 @@ export class JsonSplitter {
     return false;
   }
 
-  /** Feeds one line of input, or a part of a line, to the splitter, which emits each JSON record that it completes. */
   push(bytes: Buffer): void {
     if (this.#place === 'record' && this.#isAtLineEnd && bytes.length > 0) {
       this.#piece.add(lineEnd);
@@ -99,10 +82,7 @@ export class JsonSplitter {
     else if (this.#place !== 'between') this.#isAtLineEnd = true;
   }
 
-  /**
-   * Signals the end of the input, and emits the JSON record that is still unfinished. That record is marked as complete only if it is a
-   * single line whose line ending was seen.
-   */
+  /** Ends the input, and emits the unfinished JSON record. That counts as complete only if it is one line whose ending was seen. */
   end(): void {
     if (this.#place !== 'between') this.#finish(this.#isAtLineEnd && !this.#spansLines);
   }
@@ -127,10 +107,7 @@ export class JsonSplitter {
     return start;
   }
 
-  /**
-   * Scans JSON bytes, and returns the offset at which it stopped: the end of the current record, the start of a wrapper object's array of
-   * records, or the end of the buffer.
-   */
+  /** Returns the offset at which the scan stopped: the end of the JSON record, the start of an array of records, or the buffer's end. */
   #scan(bytes: Buffer, start: number): number {
     const open = this.#open;
     for (let at = start; at < bytes.length; at += 1) {

@@ -19,7 +19,7 @@ export function parseYamlScalarLikeKubectl(text: string): string | boolean | num
   const word = words.get(text);
   if (word !== undefined) return word;
   if (!/^[-+.\d]/.test(text)) return text;
-  // kubectl reads a scalar that starts with a dot as a number only if each underscore in it stands between two digits, as in `.5_0`.
+  // kubectl reads a scalar with a leading dot as a number only if each underscore stands between two digits, as in `.5_0`.
   if (text.startsWith('.') && /(?<!\d)_|_(?!\d)/.test(text)) return text;
   const [, sign, digits = ''] = /^([-+]?)(.*)$/s.exec(text.replaceAll('_', '')) ?? [];
   if (!/^(?:0x[\da-f]+|0o[0-7]+|0b[01]+|(?:\.\d+|\d+(?:\.\d*)?)(?:e[-+]?\d+)?)$/i.test(digits)) return text;

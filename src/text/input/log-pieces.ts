@@ -1,7 +1,4 @@
-/**
- * Splits a log into the pieces that are parsed one at a time: lines, or JSON objects that span several lines or share one. Memory use is
- * bounded for any input.
- */
+/** Splits a log into lines, or into JSON objects that span several lines or share one. Memory use is bounded for any input. */
 import { JsonSplitter } from './json-splitter.ts';
 import { LineOrObjectByteBuffer, type LogLineOrJsonObject } from './piece.ts';
 
@@ -14,10 +11,7 @@ export type { LogLineOrJsonObject };
  */
 export const logLineOrObjectBytesMax = 20 * 2 ** 20;
 
-/**
- * Splits a stream into log lines or JSON objects, and yields them in one batch for each chunk of the stream. Yielding them one by one would
- * dominate the run time when the caller skips most lines.
- */
+/** Yields a batch of log lines or JSON objects for each chunk. Yielding them singly would dominate the run time if most are skipped. */
 export async function* splitLogIntoLinesOrObjects(
   chunks: AsyncIterable<Buffer>,
   bytesMax = logLineOrObjectBytesMax,
@@ -34,23 +28,15 @@ export async function* splitLogIntoLinesOrObjects(
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
-/**
- * LIMIT: a JSON line of more than this many bytes is split into its objects while it is still being read, because it is probably a whole
- * exported log on one line.
- */
+/** LIMIT: a longer JSON line is probably a whole exported log, so it is split into its objects while it is still being read. */
 const wholeLineMax = 2 ** 20;
 
-/**
- * Splits a log into lines, and emits most lines unchanged. Only JSON that spans several lines or is very long goes through the slower JSON
- * splitter, which looks at every character.
- */
+/** Splits a log into lines. Only JSON that spans several lines or is very long goes through the slower JSON splitter. */
 class LineSplitter {
   readonly #emit: (piece: LogLineOrJsonObject) => void;
   readonly #line: LineOrObjectByteBuffer;
   readonly #json: JsonSplitter;
-  /**
-   * Whether the line that is being read is JSON or plain text. It is `unknown` until the line has ended, or has become too long to buffer.
-   */
+  /** Whether the current line is JSON or text. It is `unknown` until the line has ended, or has become too long to buffer. */
   #kind: 'unknown' | 'json' | 'text' = 'unknown';
 
   constructor(bytesMax: number, emit: (piece: LogLineOrJsonObject) => void) {
@@ -60,8 +46,7 @@ class LineSplitter {
   }
 
   push(chunk: Buffer): void {
-    // Every carriage return is treated as a line ending, which is safe because JSON strings cannot contain a raw one. CRLF thus adds an
-    // empty line, which is ignored later.
+    // Every carriage return ends a line, which is safe because JSON strings have no raw one. The empty line of a CRLF is ignored later.
     for (let at = chunk.indexOf(carriageReturn); at !== -1; at = chunk.indexOf(carriageReturn, at + 1))
       chunk[at] = lineFeed;
     let start = 0;
@@ -103,16 +88,10 @@ class LineSplitter {
   }
 }
 
-/**
- * LIMIT: only this many bytes at the start of a line are examined to tell whether it is JSON. That is enough for the indentation and the
- * brackets before the first key.
- */
+/** LIMIT: this many bytes of a line tell whether it is JSON. They cover the indentation and the brackets before the first key. */
 const startMax = 256;
 
-/**
- * Whether a log line starts like JSON: brackets and commas, followed by nothing or by the first key of an object. A prefix such as
- * `[pod/x]` of `kubectl logs --prefix` does not match.
- */
+/** Whether a log line starts like JSON. A prefix such as `[pod/x]` of `kubectl logs --prefix` does not match. */
 function beginsJson(line: Buffer): boolean {
   return /^\s*(?:[[\]},][\s[\]},]*(?:$|\{\s*(?:"|$))|\{\s*(?:"|$))/.test(
     line.toString('latin1', 0, startMax),
@@ -124,7 +103,6 @@ const closers: ReadonlyMap<number | undefined, number> = new Map([
   [0x5b, 0x5d],
 ]);
 
-/** Whether a line starts with `{` and ends with `}`, or starts with `[` and ends with `]`, so that it is probably a complete JSON value. */
 function isClosed(line: Buffer): boolean {
   return line.length > 2 && closers.get(line[0]) === line.at(-1);
 }

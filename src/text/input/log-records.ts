@@ -8,17 +8,11 @@ import { isObject, parseJson, type JsonObject } from '../../core/locks/json.ts';
 
 export interface JsonLogRecord {
   readonly value: JsonObject;
-  /**
-   * The timestamp that a log shipper or container runtime has put nearest to the JSON record, outside of it, in RFC 3339. Empty if there is
-   * none.
-   */
+  /** The nearest timestamp outside the JSON record, as a log shipper or container runtime adds it, in RFC 3339. Empty if there is none. */
   readonly writtenAt: string;
 }
 
-/**
- * The result of searching a text for JSON log records: the records, or `torn` if the text has only truncated JSON, or `none` if it has no
- * matching record.
- */
+/** The JSON log records in a text, or `torn` if it has only truncated JSON, or `none` if it has no matching record. */
 export type JsonRecordSearchResult = readonly JsonLogRecord[] | 'torn' | 'none';
 
 /**
@@ -38,10 +32,7 @@ export function findJsonRecordsInText(
  * message, inside a list of search results is ten levels deep.
  */
 const depthMax = 12;
-/**
- * LIMIT: the search for JSON in a log line gives up after this many failed attempts to parse. That is enough to skip labels in braces
- * before a record, and a line with more failures is another program's text.
- */
+/** LIMIT: this many failed attempts to parse are enough to skip labels in braces before a record. A line with more is other text. */
 const failuresMax = 4;
 
 interface Search {
@@ -82,13 +73,10 @@ function searchText(coloured: string, search: Search): JsonRecordSearchResult {
   return isTorn ? 'torn' : 'none';
 }
 
-/** Matches the start of a JSON object that is itself inside a string, so that its quotes are escaped (in JSON) or doubled (in CSV). */
+/** Matches the start of a JSON object inside a string, whose quotes are escaped (in JSON) or doubled (in CSV). */
 const quotedObject = /^\{\s*(\\+"|"")/;
 
-/**
- * Returns the index at which the JSON object that begins at `start` ends. For an object inside a quoted string, that is the end of the
- * string. Null if the text ends first.
- */
+/** Returns the end of the JSON object at `start`, or of the enclosing string if the object is quoted. Null if the text ends first. */
 function endOf(text: string, start: number): number | null {
   const quotes = quotedObject.exec(text.slice(start, start + 64))?.[1];
   if (quotes !== undefined) return quotes === '""' ? endOfCell(text, start) : endOfString(text, start);
@@ -103,7 +91,7 @@ function endOf(text: string, start: number): number | null {
   return null;
 }
 
-/** Returns the index of the unescaped quote that closes a JSON string, searching from `start`. Null if the string is not closed. */
+/** Returns the index of the unescaped quote that closes a JSON string. Null if there is none. */
 function endOfString(text: string, start: number): number | null {
   for (let at = text.indexOf('"', start); at !== -1; at = text.indexOf('"', at + 1)) {
     let before = at;
@@ -120,10 +108,7 @@ function endOfCell(text: string, start: number): number | null {
   return null;
 }
 
-/**
- * Parses a JSON object that was found inside a log line. If the object is itself inside a quoted string, returns the unescaped string
- * instead, for the caller to search again.
- */
+/** Parses a JSON object in a log line. If it is inside a quoted string, returns the unescaped string for the caller to search again. */
 function parseEmbedded(text: string): unknown {
   const quotes = quotedObject.exec(text)?.[1];
   if (quotes === undefined) return parseLeniently(text);
@@ -144,15 +129,11 @@ function searchValue(value: unknown, search: Search): JsonRecordSearchResult {
   const found = children.map((each) => searchValue(each, { ...search, writtenAt, depth: search.depth - 1 }));
   const records = found.filter((each) => typeof each !== 'string');
   if (records.length === 0) return found.includes('torn') ? 'torn' : 'none';
-  // Only the first field of a wrapper object that contains log records counts, because some log shippers keep both the raw text and the
-  // parsed copy of the same record.
+  // Only an object's first field with log records counts, because some log shippers keep both the raw text and the parsed record.
   return Array.isArray(value) ? records.flat() : (records[0] ?? 'none');
 }
 
-/**
- * LIMIT: only this many characters at the start of a string are searched for a timestamp, which fits the longest one, with nanoseconds and
- * a UTC offset.
- */
+/** LIMIT: this much of a string is searched for a timestamp, which fits the longest one, with nanoseconds and a UTC offset. */
 const timeMax = 36;
 
 function isByte(value: unknown): value is number {

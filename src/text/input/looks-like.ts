@@ -1,9 +1,8 @@
-/** Guesses what kind of file a user has passed if a command cannot use it, so that the error message can say what to do instead. */
+/** Guesses what kind of file a user has passed by mistake, so that the error message can say what to do instead. */
 import { stripVTControlCharacters } from 'node:util';
 import { usageError } from '../../runtime/errors.ts';
 import type { SourceFile } from './manifests.ts';
 
-/** The kind of log that a command expects as its input, in the words that error messages use for it. */
 export type ExpectedLogKind = 'an audit log of an API server' | 'a log of lockwarden';
 
 interface Format {
@@ -12,9 +11,7 @@ interface Format {
   readonly advice: string;
 }
 
-/**
- * The file formats that users may pass by mistake, each with a pattern that recognises it and with advice. The first matching pattern wins.
- */
+/** The file formats that users may pass by mistake. The first matching pattern wins. */
 const formats: readonly Format[] = [
   {
     pattern: /audit\.k8s\.io\//,
@@ -56,14 +53,12 @@ const formats: readonly Format[] = [
   },
 ];
 
-/** LIMIT: only this many characters at the start of a file are examined, because the first lines are enough to recognise its format. */
+/** LIMIT: only this many characters of a file are examined, because its first lines are enough to recognise its format. */
 const textMax = 4_096;
 
 export const emptyInputMessage = 'it is empty; check how it was saved';
 
-/**
- * Tracks whether an input file contains any log record of the expected kind. If it has none, this class guesses what the file is instead.
- */
+/** Tracks whether an input file has any log record of the expected kind, and otherwise guesses what the file is. */
 export class FormatDetector {
   readonly #expected: ExpectedLogKind;
   #hasRecords = false;
@@ -124,10 +119,7 @@ function formatOf(text: string): Format | undefined {
   return formats.find(({ pattern }) => pattern.test(plain));
 }
 
-/**
- * Guesses the format of an unusable file from its first lines, and returns a part of an error message, such as "it looks like a web page;
- * download the file again".
- */
+/** Returns part of an error message about an unusable file, such as "it looks like a web page; download the file again". */
 function looksLike(text: string, expected: ExpectedLogKind): string {
   const format = formatOf(text);
   if (format?.is === expected)

@@ -14,7 +14,6 @@ export interface SourceFile {
   readonly text: string;
 }
 
-/** A Kubernetes object that was read from a file, with a function that finds the line and column of each of its fields. */
 export interface Manifest {
   readonly file: string;
   readonly value: Readonly<Record<string, unknown>>;
@@ -23,10 +22,7 @@ export interface Manifest {
 
 type ListFields = Record<'apiVersion' | 'kind' | 'items', unknown>;
 
-/**
- * Parses the Kubernetes objects in a YAML or JSON file, and replaces each List by its items. Returns the errors instead if the file is
- * invalid.
- */
+/** Parses the Kubernetes objects in a YAML or JSON file, with each List replaced by its items, or returns the file's errors. */
 export function readManifests(
   file: SourceFile,
 ): { manifests: Manifest[] } | { faults: readonly YamlErrorAtPosition[] } {
@@ -49,16 +45,12 @@ function isMisspelledNamespace({ value }: Manifest): boolean {
   return apiVersion === 'v1' && !/^Namespace(?:List)?$/.test(kind) && /^n(?!ode)/i.test(kind);
 }
 
-/**
- * Returns the Kubernetes object in a YAML document, or its items if it is a List. Items inherit a missing `apiVersion` and `kind` from a
- * typed list such as NamespaceList.
- */
+/** Returns a document's object, or the items of a List. They inherit a missing `apiVersion` and `kind` from a list like NamespaceList. */
 function objectsOf(file: string, { value, placeOf }: YamlDocument): readonly Manifest[] {
   if (!isObject(value)) return [];
   const { apiVersion, kind, items } = asUnchecked<ListFields>(value);
   const [, itemKind = ''] = /^(.*)List$/.exec(asText(kind)) ?? [];
-  // An object with an `items` array and no `spec` is treated as a list whatever its `kind`, because kubectl also ignores the kind of a
-  // list.
+  // An object with `items` and no `spec` counts as a list whatever its `kind`, because kubectl also ignores the kind of a list.
   if (!Array.isArray(items) || 'spec' in value) return [{ file, value, placeOf }];
   const shared = itemKind === '' ? {} : { apiVersion, kind: itemKind };
   return (items as readonly unknown[]).flatMap((item, index) =>
@@ -80,10 +72,7 @@ export function valueAtFieldPath(value: unknown, path: YamlFieldPath): unknown {
 /** LIMIT: a value that an error message quotes is cut to this many characters, which is enough to recognise it. */
 const quotedLength = 64;
 
-/**
- * Puts a value in backticks for an error message, and truncates it if it is long. If the value contains a Unicode space that looks like an
- * ordinary one, such as a no-break space, the result says so.
- */
+/** Quotes and truncates a value for an error message, and points out a Unicode space in it that looks like an ordinary one. */
 export function quoteValueForMessage(value: unknown): string {
   const text = typeof value === 'string' ? value : JSON.stringify(value ?? null);
   const space = describeFirstLookalikeSpace(text);

@@ -1,12 +1,9 @@
 /** Finds the known name that is closest to a misspelled one, for "did you mean" hints in error messages. */
 
-/**
- * LIMIT: a misspelled name of at least this many characters may differ from the suggested name by two typos, and a very long name by more.
- * A shorter name may differ by only one.
- */
+/** LIMIT: a misspelled name of at least this length may have two typos, and a very long one more. A shorter name may have only one. */
 const twoTyposLength = 5;
 
-/** Returns the known name that is most similar to a misspelled `name`. Null if none is similar enough. */
+/** Returns the known name that is most similar to a misspelled one. Null if none is similar enough. */
 export function nearestName(name: string, known: Iterable<string>): string | null {
   const typosMax = name.length >= twoTyposLength ? Math.max(2, Math.floor(name.length / 4)) : 1;
   const close = [...known]
@@ -15,16 +12,13 @@ export function nearestName(name: string, known: Iterable<string>): string | nul
   return close.sort((a, b) => a.typos - b.typos)[0]?.entry ?? null;
 }
 
-/** Returns the suffix "; did you mean X?" for an error message about a misspelled name, or an empty string if no known name is similar. */
+/** Returns "; did you mean X?" for an error message, or an empty string if no known name is similar. */
 export function didYouMean(name: string, known: Iterable<string>): string {
   const match = nearestName(name, known);
   return match === null ? '' : `; did you mean \`${match}\`?`;
 }
 
-/**
- * Returns the edit distance of two names: the number of insertions, deletions, replacements and swaps of adjacent characters that turn `a`
- * into `b`.
- */
+/** Counts the insertions, deletions, replacements and swaps of adjacent characters that turn `a` into `b`. */
 function editDistance(a: string, b: string): number {
   let beforeLast: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, index) => index);

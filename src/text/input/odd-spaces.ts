@@ -6,16 +6,10 @@ import { visit } from 'yaml';
 import type { Document } from 'yaml';
 
 const oddSpace = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/;
-/**
- * Matches the start of a YAML line, where only real spaces are valid: the indentation with any list dashes, then the key, its colon and the
- * character after that.
- */
+/** Matches the start of a YAML line, where only real spaces are valid: indentation, list dashes, and the key up to after its colon. */
 const lineStart = /^([\s\u200b-]*)(?:[a-z][\w./-]*:[\s\u200b])?/;
 
-/**
- * Describes the first Unicode character in a text that only looks like a space, for example as "a no-break space (U+00A0)". Null if there
- * is none.
- */
+/** Names the first character that only looks like a space, such as "a no-break space (U+00A0)". Null if there is none. */
 export function describeFirstLookalikeSpace(text: string): string | null {
   const found = oddSpace.exec(text)?.[0];
   if (found === undefined) return null;
@@ -60,10 +54,6 @@ export function findYamlWhitespaceErrors(
  */
 const role = { none: 0, flow: 1, misread: 2, content: 3 } as const;
 
-/**
- * Returns the context of each character of a YAML text, such as inside quotes or inside brackets, which decides what whitespace is allowed
- * there.
- */
 function rolesOf(text: string, documents: readonly Document[]): Uint8Array {
   const roles = new Uint8Array(text.length);
   for (const document of documents)

@@ -1,4 +1,4 @@
-/** Defines the unit in which logs are parsed, a line or a JSON object, and a size-limited buffer that collects its bytes. */
+/** The unit in which logs are parsed, a line or a JSON object, and a size-limited buffer that collects its bytes. */
 
 /**
  * One unit of a log to parse: a line without its line ending, or a JSON object. `complete` is false if the input broke off before its end.
@@ -9,7 +9,7 @@ export type LogLineOrJsonObject =
 
 /** Collects the bytes of one log line or JSON object at a time, and discards them if they exceed a size limit. */
 export class LineOrObjectByteBuffer {
-  /** The number of bytes in the current log line or JSON object, including those that were discarded for exceeding the size limit. */
+  /** The size of the current log line or JSON object, including the bytes that were discarded for exceeding the limit. */
   length = 0;
   readonly #bytesMax: number;
   #parts: Buffer[] = [];

@@ -6,10 +6,7 @@ import { join } from 'node:path';
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { LockwardenError, messageOf } from '../../runtime/errors.ts';
 
-/**
- * LIMIT: up to this many characters are sorted in memory at once, so that an audit log with up to 5,000 writes to locks needs no temporary
- * file.
- */
+/** LIMIT: this many characters are sorted in memory, so that an audit log with up to 5,000 writes to locks needs no temporary file. */
 const runLengthDefault = 16 * 2 ** 20;
 /**
  * LIMIT: each sorted run in the temporary file is split into this many blocks, because the merge keeps one block in memory for each run
@@ -18,10 +15,7 @@ const runLengthDefault = 16 * 2 ** 20;
  */
 const blocksPerRun = 256;
 
-/**
- * One run of the merge sort: a sequence of sorted lines in the temporary file. It is stored as compressed blocks, each of which starts with
- * its length.
- */
+/** A sequence of sorted lines in the merge sort's temporary file, stored as compressed blocks that each start with their length. */
 interface Run {
   readonly first: string;
   readonly start: number;
@@ -86,8 +80,7 @@ async function* merge(file: RunFile): AsyncGenerator<readonly string[], void, vo
   // The merge keeps a cursor for each sorted run. Its `lines` are the unread lines of the run's current block, in descending order, and its
   // `line` is a lower bound for all unread lines of the run.
   const heads = file.runs.map((run) => ({ line: run.first, lines: [] as string[], blocks: file.read(run) }));
-  // The cursors of the runs are kept in descending order, so that the smallest line comes from the end of the array. That is cheap, because
-  // the same cursor usually goes back to the end.
+  // The merge's cursors are kept in descending order. Taking the last is cheap, because the same cursor usually goes back there.
   heads.sort((a, b) => (a.line < b.line ? 1 : -1));
   const merged: string[] = [];
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
@@ -106,10 +99,7 @@ async function* merge(file: RunFile): AsyncGenerator<readonly string[], void, vo
 
 const fastest = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 const headerBytes = 4;
-/**
- * LIMIT: only this many characters of each sorted run's first line stay in memory, which is enough to order the runs for the merge. A
- * prefix is a safe lower bound, because it never sorts after the whole line.
- */
+/** LIMIT: this much of a sorted run's first line stays in memory to order the runs. A prefix never sorts after its whole line. */
 const firstMax = 128;
 
 class RunFile {
@@ -148,8 +138,7 @@ class RunFile {
   async *read({ start, end }: Run): AsyncGenerator<string[], undefined, void> {
     let length = (await this.#bytesAt(start, headerBytes)).readUInt32BE();
     for (let position = start + headerBytes; position < end;) {
-      // Each read from the temporary file fetches one compressed block together with the length header of the next block, which saves a
-      // second read.
+      // Each read fetches a compressed block together with the length of the next block, which saves a second read.
       const bytes = await this.#bytesAt(position, length + headerBytes);
       const block = bytes.subarray(0, length);
       position += bytes.length;

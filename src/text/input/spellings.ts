@@ -8,10 +8,7 @@ export function parseNumberOrNumericText(value: unknown): number | null {
 }
 
 export interface NormalizedTimestamp {
-  /**
-   * The timestamp in the format of the API server's audit log: RFC 3339 in UTC, with six fractional digits. Such strings sort in time
-   * order.
-   */
+  /** The time as in the API server's audit log: RFC 3339 in UTC, with six fractional digits. Such strings sort in time order. */
   readonly text: string;
   /** Whether the original timestamp had no time zone, so that UTC was assumed. */
   readonly isAssumed: boolean;
@@ -20,16 +17,10 @@ export interface NormalizedTimestamp {
 const microTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/;
 const yearFirst =
   /^(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d+))? ?(?:(Z|UTC|GMT)|(?:UTC|GMT)?([+-]\d\d):?(\d\d)?(?: [A-Z]{2,5})?)?$/i;
-/**
- * Matches timestamps as the Azure portal exports them in American English, such as `3/1/2026, 1:05:09 PM`. Other dates that end with the
- * year are not parsed, because their order of day and month is ambiguous.
- */
+/** Matches the Azure portal's American times, such as `3/1/2026, 1:05:09 PM`. Other dates that end with the year are ambiguous. */
 const american = /^(\d\d?)\/(\d\d?)\/(\d{4}),? (\d\d?)(:\d\d:\d\d(?:\.\d+)?)\s([AP])M$/;
 
-/**
- * Parses a timestamp from a log: a date with a time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. Null for
- * anything else.
- */
+/** Parses a date with a time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. Null for anything else. */
 export function parseTimestampInAnyFormat(value: unknown): NormalizedTimestamp | null {
   if (typeof value !== 'string' && typeof value !== 'number') return null;
   const text = String(value).trim();
@@ -48,7 +39,7 @@ function fromAmerican(text: string): string {
   return `${year}-${month.padStart(2, '0')}-${day.padStart(2, '0')}T${hours.padStart(2, '0')}${rest}`;
 }
 
-/** Parses a Unix time, and infers its unit from the number of digits: from the year 2001 to 2286, a time in seconds has exactly ten. */
+/** Infers the unit of a Unix time from its number of digits: from the year 2001 to 2286, a time in seconds has exactly ten. */
 function fromUnix(text: string): NormalizedTimestamp | null {
   const [, seconds, smaller = '', fraction = ''] =
     /^([1-9]\d{9})((?:\d{3}){0,3})(?:\.(\d+))?$/.exec(text) ?? [];

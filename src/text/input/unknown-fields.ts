@@ -5,10 +5,7 @@ import type { YamlFieldPath, ErrorAtFieldPath } from './yaml.ts';
 
 export interface UnknownField {
   readonly path: YamlFieldPath;
-  /**
-   * The names that the schema allows beside the unknown field and that the object does not use yet. They are the candidates for a "did you
-   * mean" hint.
-   */
+  /** The unused field names that the schema allows beside the unknown field, as candidates for a "did you mean" hint. */
   readonly free: readonly string[];
 }
 
@@ -29,8 +26,7 @@ export function* unknownFields(
   const known = propertiesOf(schema);
   const { additionalProperties } = schema;
   for (const [key, child] of Object.entries(value) as [string, unknown][]) {
-    // Only the schema's own properties count, because every JavaScript object inherits keys such as `constructor`, which are not valid
-    // fields.
+    // Only the schema's own properties count, because every object inherits keys such as `constructor`, which are not valid fields.
     const property = known !== undefined && Object.hasOwn(known, key) ? known[key] : undefined;
     const inner = property ?? (typeof additionalProperties === 'object' ? additionalProperties : undefined);
     if (inner !== undefined) yield* unknownFields(child, inner, [...path, key]);
@@ -51,10 +47,6 @@ function propertiesOf(schema: JsonSchema): Readonly<Record<string, JsonSchema>> 
   return forms.length === 0 ? undefined : (Object.assign({}, ...forms) as Record<string, JsonSchema>);
 }
 
-/**
- * Returns an error for each field that a JSON Schema does not define, with a "did you mean" hint if an unused field of the schema has a
- * similar name.
- */
 export function unknownFieldErrors(value: unknown, schema: JsonSchema): readonly ErrorAtFieldPath[] {
   return Array.from(unknownFields(value, schema), ({ path, free }) => {
     const field = String(path.at(-1));

@@ -1,44 +1,29 @@
-/**
- * Converts a parsed YAML syntax tree to JavaScript values in one pass. The `yaml` library's own conversion is slow, because it searches the
- * document again for every alias.
- */
+/** Converts a YAML syntax tree to values in one pass. The `yaml` library would search the document again for every alias. */
 import { isAlias, isMap, isScalar, isSeq, type Alias, type Node, type Scalar, type YAMLMap } from 'yaml';
 import { isObject } from '../../core/locks/json.ts';
 import { parseYamlScalarLikeKubectl } from './kubectl-scalars.ts';
 
-/** Chooses how unquoted scalars such as `yes`, and the merge key `<<`, are interpreted: as kubectl does, or as YAML 1.2 specifies. */
+/** Whether unquoted scalars such as `yes`, and the merge key `<<`, are read as kubectl does or as YAML 1.2 specifies. */
 export type YamlDialect = 'kubectl' | 'yaml-1.2';
 
-/**
- * LIMIT: expanding YAML aliases may add at most this many values to a file, as in kubectl. More indicates a "billion laughs" attack or a
- * mistake.
- */
+/** LIMIT: YAML aliases may add at most this many values to a file, as in kubectl. More is a "billion laughs" attack or a mistake. */
 const aliasedMax = 1_200_000;
-/**
- * LIMIT: for the cap on the expansion of YAML aliases, a long string counts as one more value per this many characters, so that aliases
- * cannot multiply it without bound.
- */
+/** LIMIT: a string counts as one more value per this many characters, so that YAML aliases cannot multiply it without bound. */
 const charactersPerValue = 64;
 
 interface Anchored {
   readonly node: Node;
-  /**
-   * The converted value of a YAML node that has an `&anchor`, and the number of values in it. Null while that node is still being
-   * converted.
-   */
+  /** The converted value of a YAML node with an `&anchor`, and the number of values in it. Null while it is being converted. */
   result: { readonly value: unknown; readonly size: number } | null;
 }
 
-/** Converts the parsed YAML documents of one file to JavaScript values, and limits how far their aliases may expand. */
 export class YamlToValueConverter {
   /** Maps each YAML alias (`*name`) to the node that it refers to, so that errors can be located through aliases. */
   readonly targets = new Map<Alias, Node>();
   readonly #dialect: YamlDialect;
   readonly #anchors = new Map<string, Anchored>();
   #errors: [node: unknown, message: string][] = [];
-  /**
-   * `#size` counts the values that were converted so far, with YAML aliases expanded. `#aliased` counts only those that aliases have added.
-   */
+  /** `#size` counts the values converted so far, with YAML aliases expanded. `#aliased` counts those that aliases have added. */
   #size = 0;
   #aliased = 0;
 
@@ -46,10 +31,7 @@ export class YamlToValueConverter {
     this.#dialect = dialect;
   }
 
-  /**
-   * Converts one YAML document to a JavaScript value, and returns errors for duplicate keys and invalid aliases. @throws Error if aliases
-   * expand to too many values
-   */
+  /** Converts one YAML document, with errors for duplicate keys and invalid aliases. @throws Error if aliases expand too far */
   convert(contents: unknown): { value: unknown; errors: readonly [node: unknown, message: string][] } {
     this.#anchors.clear();
     this.#errors = [];
@@ -101,8 +83,7 @@ export class YamlToValueConverter {
     for (const pair of items) {
       const [key, value] = [this.#valueOf(pair.key), this.#valueOf(pair.value)];
       if (key === '<<' && isScalar(pair.key) && pair.key.type === 'PLAIN') {
-        // In kubectl, the fields of a YAML merge key (`<<`) override fields that come earlier in the map. In standard YAML, the map's own
-        // fields win.
+        // In kubectl, a YAML merge key (`<<`) overrides earlier fields of the map. In standard YAML, the map's own fields win.
         for (const [name, each] of this.#merged(pair.key, value))
           if (this.#dialect === 'kubectl' || !own.has(name)) fields.set(name, each);
         continue;
@@ -115,10 +96,7 @@ export class YamlToValueConverter {
     return Object.fromEntries(fields);
   }
 
-  /**
-   * Returns the fields that a YAML merge key (`<<`) adds from a map or a list of maps. The fields of the first map come last, because they
-   * must override those of later maps.
-   */
+  /** Returns the fields that a YAML merge key (`<<`) adds. Those of the first map come last, because they override later maps. */
   #merged(key: Scalar, value: unknown): readonly [string, unknown][] {
     const maps: readonly unknown[] = Array.isArray(value) ? value : [value];
     if (maps.every(isObject)) return maps.toReversed().flatMap((map) => Object.entries(map));

@@ -11,47 +11,32 @@ export interface LineAndColumn {
   readonly column: number;
 }
 
-/**
- * An error in a YAML or JSON file, with its line and column. The message begins in lower case, because it is printed after that position.
- */
+/** An error in a YAML or JSON file. The message begins in lower case, because it is printed after the position. */
 export interface YamlErrorAtPosition extends LineAndColumn {
   readonly message: string;
 }
 
-/** The path to a value in a YAML document: the keys and array indices that lead to it from the root. */
 export type YamlFieldPath = readonly PropertyKey[];
 
-/**
- * An error about one field of a YAML document, with the path to that field. The message begins in lower case, because it is printed after
- * the field's position.
- */
+/** An error about one field of a YAML document. The message begins in lower case, because it is printed after the position. */
 export interface ErrorAtFieldPath {
   readonly path: YamlFieldPath;
   readonly message: string;
 }
 
-/** One parsed document of a YAML file, with a function that finds the line and column of each of its fields. */
 export interface YamlDocument {
   readonly value: unknown;
-  /**
-   * Returns the line and column of the key or list item that a field path leads to. If the field is missing, returns the position of its
-   * nearest existing parent.
-   */
+  /** Returns the position of a field's key or list item. For a missing field, it is the position of the nearest existing parent. */
   readonly placeOf: (path: YamlFieldPath) => LineAndColumn;
 }
 
 /** LIMIT: at most this many errors are reported for one file. Many errors usually have one cause, and the first few show it. */
 export const reportedYamlErrorsMax = 20;
 
-/**
- * The options for the `yaml` library's parser. Its check for duplicate keys (`uniqueKeys`) is off, because it is quadratic and takes
- * minutes for a megabyte of keys. Duplicates are detected later instead.
- */
+/** The `yaml` library's check for duplicate keys is off, because it takes minutes for a megabyte of keys. They are detected later. */
 const options = { prettyErrors: false, uniqueKeys: false, schema: 'core', merge: false } as const;
 
-/**
- * Parses all non-empty YAML documents in a text. It never throws: it returns either the documents, or errors with their line and column.
- */
+/** Parses all non-empty YAML documents in a text. It never throws, but returns errors with their line and column. */
 export function readYaml(
   text: string,
   dialect: YamlDialect = 'yaml-1.2',
@@ -67,8 +52,7 @@ export function readYaml(
       const parsed: readonly Document[] = parseAllDocuments(part, options);
       const spaces = findYamlWhitespaceErrors(part, parsed);
       for (const [offset, message] of spaces) faults.push({ ...place(offset), message });
-      // If the text has invalid whitespace, such as no-break spaces, the YAML parser's own errors are not reported, because they would only
-      // be misleading consequences of it.
+      // After invalid whitespace, such as no-break spaces, the YAML parser's own errors are only misleading, so they are not reported.
       if (spaces.length > 0) continue;
       for (const document of parsed) {
         for (const { pos, message } of document.errors)
@@ -85,10 +69,7 @@ export function readYaml(
   return faults.length > 0 ? { faults: faults.slice(0, reportedYamlErrorsMax) } : { documents };
 }
 
-/**
- * Splits a text of concatenated JSON documents, as `jq` and `kubectl` write them, into one part for each document. Any other text is
- * returned as a single part.
- */
+/** Splits concatenated JSON documents, as `jq` and `kubectl` write them. Any other text is returned as a single part. */
 function partsOf(text: string): readonly { readonly start: number; readonly part: string }[] {
   const starts = [0];
   if (/^\s*\{/.test(text)) {
@@ -110,10 +91,7 @@ function offsetAt(document: Document, path: YamlFieldPath, { targets }: YamlToVa
   return offset;
 }
 
-/**
- * Returns the key node and the value node for one key or index in a YAML map or list. A list item has no key, so the item is returned as
- * both.
- */
+/** Returns the key and value nodes for one key or index of a YAML map or list. A list item is returned as both. */
 function childOf(node: unknown, step: PropertyKey): { key: unknown; value: unknown } | undefined {
   if (isMap(node)) return node.items.find(({ key }) => isScalar(key) && String(key.value) === String(step));
   const item = isSeq(node) && typeof step === 'number' ? node.items[step] : undefined;
@@ -129,7 +107,6 @@ function placeAt(lineCounter: LineCounter, offset: number): LineAndColumn {
   return { line: Math.max(1, line), column: Math.max(1, col) };
 }
 
-/** Returns the first line of a library's error message with its first letter in lower case, so that it fits into a longer message. */
 export function firstLineUncapitalised(message: string): string {
   const first = message.split('\n')[0] ?? message;
   return `${first.charAt(0).toLowerCase()}${first.slice(1)}`;

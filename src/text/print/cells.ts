@@ -7,26 +7,19 @@ import type { Interval } from '../../core/time.ts';
 export const tableCellLengthMax = 60;
 export const emptyCell = '-';
 
-/** Shortens a holder identity of the form `HOST_UUID` to the host name for narrow tables, because the host name says more than the UUID. */
+/** Shortens a holder identity of the form `HOST_UUID` to the host name, which says more than the UUID, for narrow tables. */
 export function shortenHolderIdentity(holder: string): string {
   return hostInIdentity(holder) ?? holder;
 }
 
-/** Formats milliseconds for a table cell, such as `1.5s`, or as `-` for null. */
 export function durationCell(ms: number | null): string {
   return ms === null ? emptyCell : formatDurationInSeconds(ms).replace(' ', '');
 }
 
-/**
- * LIMIT: a holder's clock that may be within this many milliseconds of the API server's is shown as "in step", because such a small offset
- * could be request latency.
- */
+/** LIMIT: a holder's clock that may be this close to the API server's is shown as "in step", because the offset could be latency. */
 const inStepMs = 100;
 
-/**
- * Formats the offset of a holder's clock for a table cell, such as `+3.2s ±0.5s`. Positive means that the clock is ahead of the API
- * server's.
- */
+/** Formats the offset of a holder's clock, such as `+3.2s ±0.5s`. Positive means that it is ahead of the API server's. */
 export function clockOffsetCell(bounds: Interval | null): string {
   if (bounds === null) return emptyCell;
   if (bounds.min <= inStepMs && bounds.max >= -inStepMs) return 'in step';

@@ -7,20 +7,16 @@ import { parseYamlScalarLikeKubectl } from '../input/kubectl-scalars.ts';
 
 export type DataFormat = 'json' | 'yaml';
 
-/** Formats a value as indented JSON or as a YAML document, with a final newline. */
 export function formatAsJsonOrYaml(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data, 2)}\n` : printYaml(data);
 }
 
-/** Formats one item of streamed output, as with `--watch`: as a single line of JSON, or as a YAML document that starts with `---`. */
+/** Formats one item of streamed output, as with `--watch`: as a line of JSON, or as a YAML document that starts with `---`. */
 export function formatJsonOrYamlStreamItem(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data)}\n` : `---\n${printYaml(data)}`;
 }
 
-/**
- * Matches the control and other invisible characters that must be escaped in JSON and YAML output. Line feeds and tabs are not matched,
- * because the formats themselves use them.
- */
+/** Matches the invisible characters that must be escaped in JSON and YAML output. The formats themselves use line feeds and tabs. */
 const unreadable = /[^\P{C}\n\t]|[\u2028\u2029]/gu;
 
 function json(data: unknown, indent = 0): string {
@@ -42,10 +38,7 @@ function needsQuotes(text: string): boolean {
   );
 }
 
-/**
- * Formats a value as one YAML document, with a final newline. All commands format their YAML with this function, which makes sure that
- * kubectl reads the same values back.
- */
+/** All commands format their YAML with this function, which makes sure that kubectl reads the same values back. */
 export function printYaml(data: unknown, { lineWidth = 0, aliasDuplicateObjects = true } = {}): string {
   const document = new Document(data, { aliasDuplicateObjects });
   visit(document, {

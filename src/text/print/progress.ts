@@ -5,22 +5,18 @@ import { printable } from './text.ts';
 /** A function that displays one progress message, which is passed without a line ending. */
 export type ProgressSink = (line: string) => void;
 
-/** The members of an output stream, such as `process.stderr`, that are needed to show progress. */
 export interface ProgressStream {
   readonly isTTY?: boolean | undefined;
   write(text: string): unknown;
 }
 
-/**
- * LIMIT: if the output is not a terminal, a progress line is printed at this interval. That shows that a task of five minutes is alive,
- * without filling a screen.
- */
+/** LIMIT: outside a terminal, a progress line at this interval shows that a task of five minutes is alive, without filling a screen. */
 const logIntervalMs = 15_000;
 
-/** LIMIT: on a terminal, progress is updated every second, because each update overwrites the same line and takes no space. */
+/** LIMIT: on a terminal, progress can be updated this often, because each update overwrites the same line. */
 const terminalIntervalMs = 1_000;
 
-/** A display for progress messages: `progress` shows a message, `intervalMs` says how often to update it, and `done` ends the last line. */
+/** A display for progress messages. `intervalMs` says how often to update it, and `done` ends the last line. */
 export interface ProgressPrinter {
   readonly progress: ProgressSink;
   readonly intervalMs: number;
@@ -56,13 +52,9 @@ export function showProgress(stream: ProgressStream): ProgressPrinter {
   };
 }
 
-/** The options with which a long task is given a progress display. If `progress` is omitted, the task shows no progress. */
 export type ProgressOptions = Partial<Pick<ProgressPrinter, 'progress' | 'intervalMs'>>;
 
-/**
- * Runs `work` and shows its progress: the message `line` at the start, again with the elapsed time every `intervalMs`, and finally with the
- * total time.
- */
+/** Runs `work`, and shows `line` at the start, again with the elapsed time every `intervalMs`, and finally with the total time. */
 export async function runShowingElapsedTime<T>(
   line: string,
   { progress, intervalMs = logIntervalMs }: ProgressOptions,

@@ -2,10 +2,6 @@
 import { printable } from './text.ts';
 import { createTextStyler, type TextStyler, type TerminalTextStyle } from './terminal.ts';
 
-/**
- * The definition of a table column: its title, a function that gives the cell's text for a row, and optionally a function that gives the
- * cell's colour.
- */
 export type Column<Row> = readonly [
   title: string,
   text: (row: Row) => string,
@@ -13,7 +9,6 @@ export type Column<Row> = readonly [
 ];
 
 export interface TableOptions {
-  /** Whether the table's titles and cells may be styled with terminal colours. */
   readonly colour?: boolean;
   /** The maximum number of characters in a table cell. Longer text is cut off with an ellipsis. */
   readonly textMax?: number;
@@ -28,10 +23,7 @@ interface Fit {
   /** The maximum number of characters in a line of the table. With Infinity, no cell is shortened or cut. */
   readonly width: number;
   readonly shorten: readonly string[];
-  /**
-   * The titles of the columns that are dropped, in this order, if the table is still too wide after its cells are shortened. Only the first
-   * batch of rows decides that.
-   */
+  /** The titles of the columns that are dropped, in this order, if the first rows are still too wide after shortening. */
   readonly omit?: readonly string[];
 }
 
@@ -40,25 +32,19 @@ interface Cell {
   readonly style: TerminalTextStyle | null;
 }
 
-/** LIMIT: a table column is at most this many characters wide by default, because a wider one would push the next column off the screen. */
+/** LIMIT: a table column is at most this wide by default, because a wider one would push the next column off the screen. */
 const widthMax = 60;
-/**
- * LIMIT: a table cell is never shortened below this many characters, so that it keeps the start of a pod's name, and the five final
- * characters that tell the pod from its siblings.
- */
+/** LIMIT: a shortened cell keeps at least the start of a pod's name, and the five final characters that tell it from its siblings. */
 const shortenedMin = 14;
 const gap = '  ';
 
-/** Formats rows as a text table with aligned columns. The table escapes control characters itself, so cells may contain untrusted text. */
+/** A text table with aligned columns. It escapes control characters itself, so cells may contain untrusted text. */
 export class Table<Row> {
   #columns: readonly Column<Row>[];
   readonly #textMax: number;
   readonly #paint: TextStyler;
   readonly #fit: TableOptions['fit'];
-  /**
-   * The current width of each column; empty until the header is printed. Later rows can only widen a column, unless the table must fit a
-   * maximum width.
-   */
+  /** The width of each column; empty until the header is printed. Later rows only widen a column, unless the table must fit a width. */
   readonly #widths: number[] = [];
 
   constructor(
@@ -72,10 +58,7 @@ export class Table<Row> {
     this.#fit = isUnlimited ? undefined : fit;
   }
 
-  /**
-   * Formats a batch of rows, each with a final newline. The first batch includes the header, and later batches, as with `--watch`, continue
-   * in the same columns.
-   */
+  /** Formats a batch of rows. The first batch includes the header, and later ones, as with `--watch`, continue in the same columns. */
   print(rows: readonly Row[]): string {
     if (rows.length === 0) return '';
     const isFirst = this.#widths.length === 0;
@@ -98,10 +81,7 @@ export class Table<Row> {
     return this.#fit?.shorten.includes(title) === true;
   }
 
-  /**
-   * Narrows the widest of the columns that may be shortened, one character at a time, until the table fits the terminal or no column can
-   * shrink further. Returns whether the table fits.
-   */
+  /** Narrows the widest of the columns that may be shortened, until the table fits or none can shrink. Returns whether it fits. */
   #narrow(): boolean {
     const widths = this.#widths;
     const total = widths.reduce((sum, width) => sum + gap.length + width);
@@ -138,10 +118,7 @@ export class Table<Row> {
   }
 }
 
-/**
- * Shortens a text to `width` characters by replacing its middle with an ellipsis. The end is kept, because generated names, such as those
- * of pods, differ there.
- */
+/** Replaces the middle of a long text with an ellipsis, because generated names, such as those of pods, differ at the end. */
 export function truncateMiddle(text: string, width: number): string {
   if (text.length <= width) return text;
   const endLength = Math.floor((width - 1) / 2);

@@ -5,7 +5,6 @@ export function formatRfc3339Seconds(ms: number): string {
   return new Date(Math.floor(ms / 1_000) * 1_000).toISOString().replace('.000Z', 'Z');
 }
 
-/** Formats a count with the singular or plural of its noun, such as `1 lock` or `2 locks`. */
 export function countWithNoun(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
 }

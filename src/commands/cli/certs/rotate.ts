@@ -1,4 +1,4 @@
-/** `lockwarden certs rotate`: asks lockwarden's leading replica for a new serving certificate or a new CA, and can wait for the result. */
+/** `lockwarden certs rotate`: asks the leading replica for a new serving certificate or a new CA, and can wait for the result. */
 import { randomUUID } from 'node:crypto';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import {
@@ -26,17 +26,16 @@ import type { CertsOptions } from './status.ts';
 
 interface CertsRotateOptions extends CertsOptions {
   readonly what: RotationRequest['what'];
-  /** `--wait`: whether the command waits until every replica serves the new certificate. */
   readonly wait: boolean;
-  /** `--timeout`: how long `--wait` waits for the certificate rotation at most, as a duration such as `5m`. */
+  /** `--timeout`: the longest time that `--wait` waits for the rotation, such as `5m`. */
   readonly timeout: string;
 }
 
-/** LIMIT: replica names and progress messages from the cluster are cut to this many characters, because each is printed as one line. */
+/** LIMIT: replica names and progress messages are cut to this length, because each is printed as one line. */
 const lineMax = 400;
 
 /**
- * Requests a certificate rotation and, with `--wait`, follows its progress. Resolves to the exit code 0.
+ * Requests a certificate rotation and, with `--wait`, follows its progress.
  *
  * @throws LockwardenError `RotationFailed` if there is nothing to rotate, or the rotation is not confirmed in time
  * @throws KubeError if an API request fails
@@ -86,10 +85,7 @@ function requireAuthority(
   if (secret.kind === 'missing') throw noAuthority(namespace);
 }
 
-/**
- * Throws unless the user may read the Secret, the webhook configuration, the replicas' status and the Lease. `--wait` needs all of them to
- * follow a rotation.
- */
+/** Throws unless the user may read every object that `--wait` needs in order to follow a certificate rotation. */
 function requireReadAccess({ secret, configuration, replicas, lease }: InstallationCertObjects): void {
   for (const each of [secret, configuration, replicas, lease]) {
     if (each.kind === 'unread')
@@ -121,10 +117,7 @@ function describeRotator({ leader }: InstallationCertsInfo): string {
   return leader === null ? 'the leader will issue it' : 'there is no leader; the next one will issue it';
 }
 
-/**
- * Polls the cluster during a certificate rotation, and prints each completed step once. Resolves to null when the rotation is done, or at
- * the timeout to a description of the pending step.
- */
+/** Prints each completed step of a certificate rotation. Resolves to null when it is done, or at the timeout to the pending step. */
 function follow(
   request: RotationRequest,
   read: () => Promise<InstallationCertObjects>,

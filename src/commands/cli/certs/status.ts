@@ -1,6 +1,6 @@
 /**
- * `lockwarden certs status`: shows which CAs the API server trusts for the webhook, which certificate each replica serves, and the next
- * step of their rotation. It changes nothing in the cluster.
+ * `lockwarden certs status`: shows the CAs that the API server trusts, each replica's certificate, and the next step of their rotation. It
+ * changes nothing in the cluster.
  */
 import { findOtherInstallNamespace, readCertsStatus } from '../../inspect/certs/read-status.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
@@ -11,7 +11,6 @@ import { supportsColour, terminalWidthOrDefault } from '../../../text/print/term
 import { printable } from '../../../text/print/text.ts';
 import { processIo, type CommandIo } from '../io.ts';
 
-/** Options that the `certs` commands share. */
 export interface CertsOptions extends KubeconfigFlags {
   /** The namespace in which lockwarden is installed. */
   readonly namespace: string;

@@ -10,7 +10,7 @@ import { capitalised, countWithNoun } from '../../../text/print/words.ts';
 import { wrapText } from '../shared/wrap.ts';
 import { shortFingerprint } from '../../inspect/certs/words.ts';
 
-/** LIMIT: table cells are cut to this many characters, because the subject of an externally issued certificate can be very long. */
+/** LIMIT: table cells are cut to this length, because the subject of an externally issued certificate can be very long. */
 const textMax = 400;
 
 export function renderCertsStatusTables(status: CertsStatus, colour: boolean, width = Infinity): string {
@@ -50,7 +50,7 @@ export function renderCertsStatusTables(status: CertsStatus, colour: boolean, wi
   return blocks.filter((block) => block !== '').join('\n');
 }
 
-/** Returns the first line of the certificate report, which sums up the state, and its last line, which tells the user what to do next. */
+/** Returns the report's first line, which sums up the certificates' state, and its last line, which says what to do next. */
 function firstAndLastLine({ state, ok, namespace, findings }: CertsStatus): readonly [string, string] {
   const pods = `Look at its pods: kubectl -n ${shown(namespace)} get pods`;
   switch (state) {
@@ -103,7 +103,6 @@ function* summary({ leader, rotation, source, at }: CertsStatus): Generator<stri
   } else if (leader?.leads) yield 'The leader has not reported its plan yet';
 }
 
-/** Formats a table of the webhooks in the ValidatingWebhookConfiguration, with one row for each CA in a webhook's `caBundle`. */
 function entryTable({ entries, authorities, at }: CertsStatus, table: Tables): string {
   const rows = (entries ?? []).flatMap(({ name, trusts: [first, ...others], lacks }) => {
     const complete = lacks === null ? emptyCell : lacks.length === 0 ? 'yes' : `lacks ${lacks.join(', ')}`;

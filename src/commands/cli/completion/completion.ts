@@ -9,10 +9,7 @@ interface Completions {
   readonly isFile?: boolean;
 }
 
-/**
- * Commander's help generator, used to list the commands and flags to complete. Its lists include the automatically added `--help` and
- * `help`.
- */
+/** Commander's help generator lists the commands and flags to complete, including the automatically added `--help` and `help`. */
 const help = new Help();
 
 /**
@@ -37,10 +34,7 @@ class CommandLine {
   #command: Command;
   #argumentCount = 0;
   readonly #usedOptions = new Set<Option>();
-  /**
-   * The flag whose value is expected as the next word; null if there is none. If the value is optional, a word that starts with `-` counts
-   * as a new flag.
-   */
+  /** The flag whose value is expected as the next word, or null. An optional value cannot start with `-`. */
   #pending: Option | null = null;
   #isAfterDoubleDash = false;
   #isAfterHelp = false;
@@ -64,7 +58,6 @@ class CommandLine {
     const pending = this.#pending;
     if (pending !== null && (pending.required || !isFlag)) return startingWith(word, valuesOf(pending));
     if (!isFlag) return startingWith(word, this.#operands());
-    // Only long flags are split at `=` to complete their value, as in `--output=js`.
     const [, flag, value = ''] = /^(--[^=]*)=(.*)$/s.exec(word) ?? [];
     const option = flag === undefined ? undefined : this.#option(flag);
     return option === undefined ? startingWith(word, this.#flags()) : startingWith(value, valuesOf(option));
@@ -83,10 +76,7 @@ class CommandLine {
     }
   }
 
-  /**
-   * Records a flag that is already on the command line, in any form: `--output`, `--output=json`, `-o`, `-ojson`, or combined short flags
-   * such as `-Aw`.
-   */
+  /** Records a flag that is already typed: `--output`, `--output=json`, `-o`, `-ojson`, or combined short flags such as `-Aw`. */
   #addFlag(word: string): void {
     const isLong = word.startsWith('--');
     const flag = isLong ? word.replace(/=.*/s, '') : word.slice(0, 2);
@@ -123,18 +113,12 @@ class CommandLine {
   }
 }
 
-/**
- * Returns a copy of a variadic flag with an optional value, because after its first value such a flag takes further words only until the
- * next flag.
- */
+/** Makes the value of a variadic flag optional, because after its first value such a flag takes words only until the next flag. */
 function moreValuesOf({ flags }: Option): Option {
   return new Option(flags.replace('<', '[').replace('>', ']'));
 }
 
-/**
- * Creates a temporary definition for a flag that is typed before the subcommand which declares it, such as `-n` in `lockwarden -n team
- * locks`.
- */
+/** Defines a flag that is typed before the subcommand which declares it, such as `-n` in `lockwarden -n team locks`. */
 function leadingOption(flag: string): Option {
   if (allNamespacesFlags.includes(flag)) return new Option(flag);
   return new Option(`${flag} <${flag === '--kubeconfig' ? 'file' : 'name'}>`);
@@ -148,10 +132,7 @@ function valuesOf({ argChoices, flags }: Option): Completions {
   return valuesFor(argChoices, /[<[]([^>\].]+)/.exec(flags)?.[1]);
 }
 
-/**
- * Returns the completions for the value of a flag or argument: its fixed choices, `true` and `false`, or file names. `placeholder` is the
- * value's name in the help, such as `file` in `--kubeconfig <file>`.
- */
+/** Returns the completions for a flag's or argument's value. `placeholder` is its name in the help: `file` in `--kubeconfig <file>`. */
 function valuesFor(choices: readonly string[] | undefined, placeholder = ''): Completions {
   const values = choices ?? (placeholder === 'boolean' ? ['true', 'false'] : []);
   const isFile = values.length === 0 && /^(?:file|path|folder)s?$/.test(placeholder);

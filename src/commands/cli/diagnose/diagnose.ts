@@ -18,7 +18,6 @@ import { renderDiagnosisReport } from '../shared/diagnosis-text.ts';
 import { parseSince } from '../shared/review-io.ts';
 import { diagnoseNeedsCluster } from './sources.ts';
 
-/** The parsed flags and arguments of `lockwarden diagnose`. Their help texts in flags.ts describe each one. */
 export interface DiagnoseOptions extends KubeconfigFlags {
   readonly lock?: string;
   readonly namespace?: string;
@@ -31,7 +30,7 @@ export interface DiagnoseOptions extends KubeconfigFlags {
 }
 
 /**
- * Prints why leaders lost their locks, based on a cluster or on log files. Resolves to the exit code 0.
+ * Prints why leaders lost their locks, based on a cluster or on log files.
  *
  * @throws LockwardenError if none of the given files can be used
  * @throws KubeError if no kind of lock can be listed

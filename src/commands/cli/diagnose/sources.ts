@@ -6,10 +6,7 @@ interface Sources extends KubeconfigFlags {
   readonly auditLog?: readonly string[];
 }
 
-/**
- * Whether `lockwarden diagnose` contacts a cluster. Log files may come from any cluster, so if files are given, a cluster is read only with
- * an explicit `--kubeconfig` or `--context`.
- */
+/** Log files may come from any cluster, so with files, `diagnose` reads a cluster only if `--kubeconfig` or `--context` names one. */
 export function diagnoseNeedsCluster({ log = [], auditLog = [], kubeconfig, context }: Sources): boolean {
   return log.length + auditLog.length === 0 || kubeconfig !== undefined || context !== undefined;
 }

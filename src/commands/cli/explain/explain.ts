@@ -7,12 +7,11 @@ import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../lock-na
 import { renderExplanation, type OutputFormat } from './render.ts';
 
 export interface ExplainOptions extends LockArgumentOptions {
-  /** The namespace in which lockwarden is installed. Policies never apply to the locks in that namespace. */
+  /** The namespace in which lockwarden is installed. No policy applies to its locks. */
   readonly lockwardenNamespace: string;
   readonly output: OutputFormat;
 }
 
-/** Prints a lock's settings and how well the lock is protected. Resolves to the exit code 0. */
 export async function runExplainCommand(
   options: ExplainOptions,
   io: CommandIo = processIo(),

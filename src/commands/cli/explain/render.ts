@@ -40,10 +40,6 @@ const ruleColumns: readonly Column<RuleEnforcementWithSource>[] = [
   ['NEEDS', ({ needs = '' }) => needs.replaceAll('`', '')],
 ];
 
-/**
- * Formats the report of `lockwarden explain`, with a final newline. `width` is the number of terminal columns that its tables must fit
- * into.
- */
 export function renderExplanation(
   explanation: LockExplanation,
   format: OutputFormat,
@@ -101,10 +97,7 @@ export function renderExplanation(
   ].join('\n');
 }
 
-/**
- * Returns the short report for an object that lockwarden cannot protect, because it has no leader-election record or its lock has no lease
- * duration. Null for an ordinary lock.
- */
+/** Returns the short report for an object without an election record or a lease duration. Null for an ordinary lock. */
 function withoutLeaseLines(explanation: LockExplanation): readonly string[] | null {
   const { lock, exists, hasRecord, leaseless, protection } = explanation;
   if (leaseless === null && (hasRecord || !exists)) return null;
@@ -114,8 +107,7 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
       `It reads Leases, and the annotation ${leaderAnnotation}. Any other lock in this object is not protected either, and no setting changes that.`,
       'To see the locks that it knows: lockwarden locks -A',
     ];
-  // If writes to the object are blocked while lockwarden is down (fail closed), the full report is printed, because it names the policy
-  // that blocks them.
+  // If writes to the object are blocked because lockwarden is down, the full report is printed: it names the policy that blocks them.
   if (protection === 'FailingClosed') return null;
   const holders = leaseless.holders.map(({ identity, role, pod }) => {
     const inPod = pod === null || pod.name === identity ? '' : `, in the pod ${pod.name}`;
@@ -130,10 +122,7 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
   ];
 }
 
-/**
- * Returns the sentence that says what would happen if the lock's holder died. Empty if the holder is gone already, or the lock has no lease
- * that can expire.
- */
+/** Says what would happen if the lock's holder died. Empty if the holder is gone already, or the lock has no lease that can expire. */
 function outlookSentences({
   ifHolderDies,
   holderProcess,
@@ -145,10 +134,7 @@ function outlookSentences({
   return ifHolderDies === null || isMoot ? [] : [describeFailoverForecast(ifHolderDies)];
 }
 
-/**
- * The kinds of problem that `lockwarden explain` leaves out of its list of problems, because other sentences of the report already describe
- * them.
- */
+/** The problems that `lockwarden explain` does not list, because other sentences of its report already describe them. */
 const toldFindings: readonly FindingCode[] = ['needs-policy', 'untimed', 'unreadable'];
 
 function findingSentences({ findings, leaseless }: LockExplanation): readonly string[] {
@@ -177,12 +163,11 @@ function policyLines({ neededPolicy }: LockExplanation): readonly string[] {
 }
 
 /**
- * LIMIT: `lockwarden explain` lists at most this many rules that one policy has changed in the same way, and else only counts them. One
- * policy can change most rules at once, which would fill the screen.
+ * LIMIT: if more rules than this have the same enforcement from the same source, `lockwarden explain` names the first and counts the rest.
+ * A profile or a default enforcement changes most rules, which would fill the screen.
  */
 const namedRulesMax = 3;
 
-/** Formats a table of the lock's settings and rules that differ from the built-in defaults. */
 function changedSettings({ values, rules }: LockExplanation): readonly string[] {
   const changed = rules.filter(({ from }) => from !== builtInDefaultsSourceLabel);
   const groups = Map.groupBy(changed, ({ enforcement, from }) => `${enforcement} ${from}`);
@@ -203,10 +188,7 @@ function allSettings({ values, rules }: LockExplanation, width: number): readonl
     : [new Table(valueColumns, { textMax: Infinity }).print(values), ruleTable(rules, width)];
 }
 
-/**
- * Formats the table of all rules that apply to the lock. If all get their enforcement from the same policy or default, that source is named
- * once above the table instead of in a column.
- */
+/** Formats the table of a lock's rules. If one policy or default sets them all, it is named above the table instead of in a column. */
 function ruleTable(rules: readonly RuleEnforcementWithSource[], width: number): string {
   const [source, ...others] = new Set(rules.map(({ from }) => from));
   const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
@@ -243,10 +225,7 @@ const verdicts: Readonly<Record<ProtectionState, string>> = {
   Nothing: 'not protected',
 };
 
-/**
- * Returns the sentence that says what protects the lock while lockwarden is down. A weakness that also lets thefts pass while lockwarden
- * runs is not repeated, because the report has already named it.
- */
+/** Says what protects the lock while lockwarden is down. A weakness that the report has already named is not repeated. */
 function outageSentences({ whileDown, gapWhileDown: gap, gaps }: LockExplanation): readonly string[] {
   if (whileDown === 'Unknown') return [];
   const isReported = gaps.some(

@@ -1,6 +1,4 @@
-/**
- * `lockwarden fence`: turns LockFence manifests into the ValidatingAdmissionPolicies that reject a former leader's writes, and prints them.
- */
+/** `lockwarden fence`: turns LockFence manifests into the ValidatingAdmissionPolicies that reject a former leader's writes. */
 import { fstatSync } from 'node:fs';
 import { KubeError } from '../../../api-server/errors.ts';
 import {
@@ -24,10 +22,7 @@ export interface FenceOptions extends KubeconfigFlags {
   readonly output: string;
 }
 
-/**
- * LIMIT: `lockwarden fence` waits only this long for the cluster's list of admission policies, because the command also works without a
- * cluster.
- */
+/** LIMIT: `lockwarden fence` waits only this long for the cluster, because the command also works without one. */
 const timeoutMs = 3_000;
 
 const withoutClock =
@@ -35,8 +30,8 @@ const withoutClock =
 const keepAnchor = `the output includes ${fenceCommandAnchorPolicyName}. Keep it when you delete the fence, or API servers may stop watching Leases until they restart`;
 
 /**
- * Prints the ValidatingAdmissionPolicies and bindings that enforce the fences in the given files. Resolves to the exit code 0.
- * @throws LockwardenError `UsageInvalid` if the files have no valid fence
+ * Prints the admission policies and bindings that enforce the fences in the given files.
+ * @throws LockwardenError `UsageInvalid` if a fence is invalid, or if there is none
  */
 export async function runFenceCommand(
   options: FenceOptions,
@@ -57,10 +52,7 @@ export async function runFenceCommand(
   return 0;
 }
 
-/**
- * Whether an output stream is a pipe. A socket counts as a pipe, because programs that start lockwarden often connect its output to a
- * socket.
- */
+/** A socket counts as a pipe, because programs that start lockwarden often connect its output to a socket. */
 function isPipe(stream: object): boolean {
   const stats = 'fd' in stream && typeof stream.fd === 'number' ? fstatSync(stream.fd) : null;
   return stats !== null && (stats.isFIFO() || stats.isSocket());
@@ -79,8 +71,7 @@ async function serverWithAnchor(flags: KubeconfigFlags): Promise<string | null> 
         : null;
     });
   } catch (error) {
-    // Errors in reaching the default cluster are ignored, but not those of a cluster that the user has named with `--kubeconfig` or
-    // `--context`.
+    // An unreachable cluster is an error only if the user has named it with `--kubeconfig` or `--context`.
     const isNamed = (flags.kubeconfig ?? flags.context) !== undefined;
     if (!isNamed && (error instanceof KubeError || error instanceof LockwardenError)) return null;
     throw error;

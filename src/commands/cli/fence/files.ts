@@ -45,10 +45,7 @@ const ownKinds = [
   'LockTest',
 ];
 
-/**
- * Throws if an object of lockwarden's API group has an unknown `kind`, such as a misspelled LockFence. Skipping it silently would leave a
- * former leader's writes unblocked.
- */
+/** Throws for an unknown `kind` of lockwarden's API group. Skipping a misspelled LockFence would let a former leader's writes pass. */
 function rejectUnknownKinds(file: SourceFile): void {
   const read = readManifests(file);
   for (const { value, placeOf } of 'manifests' in read ? read.manifests : []) {

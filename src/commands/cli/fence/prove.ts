@@ -1,6 +1,4 @@
-/**
- * `lockwarden fence prove`: checks that fences work, by impersonating each candidate pod and sending a dry-run write to each API server.
- */
+/** `lockwarden fence prove`: checks that fences work, by sending a dry-run write as each candidate pod to each API server. */
 import { createKubeClient } from '../../../api-server/client.ts';
 import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 import { usageError } from '../../../runtime/errors.ts';
@@ -24,14 +22,11 @@ import { readFencesFromFiles } from './files.ts';
 
 export interface FenceProveOptions extends KubeconfigFlags {
   readonly files: readonly string[];
-  /** The URLs of the API servers at which the fences are tested. If the list is empty, the server in the kubeconfig is used. */
+  /** The URLs of the API servers at which the fences are tested. If empty, the kubeconfig's server is used. */
   readonly server: readonly string[];
 }
 
-/**
- * Tests fences with dry-run writes, and prints the result of each write. Resolves to the exit code: 0 if every fence let the holder write
- * and rejected the other candidates, else 3.
- */
+/** Resolves to the exit code: 0 if, in dry runs, every fence let the holder write and rejected the other candidates, else 3. */
 export async function runFenceProveCommand(
   options: FenceProveOptions,
   io: CommandIo = processIo(),
@@ -68,7 +63,7 @@ function linesOf({
   trials,
 }: FenceVerificationResult): readonly string[] {
   const failed = trials.filter(({ result }) => result === 'failed' || result === 'forbidden');
-  // Each error message is printed only once, because all dry-run writes of a fence usually fail for the same reason.
+  // Each error message is printed once, because all dry-run writes of a fence usually fail for the same reason.
   const reasons = [...new Set([...notes, ...failed.map(({ why }) => why)])];
   const proven = isComplete && mayImpersonate === false ? 'proven' : 'only partly proven';
   const verdict = `${describeFence(fence)} is ${isProven ? proven : 'not proven'}${reasons.length === 0 ? '.' : ':'}`;
@@ -140,7 +135,6 @@ function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<
     ['RESOURCE', ({ target }) => target.resource],
     ['POD', ({ pod }) => pod],
     ['LEADS', ({ holds }) => (holds ? 'yes' : 'no')],
-    // The result `refused` is printed as "rejected", which is the word that all of lockwarden's output uses.
     ['WRITE', ({ result }) => (result === 'refused' ? 'rejected' : result)],
     ['CORRECT', (trial) => (isExpectedDryRunResult(trial) ? 'yes' : 'no')],
   ];

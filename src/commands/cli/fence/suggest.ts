@@ -1,7 +1,4 @@
-/**
- * `lockwarden fence suggest`: prints a LockFence for the resources that a lock's holder writes according to an audit log, or else may write
- * according to its permissions.
- */
+/** `lockwarden fence suggest`: prints a LockFence for a lock's holder, based on its writes in an audit log or on its permissions. */
 import { auditFilterForUser } from '../../history/audit-filters.ts';
 import { readAuditLogs, unusableLogError } from '../../history/audit-log.ts';
 import { describeDamagedAuditEvents } from '../../history/caveats.ts';
@@ -18,10 +15,7 @@ export interface FenceSuggestOptions extends LockArgumentOptions {
   readonly auditLog?: string;
 }
 
-/**
- * Prints a suggested LockFence as YAML, set to warn instead of reject. Resolves to the exit code 0. @throws LockwardenError if no fence is
- * possible for the lock
- */
+/** Prints a suggested LockFence that only warns. @throws LockwardenError if no fence is possible for the lock */
 export async function runFenceSuggestCommand(
   options: FenceSuggestOptions,
   io: CommandIo = processIo(),

@@ -17,20 +17,15 @@ import { LocksPrinter, type LocksPrinterOptions } from '../shared/locks-table.ts
 export interface LocksCommandOptions extends LocksPrinterOptions, KubeconfigFlags {
   /** The namespace whose locks are listed. The default is the namespace of the kubeconfig's context, or else `default`. */
   readonly namespace?: string;
-  /**
-   * `--fail-on`: the kinds of problem that make the command exit with code 3, separated by commas, such as `expired,pod-gone`; or `any`.
-   */
+  /** `--fail-on`: the problems that make the command exit with code 3, such as `expired,pod-gone`, or `any`. */
   readonly failOn?: string;
-  /** The namespace in which lockwarden is installed. The webhook does not check the locks in that namespace. */
+  /** The namespace in which lockwarden is installed. Its locks are excluded. */
   readonly lockwardenNamespace: string;
 }
 
-/** LIMIT: `lockwarden locks --watch` looks for changed locks once per this interval, which is short enough to feel immediate. */
+/** LIMIT: `--watch` looks for changed locks at this interval, which is short enough to feel immediate. */
 const tickMs = 1_000;
-/**
- * LIMIT: `lockwarden locks --watch` reads the objects that show lockwarden's own health again at this interval, which is the duration of
- * lockwarden's heartbeat Lease.
- */
+/** LIMIT: `--watch` reads lockwarden's own health at this interval, the duration of the Lease that shows that lockwarden is up. */
 const objectsEveryMs = 10_000;
 
 /**
@@ -67,10 +62,7 @@ export async function runLocksCommand(
   });
 }
 
-/**
- * Implements `--watch`: prints each lock that changes, until Ctrl-C (exit code 0) or until a problem named in `--fail-on` appears (exit
- * code 3).
- */
+/** Implements `--watch`: prints each lock that changes, until Ctrl-C (exit code 0) or a problem named in `--fail-on` (exit code 3). */
 async function follow(
   cluster: WatchedCluster,
   printer: LocksPrinter,

@@ -1,7 +1,4 @@
-/**
- * Reads the state of the cluster's lockwarden installation that can make `lockwarden test --cluster` fail, such as being suspended, down or
- * audit-only.
- */
+/** Reads whether lockwarden is suspended, down or audit-only, because that can make `lockwarden test --cluster` fail. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { describeSuspension } from '../../../enforcement/judge/suspension.ts';
 import { systemClock } from '../../../runtime/clock.ts';
@@ -12,9 +9,7 @@ import { readHealthOnlySnapshot } from '../../inspect/cluster/read-cluster.ts';
 import type { InstallationUnderTest } from '../../policy-tests/live/cause.ts';
 import { defaultLockwardenNamespace } from '../command.ts';
 
-/**
- * Reads where lockwarden is installed, and whether it is suspended, down, starting or audit-only. @throws KubeError if an API request fails
- */
+/** @throws KubeError if an API request fails */
 export async function readInstallationUnderTest(client: KubeClient): Promise<InstallationUnderTest> {
   const namespace = (await findOwnNamespace(client)) ?? defaultLockwardenNamespace;
   const scope = { client, clock: systemClock(), namespace, ownNamespace: namespace };

@@ -14,7 +14,7 @@ export interface LintOptions {
   /** The policy files or folders to check; `-` is standard input. */
   readonly files: readonly string[];
   readonly output: string;
-  /** The namespace in which lockwarden is installed. Policies never apply to the locks in that namespace. */
+  /** The namespace in which lockwarden is installed. No policy applies to its locks. */
   readonly lockwardenNamespace: string;
 }
 

@@ -1,7 +1,4 @@
-/**
- * `lockwarden render`: prints the stand-in's ValidatingAdmissionPolicies, which reject thefts while lockwarden is down, for users who apply
- * them with GitOps.
- */
+/** `lockwarden render`: prints the stand-in's ValidatingAdmissionPolicies, for users who apply them with GitOps. */
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
 import { throwUnlessEmptyPolicyList } from '../../../text/input/looks-like.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
@@ -18,10 +15,7 @@ import { manifestFormatters } from '../shared/object-printers.ts';
 import { readPolicyFilesAndFolders } from '../shared/policy-files.ts';
 
 export interface RenderCommandOptions extends KubeconfigFlags {
-  /**
-   * The policy files or folders from which the stand-in is generated; `-` is standard input. If the list is empty, the policies are read
-   * from the cluster.
-   */
+  /** The policy files or folders for the stand-in; `-` is standard input. If empty, the policies are read from the cluster. */
   readonly files: readonly string[];
   /** The namespace in which lockwarden is installed. */
   readonly namespace: string;
@@ -30,10 +24,7 @@ export interface RenderCommandOptions extends KubeconfigFlags {
   readonly output: string;
 }
 
-/**
- * Prints the stand-in's ValidatingAdmissionPolicies and their bindings. Resolves to the exit code 0.
- * @throws LockwardenError or KubeError if the lock policies are invalid or cannot be read
- */
+/** Prints the stand-in's admission policies and bindings. @throws LockwardenError or KubeError for invalid or unreadable policies */
 export async function runRenderCommand(
   options: RenderCommandOptions,
   io: CommandIo = processIo(),

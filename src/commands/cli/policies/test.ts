@@ -28,10 +28,7 @@ const reports = { tree: treeReportOf, json: jsonReportOf, junit: junitReportOf }
 
 export interface TestCommandOptions extends KubeconfigFlags {
   readonly paths: readonly string[];
-  /**
-   * `--run`: a regular expression that selects the policy tests to run. It is matched against `SUITE/NAME`, the names of the suite and the
-   * test.
-   */
+  /** `--run`: a regular expression that selects the policy tests to run by `SUITE/NAME`. */
   readonly run?: string;
   readonly output: keyof typeof reports;
   readonly watch: boolean;
@@ -45,15 +42,15 @@ export interface TestCommandIo {
   readonly stderr: TextOutputStream;
   readonly env: NodeJS.ProcessEnv;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** The signal that aborts at Ctrl-C, so that `lockwarden test --watch` or a test run on a cluster ends gracefully. */
+  /** Aborts at Ctrl-C, so that `lockwarden test --watch` or a test run on a cluster ends gracefully. */
   readonly signal: AbortSignal;
 }
 
 type Settings = Omit<TestCommandOptions, 'scale'> & { readonly scale: number; readonly pattern: RegExp };
 
 /**
- * Runs the policy tests. Resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a test suite is invalid. @throws
- * LockwardenError for invalid flags
+ * Runs the policy tests. Resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a test suite is invalid.
+ * @throws LockwardenError for invalid flags, or a file that cannot be read
  */
 export async function runTestCommand(
   options: TestCommandOptions,
@@ -137,7 +134,6 @@ async function runOnce(settings: Settings, io: TestCommandIo, watch?: FileWatch)
   return countPassedAndFailedTests(results).failed === 0 ? 0 : 1;
 }
 
-/** Reads the files with suites of policy tests, and prints the errors of the invalid files to standard error. */
 async function readSuites(
   { paths, cluster }: Settings,
   io: TestCommandIo,

@@ -1,4 +1,4 @@
-/** `lockwarden preflight -o policies`: writes the recommended policies into a folder, together with a suite of policy tests for them. */
+/** `lockwarden preflight -o policies`: writes the recommended policies into a folder, together with tests for them. */
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,10 +18,7 @@ export function throwIfOutputFolderExists(): void {
   throw usageError(`the folder \`${folder}\` exists: delete or rename it, or go to another folder`);
 }
 
-/**
- * Writes the recommended policies and their tests into a new folder. Resolves to a message that tells the user how to review and apply
- * them.
- */
+/** Resolves to a message that tells the user how to review and apply the policy files that were written. */
 export async function writeRecommendedPolicyFiles(report: PreflightReport): Promise<string> {
   throwIfOutputFolderExists();
   const { policies, suite } = recommendedPolicies(report);

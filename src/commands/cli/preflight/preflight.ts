@@ -31,7 +31,7 @@ export interface PreflightOptions extends KubeconfigFlags {
   /** The audit logs to check instead of watching a cluster; `-` is standard input. */
   readonly auditLog?: string | readonly string[];
   readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'policies';
-  /** The namespace in which lockwarden is or will be installed. The webhook does not check the locks in that namespace. */
+  /** The namespace in which lockwarden is or will be installed. Its locks are excluded. */
   readonly lockwardenNamespace: string;
 }
 
@@ -116,10 +116,7 @@ async function fromLogs(
   return report;
 }
 
-/**
- * LIMIT: `--for` is at most three weeks, because a Node.js timer cannot run much longer. To observe a longer period, install lockwarden
- * with `enforcement: Audit` and read its log.
- */
+/** LIMIT: `--for` must fit into a Node.js timer. To observe longer, install lockwarden with `enforcement: Audit` and read its log. */
 const forMsMax = 21 * 24 * 3_600_000;
 
 function watchTimeOf(text: string): number {

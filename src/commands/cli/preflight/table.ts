@@ -27,7 +27,7 @@ import {
 } from '../shared/report-text.ts';
 
 export interface PreflightTableLayout {
-  /** `-o wide`: whether the table has more columns, and also lists the locks that lockwarden would not check. */
+  /** `-o wide`: whether the table has more columns, and also lists the excluded locks. */
   readonly wide: boolean;
   readonly colour: boolean;
   readonly width: number;
@@ -148,10 +148,7 @@ function suggestion(title: string, yaml: string): string {
   return `${title}, to be read before they are applied:\n\n${yaml}`;
 }
 
-/**
- * The policies that would exempt the rejected writers are printed only with `-o wide`, so that nobody applies them blindly: one of those
- * writers may really be stealing locks.
- */
+/** Policies that exempt the rejected writers are printed only with `-o wide`, because one of those writers may really be a thief. */
 function exemptions(yaml: string, wide: boolean): string {
   if (wide) return suggestion('Policies that let every such writer pass, also a thief', yaml);
   return 'Look at one writer at a time, and let it pass only if its write was right (-o wide shows the policies).';

@@ -1,4 +1,4 @@
-/** `lockwarden release`: lets an administrator clear the holder of a lock, and shows who held it. */
+/** `lockwarden release`: frees a lock by hand, and shows who held it. */
 import { readOwnUserInfo } from '../../../api-server/own-user.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { quoteUntrustedText } from '../../../core/message.ts';
@@ -18,7 +18,6 @@ import type { ReleaseRequest } from '../../inspect/release/write.ts';
 
 export interface ReleaseOptions extends LockArgumentOptions {
   readonly reason: string;
-  /** `--force`: whether to release the lock even if its holder may still be running. */
   readonly force: boolean;
   readonly dryRun: boolean;
   readonly output: 'text' | 'json' | 'yaml';
@@ -74,10 +73,7 @@ function isTakenBack({ was, nextHolder }: ReleaseOutcome): boolean {
   return was !== null && nextHolder === was.holder;
 }
 
-/**
- * Returns advice on how to stop the holder of a released lock, such as deleting its pod. A holder that keeps running competes for the lock
- * again.
- */
+/** Returns advice on how to stop the holder of a released lock, because a holder that keeps running competes for the lock again. */
 function howToStop(holding: HolderStatus | null): string {
   const pod = holding?.pod ?? null;
   if (pod === null) return 'stop its process';
@@ -101,8 +97,7 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
     : '';
   if (outcome === 'Released' && dryRun)
     return `${risk}Next: nothing was stored, so run this again without --dry-run.`;
-  // `nextHolder` is null if the command watched the lock after the release and saw nobody take it, and undefined if the command did not
-  // watch.
+  // `nextHolder` is null if a watch after the release saw nobody take the lock, and undefined if the lock was not watched.
   if (result.nextHolder === null)
     return `${risk}Next: nobody was seen to take it within three seconds, so check that a candidate runs. \`lockwarden locks -n ${lock.namespace} -w\` shows who takes it.`;
   return `${risk}Next: any candidate may take it. \`lockwarden locks -n ${lock.namespace} -w\` shows who does.`;

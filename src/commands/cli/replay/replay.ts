@@ -31,12 +31,9 @@ export interface ReplayOptions {
   readonly output: RejectionOutputFormat;
   /** `--records`: whether to print the rule violations as lines of lockwarden's JSON log instead of a report. */
   readonly records: boolean;
-  /**
-   * `--fail-on`: the command exits with code 3 if a write breaks a rule at one of these levels: `Deny`, `Warn` or `Audit`, separated by
-   * commas, or `any`.
-   */
+  /** `--fail-on`: the enforcement levels at which a violation causes exit code 3, such as `Deny,Warn`, or `any`. */
   readonly failOn?: string;
-  /** The namespace in which lockwarden is installed. The webhook does not check the locks in that namespace. */
+  /** The namespace in which lockwarden is installed. Its locks are excluded. */
   readonly lockwardenNamespace: string;
 }
 
@@ -75,8 +72,7 @@ export async function runReplayCommand(options: ReplayOptions, io: CommandIo = p
       }),
     );
   const format = options.records ? 'records' : options.output;
-  // The note about unchecked writes is omitted if the report goes to a terminal as a table, because that report already has the same
-  // information.
+  // On a terminal, the note about unchecked writes is omitted after a table, because the table's report already says the same.
   if (stdout.isTTY !== true || !['table', 'wide'].includes(format))
     printSkippedWrites(read, history, format, io);
   return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitCodeForFindings : 0;
@@ -95,8 +91,7 @@ async function loadPolicies(
     const advice = 'fix what `lockwarden lint` finds, or leave the file out';
     throw usageError(`the policies cannot be used: ${all.join('; ')}: ${advice}`);
   }
-  // Policy files that contain only Namespaces are accepted, because exporting policies and Namespaces from a cluster without policies gives
-  // just that.
+  // Policy files with only Namespaces are accepted, because that is what a cluster without policies exports.
   if (files.length > 0 && [...store.namespaces, ...store.policies].length === 0)
     throwUnlessEmptyPolicyList(files);
   return store;

@@ -28,7 +28,6 @@ import {
 
 type NotJudged = ReplayReport['notJudged'];
 
-/** Formats the report of `lockwarden replay` in the requested output format, with a final newline. */
 export function renderReplayReport(
   report: ReplayReport,
   format: RejectionOutputFormat,
@@ -54,7 +53,7 @@ export function renderReplayReport(
   ]);
 }
 
-/** Formats a rule violation that the replay has found as a line of lockwarden's JSON log, so that `lockwarden review` can read it. */
+/** Formats a rule violation from the replay as a line of lockwarden's JSON log, so that `lockwarden review` can read it. */
 export function formatViolationAsLogLine(record: PastViolationRecord): string {
   const level = record.enforcement === 'Deny' ? 'warn' : 'info';
   const msg = violationLogMessageByEnforcement[record.enforcement];

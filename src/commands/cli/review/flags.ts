@@ -50,10 +50,7 @@ export function addReviewCommands(program: CliCommand): void {
     .runs(async () => (await import('./timeline.ts')).runReviewTimelineCommand);
 }
 
-/**
- * Removes the default value of `-n`, which `review timeline` applies itself later. Otherwise the default would conflict with the namespace
- * in an argument such as `lease/team/orders`.
- */
+/** Removes the default of `-n`, which `review timeline` applies later. It would conflict with an argument such as `lease/team/orders`. */
 function withoutDefaultNamespace(command: Command): void {
   if (command.getOptionValueSource('namespace') === 'default') command.setOptionValue('namespace', undefined);
 }

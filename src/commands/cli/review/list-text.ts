@@ -8,23 +8,17 @@ import { rejectionTable, type TableLayout } from '../shared/rejection-table.ts';
 import { joinParagraphs } from '../shared/report-text.ts';
 
 export interface RejectionList {
-  /** All logged rejections that match the user's filters, oldest first. The field `shown` has the newest of them, up to `--limit`. */
+  /** All logged rejections that match the user's filters, oldest first. `shown` has the newest of them, up to `--limit`. */
   readonly matches: readonly LoggedViolation[];
   readonly shown: readonly LoggedViolation[];
   /** The number of older rejections that match the filters but are not printed, because of `--limit`. */
   readonly leftOut: number;
   readonly reading: LogPeriodReadResult;
-  /**
-   * The flag that chose the source of the rejections: `--cluster` for the replicas' logs, `--live` for their HTTP API. Null if log files
-   * were read.
-   */
+  /** The flag that chose where the rejections were read. Null if they come from log files. */
   readonly source: '--cluster' | '--live' | null;
   /** The namespace given with `-n`, if no rejection matches and that namespace does not exist. Otherwise null. */
   readonly missingNamespace: string | null;
-  /**
-   * Whether the report must warn that it cannot show rejections by fences: true if no rejection matches, and the cluster has fences or may
-   * have some.
-   */
+  /** Whether to warn that rejections by fences are not shown: true if no rejection matches, and the cluster may have fences. */
   readonly mayMissFences: boolean;
 }
 
@@ -39,7 +33,6 @@ export function rejectionListText(list: RejectionList, layout: TableLayout): str
   ]);
 }
 
-/** Returns the lines that sum up the report: how many writes broke a rule, and which part of the requested period the logs cover. */
 export function verdictAndLogCoverageLines(list: RejectionList): readonly string[] {
   return [headline(list), ...seenLines(list)];
 }
@@ -57,10 +50,7 @@ function headline(list: RejectionList): string {
   return verdict(list) + missing;
 }
 
-/**
- * The note that the report lacks the rejections and warnings of fences. API servers enforce fences without calling lockwarden, so they
- * never appear in lockwarden's logs.
- */
+/** API servers enforce fences without calling lockwarden, so their rejections and warnings never appear in lockwarden's logs. */
 export const fenceRejectionsNotShownNote =
   'Not included: the rejections and warnings of fences. `lockwarden fence prove` says where to find warnings.';
 

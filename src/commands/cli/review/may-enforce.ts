@@ -1,7 +1,4 @@
-/**
- * Formats the answer of `lockwarden review --may-enforce`: whether switching from auditing to rejecting would have blocked any client. It
- * does no I/O.
- */
+/** Formats the answer of `lockwarden review --may-enforce`: whether enforcing would have rejected any client. It does no I/O. */
 import { formatTimeSpan } from '../../../core/span.ts';
 import { formatPolicyAsYaml } from '../../history/exception.ts';
 import {
@@ -31,10 +28,7 @@ export interface EnforcementReadinessLayout {
   readonly ownNamespace: string;
 }
 
-/**
- * LIMIT: `--may-enforce` suggests a `lockwarden review show` command for at most this many writers that would be rejected, which is enough
- * to start investigating.
- */
+/** LIMIT: `--may-enforce` prints a `review show` command for at most this many rejected writers, which is enough to begin with. */
 const writersMax = 3;
 
 const styles = { yes: 'green', no: 'red', 'not known': 'yellow' } as const;
@@ -155,9 +149,7 @@ function showCommand({ reviewUid }: WritesThatWouldBeRejected): string {
   return `  lockwarden review show ${uid} --cluster`;
 }
 
-/**
- * Formats milliseconds as a short duration, rounded down to its largest unit, such as `3h`, so that it can be used as a value of `--since`.
- */
+/** Formats a duration as a value for `--since`, rounded down to its largest unit, such as `3h`. */
 function roughly(ms: number): string {
   return formatTimeSpan(Math.max(1_000, ms)).split(' ')[0] ?? '';
 }

@@ -1,7 +1,4 @@
-/**
- * `lockwarden review`: lists the writes to locks that lockwarden has rejected, warned about or audited, from its logs. It writes nothing to
- * a cluster.
- */
+/** `lockwarden review`: lists from lockwarden's logs the writes that it has rejected, warned about or audited. Read-only. */
 import { enforcementActions, violationReasonDescriptions } from '../../../core/reasons.ts';
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
 import { didYouMean } from '../../../text/input/nearest.ts';
@@ -60,27 +57,15 @@ type ListOptions = ReviewCommandOptions & { readonly output: RejectionOutputForm
 
 type Filter = (rejection: LoggedViolation) => boolean;
 
-/**
- * LIMIT: `--follow` collects log lines for this long and sorts them by time before it prints them. That is enough, because the lines of
- * different replicas arrive within milliseconds of each other.
- */
+/** LIMIT: `--follow` collects log lines for this long and sorts them by time. Replicas log within milliseconds of each other. */
 const batchMs = 500;
-/**
- * LIMIT: `--follow` remembers this many log lines in order to drop duplicates. That is enough, because a log stream that reconnects repeats
- * only its most recent lines.
- */
+/** LIMIT: `--follow` remembers this many log lines to drop duplicates. A stream that reconnects repeats only its latest lines. */
 const seenMax = 20_000;
 
-/**
- * LIMIT: `--may-enforce` looks at the last week by default, as the manual advises, because most teams have a rollout and some maintenance
- * within a week.
- */
+/** LIMIT: `--may-enforce` looks at this period by default, because most teams have a rollout and some maintenance within it. */
 const evidenceDefault = '7d';
 
-/**
- * Runs `lockwarden review`, and resolves to the exit code. Without `--fail-on` and `--may-enforce`, the code is 0 whether there were
- * rejections or not.
- */
+/** Resolves to the exit code. Without `--fail-on` and `--may-enforce`, `lockwarden review` exits with 0 even if it finds rejections. */
 export async function runReviewCommand(
   given: ReviewCommandOptions,
   io: ReviewCommandIo = processIoForReviewCommand(),
@@ -116,14 +101,12 @@ async function list(
     enforcementActions,
   );
   const newest = new NewestLogEntries();
-  // The enforcement levels of all matching violations are collected separately for `--fail-on`, because only the newest log entries are
-  // kept, and a flood could push out the one that matters.
+  // The enforcement levels for `--fail-on` are noted separately, because a flood could push a violation out of the kept log entries.
   const found = new Set<string>();
   const note = ({ record }: LoggedViolation): void => {
     if (!record.dryRun) found.add(record.enforcement);
   };
-  // With `--fail-on`, the logs of the replicas' previous containers are read too, so that a CI check does not miss rejections from before a
-  // restart.
+  // `--fail-on` also reads the logs of previous containers, so that a CI check does not miss rejections from before a restart.
   const sources = { ...logSourcesFromFlags(options), previous: options.previous || failOn.length > 0 };
   const reading = await readLogEntriesOfPeriod(sources, ioForReadingLogSources(io), {
     onEntry(entry) {
@@ -168,7 +151,7 @@ function printList(list: RejectionList, output: RejectionOutputFormat, io: Revie
     coverage: reportTimeCoverageAsJson(reading.coverage),
   };
   io.stdout.write(output === 'csv' ? rejectionsCsv(shown) : formatAsJsonOrYaml(data, output));
-  // Empty output and CSV cannot say which part of the requested period the logs cover, so that information goes to standard error.
+  // CSV and an empty list cannot say which part of the period the logs cover, so that goes to standard error.
   if (shown.length === 0 || (output === 'csv' && !isWholePeriodCovered(reading.coverage)))
     io.stderr.write(`lockwarden: ${verdictAndLogCoverageLines(list).join('\n')}\n`);
 }
@@ -240,8 +223,7 @@ function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, 
   const reason = nonEmpty('--reason', options.reason);
   const isReason = (name: string): boolean => name.toLowerCase() === reason?.toLowerCase();
   const known = [...Object.keys(violationReasonDescriptions), ...Object.keys(ruleSpecificationTextsById)];
-  // An unknown value of `--reason` causes only a warning, because a newer version of lockwarden with more reasons may have written the
-  // logs.
+  // An unknown `--reason` causes only a warning, because a newer version of lockwarden may have written the logs.
   if (reason !== null && !known.some(isReason))
     io.stderr.write(
       `lockwarden: --reason: this version knows no reason \`${reason}\`${didYouMean(reason, known)}\n`,
@@ -258,10 +240,7 @@ function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, 
     (holder === null || record.holder === holder || record.wouldBeHolder === holder);
 }
 
-/**
- * Returns a flag's value, and throws if it is empty. An empty value usually comes from an unset shell variable, and would silently match
- * nothing.
- */
+/** Throws if a flag's value is empty. Such a value usually comes from an unset shell variable, and would silently match nothing. */
 function nonEmpty(flag: string, value: string | undefined): string | null {
   const text = value?.trim() ?? null;
   if (text !== '') return text;

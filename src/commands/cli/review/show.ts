@@ -1,4 +1,4 @@
-/** `lockwarden review show`: explains one rejected write to a lock, which the user selects by the UID of its admission request. */
+/** `lockwarden review show`: explains one rejected write to a lock, selected by the UID of its admission request. */
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
 import { findRejectionByUid, type RejectionWithRemedy } from '../../inspect/review/find-rejection.ts';
 import { explainRejection, type RejectionExplanation } from '../shared/story.ts';
@@ -24,12 +24,9 @@ export interface ReviewShowOptions extends ReviewCommandSourceFlags {
  * apart, but four are accepted to save typing.
  */
 const uidLengthMin = 4;
-/** LIMIT: the left column of the explanation is this many characters wide, which fits the longest section title and two spaces. */
+/** LIMIT: the width of the explanation's left column, which fits the longest section title and two spaces. */
 const margin = 11;
-/**
- * LIMIT: the explanation is wrapped to the terminal's width, but within this minimum and maximum, because shorter or longer lines are hard
- * to read.
- */
+/** LIMIT: the explanation is wrapped within these widths, because shorter or longer lines are hard to read. */
 const [lineMin, lineMax] = [30, 110];
 
 const withoutPolicy = {
@@ -38,10 +35,7 @@ const withoutPolicy = {
   none: 'no new policy can let this write pass; `lockwarden explain` names the policy to change',
 };
 
-/**
- * Prints the explanation of one rejected write. @throws LockwardenError unless exactly one logged admission request has a UID that starts
- * with `options.uid`
- */
+/** Explains one rejected write. @throws LockwardenError unless exactly one logged request's UID starts with `options.uid` */
 export async function runReviewShowCommand(
   options: ReviewShowOptions,
   io: ReviewCommandIo = processIoForReviewCommand(),
@@ -64,10 +58,7 @@ export async function runReviewShowCommand(
   return 0;
 }
 
-/**
- * Returns the closing sentence, which says whether a policy could let the rejected write pass. The policy itself is printed only with `-o
- * policies`, because the writer may really be stealing the lock.
- */
+/** Says whether a policy could let the rejected write pass. Only `-o policies` prints it, because the writer may really be a thief. */
 function wayOutText({ wayOut }: Pick<RejectionWithRemedy, 'wayOut'>): string {
   if (wayOut !== 'policy') return `${capitalised(withoutPolicy[wayOut])}.\n`;
   return 'Only if the write was right: `-o policies` prints a policy that lets this writer pass. Read it before you apply it.\n';

@@ -42,8 +42,7 @@ export async function runReviewTimelineCommand(
   const newest = new NewestLogEntries();
   const observed: LockLossWithFacts[] = [];
   const { coverage, rejections } = await readLogEntriesOfPeriod(sources, ioForReadingLogSources(io), {
-    // The timeline is built from logs only. The statistics that replicas store in the cluster count the changes of holder, but do not say
-    // who held the lock when.
+    // The timeline needs logs, because the statistics that replicas store in the cluster only count the changes of holder.
     logsOnly: true,
     onEntry(entry) {
       if (loggedLockKey(entry.record) === loggedLockKey(lock)) newest.add(entry);
@@ -66,7 +65,6 @@ export async function runReviewTimelineCommand(
   return 0;
 }
 
-/** Formats the timeline as JSON. Times are in RFC 3339, as in lockwarden's log. */
 function printJson(timeline: LockTimeline, coverage: ReportTimeCoverage): string {
   const time = (ms: number): string => new Date(ms).toISOString();
   const spans = timeline.spans.map(({ fromMs, toMs, ...rest }) => ({

@@ -10,10 +10,7 @@ import {
   type CliCommand,
 } from '../command.ts';
 
-/**
- * Adds the flags that `serve` and `start` share. Where only a flag's help text mentions a default, src/replica/config.ts applies that
- * default.
- */
+/** Adds the flags that `serve` and `start` share. Defaults that only a help text mentions are applied in src/replica/config.ts. */
 function withServeFlags(command: CliCommand): CliCommand {
   command.clusterFlags();
   command.addOption(
@@ -101,10 +98,7 @@ function certificateFlags(): Option[] {
   ].map((option) => option.helpGroup('Certificates (durations such as 720h):'));
 }
 
-/**
- * Makes the server listen on IPv6 too, unless the user has set `--bind-address`. A user who explicitly gives 0.0.0.0 may have no firewall
- * for IPv6.
- */
+/** Listens on IPv6 too, unless `--bind-address` is set. A user who explicitly gives 0.0.0.0 may have no firewall for IPv6. */
 function addIPv6(command: CliCommand): void {
   if (command.getOptionValueSource('bindAddress') === 'default')
     command.setOptionValueWithSource('bindAddress', '::', 'implied');

@@ -7,16 +7,10 @@ import { createMetrics } from '../../../replica/metrics/metrics.ts';
 import { listenForShutdownSignals } from '../signals.ts';
 
 const standardOutput = 1;
-/**
- * LIMIT: after shutdown, the process waits at most this long before it forces its exit, so that standard error can drain. The log is
- * already flushed by then.
- */
+/** LIMIT: after shutdown, standard error has this long to drain before the exit is forced. The log is already flushed by then. */
 const lingerMs = 250;
 
-/**
- * Runs the webhook server until SIGTERM or SIGINT, and then shuts it down gracefully; a second signal stops it immediately. Resolves to the
- * exit code.
- */
+/** Runs the webhook until SIGTERM or SIGINT, and then shuts it down gracefully. A second signal stops it immediately. */
 export async function runServeCommand(options: RawServeFlags): Promise<number> {
   const config = parseServeConfig(options);
   const clock = systemClock();
@@ -43,8 +37,7 @@ export async function runServeCommand(options: RawServeFlags): Promise<number> {
     return 0;
   } finally {
     await logging.close();
-    // The exit is forced, because any request that is still pending after shutdown waits for an unresponsive API server, and must not keep
-    // the process alive.
+    // The exit is forced, because a request that still waits for an unresponsive API server must not keep the process alive.
     setTimeout(() => process.exit(), lingerMs).unref();
   }
 }

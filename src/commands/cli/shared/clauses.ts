@@ -1,7 +1,4 @@
-/**
- * The text of each rule in docs/semantics.md, by the rule's ID, for quoting when a rejection is explained. A test checks that the texts
- * match that document.
- */
+/** The text of each rule in docs/semantics.md by its ID, for explaining rejections. A test checks that it matches that document. */
 import type { SpecClauseId } from '../../../core/decision.ts';
 
 export const ruleSpecificationTextsById: Readonly<Record<SpecClauseId, string>> = {

@@ -1,4 +1,4 @@
-/** Formats the report of `lockwarden diagnose`, which says why leaders lost their locks, as human-readable text. It does no I/O. */
+/** Formats the report of `lockwarden diagnose`, which says why leaders lost their locks, as text. It does no I/O. */
 import type {
   LockLossIncident,
   FailedRequestsOutsideIncidents,
@@ -19,16 +19,14 @@ import { formatFirstFindingsPerCode } from './finding-text.ts';
 import { formatLockLossesByCause, describeLockLossCounts, formatTimeOfLockLoss } from './incident-text.ts';
 import { concurrentPodWorkParagraphs, concurrentPodWorkHeadline } from './work-text.ts';
 
-/**
- * LIMIT: each list in the diagnosis report shows at most this many lines, which is enough to see a pattern. `-o json` has the full lists.
- */
+/** LIMIT: each list in the diagnosis shows at most this many lines, which is enough to see a pattern. `-o json` has all. */
 const linesMax = 10;
 
-/** The lock name and the namespace that the user has asked `lockwarden diagnose` about. Null means all locks, or all namespaces. */
+/** The lock name and the namespace that the user has asked `lockwarden diagnose` about. Null means all. */
 interface Asked {
   readonly name: string | null;
   readonly namespace: string | null;
-  /** `-o wide`: whether the report also lists the logs that were read, and the steps to fix every affected lock instead of only one. */
+  /** `-o wide`: whether the report also lists the logs that were read, and the steps to fix every lock instead of only one. */
   readonly isWide?: boolean;
 }
 
@@ -41,8 +39,7 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
   const stepped = isWide ? remedied : remedied.slice(-1);
   const hasTwoLeaders = work?.concurrent.some(({ isTwoLeaders }) => isTwoLeaders) === true;
   const ofWork = concurrentPodWorkParagraphs(work, colour);
-  // Cases in which two pods led under one shared identity are printed first, because the long advice for other lost leaders would bury
-  // them.
+  // Two pods that led under one identity are printed first, because the long advice for other lost leaders would bury them.
   const { shared = [], lost = [] } = Object.groupBy(incidents, ({ cause }) =>
     cause === 'SharedIdentity' ? 'shared' : 'lost',
   );
@@ -72,7 +69,7 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
     ),
     [
       isWide ? listOf('Read:', sources.map(sourceText), Infinity) : '',
-      // If no lost leader was found, the report says which period the evidence covers, because the result means little without that.
+      // If no lost leader was found, the report says which period it covers, because the result means little without that.
       ...(coverage === null || (isAnswered && !isWide) ? [] : seenLines(coverage)),
     ].join('\n'),
     listOf('Not known:', caveats, Infinity),
@@ -94,10 +91,7 @@ function isShownAsWork({ cause, lock, pod }: LockLossIncident, { work }: Diagnos
   );
 }
 
-/**
- * Picks, for each lock, the one loss of leadership whose advice is printed: the loss that calls for the longest `RenewDeadline`, and among
- * equals the latest.
- */
+/** Picks for each lock the loss of leadership whose advice is printed: the latest of those that need the longest `RenewDeadline`. */
 function lastRemedies(incidents: readonly LockLossIncident[]): readonly LockLossIncident[] {
   const rank = ({ remedy }: LockLossIncident): number => remedy?.durations?.renewDeadlineMs ?? 0;
   const ranked = incidents.filter(({ remedy }) => remedy !== null).sort((a, b) => rank(a) - rank(b));
@@ -118,8 +112,7 @@ function hasFault(incidents: readonly LockLossIncident[]): boolean {
 
 /**
  * Adds the number of locks with current problems to the report's first line. If no leader was lost, that number comes first, so that nobody
- * stops reading at "No incident". Otherwise they are called "other problems", because the problems that the lost leaders explain are not
- * counted.
+ * stops reading at "No incident".
  */
 function withProblems(line: string, findings: DiagnosisReport['findings'], isAnswered: boolean): string {
   const { size } = new Set(findings.map(({ lock }) => lock));
@@ -155,10 +148,7 @@ function firstLine(
   return `${describeLockLossCounts(incidents)}${scope}${isPartly ? ', as far as that time was seen' : doubt}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
 }
 
-/**
- * Returns the lines that say which period the evidence covers. A cluster without lockwarden keeps only traces of single leader losses, so
- * it cannot prove that a period had none.
- */
+/** Says which period the evidence covers. A cluster without lockwarden shows single lost leaders, but cannot prove that it had none. */
 function seenLines(coverage: ReportTimeCoverage): readonly string[] {
   const { seen, fromMs, toMs } = coverage;
   return seen.length > 0 || fromMs >= toMs

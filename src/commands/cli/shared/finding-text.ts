@@ -11,10 +11,7 @@ import type { LockProblem } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { TextStyler, TerminalTextStyle } from '../../../text/print/terminal.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
 
-/**
- * LIMIT: a line about a problem names at most three locks, because three names of 60 characters still fit on a screen. For more locks it
- * gives only their number, and the table shows which they are.
- */
+/** LIMIT: a line about a problem names at most this many locks, whose names still fit on a screen. More locks are only counted. */
 const namedMax = 3;
 
 /** The kinds of problem with which a pod may act as leader without holding the lock, although nobody has stolen the lock. */
@@ -25,7 +22,7 @@ const splitBrainCodes: readonly string[] = [
   'flapping',
 ] satisfies FindingCode[];
 
-/** Returns a line that recommends a fence, if one of the given problems means that a pod may act as leader without holding its lock. */
+/** Recommends a fence if one of the problems means that a pod may act as leader without holding its lock. */
 export function fenceAdviceForSplitBrain(findings: readonly { readonly code: string }[]): readonly string[] {
   return findings.some(({ code }) => splitBrainCodes.includes(code))
     ? [
@@ -57,7 +54,7 @@ export function formatLockFindings(
   });
 }
 
-/** Describes the first few locks with each kind of problem and counts the rest, for reports that have no table of locks. */
+/** Describes the first few locks with each kind of problem and counts the rest, for reports without a table of locks. */
 export function formatFirstFindingsPerCode(
   problems: readonly LockProblem[],
   paint: TextStyler,
@@ -84,13 +81,13 @@ export function formatFindingRemedy(finding: LockFinding | undefined): readonly 
   return finding?.remedy === undefined ? [] : [`  To change: ${finding.remedy}`];
 }
 
-/** Returns the YAML of the policies that would fix the given problems of locks. The YAML is not indented, so that users can copy it. */
+/** Returns the policies that would fix the given problems of locks. The YAML is not indented, so that users can copy it. */
 export function recommendedPolicyYamlLines(findings: readonly LockFinding[]): readonly string[] {
   const policies = findings.flatMap(({ policy }) => policy ?? []);
   return policies.length === 0 ? [] : ['', policies.join('---\n')];
 }
 
-/** Returns the terminal colour for a kind of lock problem: red if nobody leads or several pods do, grey if it is harmless, else yellow. */
+/** A lock's problem is red if nobody leads or several pods do, grey if it is harmless, and else yellow. */
 export function colourOfFinding(code: FindingCode): TerminalTextStyle {
   if (!findingNeedsAttention(code)) return 'gray';
   return ['expired', 'no-election', 'no-candidate', 'shared-identity', 'two-locks', 'pod-gone'].includes(code)
@@ -98,10 +95,7 @@ export function colourOfFinding(code: FindingCode): TerminalTextStyle {
     : 'yellow';
 }
 
-/**
- * Returns one line that counts, by namespace, the locks that lockwarden deliberately does not protect, such as node Leases. Empty if there
- * are none.
- */
+/** Returns one line that counts the excluded locks, such as node Leases, by namespace. Empty if there are none. */
 export function excludedLocksSummaryLine(locks: readonly { readonly namespace: string }[]): string {
   if (locks.length === 0) return '';
   const groups = [...Map.groupBy(locks, ({ namespace }) => namespace)];

@@ -10,12 +10,9 @@ import { createTextStyler, type TerminalTextStyle } from '../../../text/print/te
 import { printable } from '../../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 
-/** LIMIT: a paragraph lists at most this many losses of leadership, which is enough to see a pattern. `-o json` has all of them. */
+/** LIMIT: a paragraph lists at most this many losses of leadership, which is enough to see a pattern. `-o json` has all. */
 const linesMax = 8;
-/**
- * LIMIT: nobody reads more than this many paragraphs about lost leaders. If there would be more, all losses with the same kind of cause are
- * merged into one paragraph.
- */
+/** LIMIT: nobody reads more paragraphs about lost leaders than this. Beyond it, all losses of one kind share a paragraph. */
 const paragraphsMax = 25;
 
 /**
@@ -32,8 +29,7 @@ export function formatLockLossesByCause(
   ];
   const orderOf = (group: readonly LockLossIncident[]): string => {
     const { cause, time = '', ledAgain } = group.at(-1) ?? {};
-    // The time at which the lock had a leader again breaks ties in the sort order, because a theft and the thief's own loss of the lock may
-    // fall into the same second.
+    // Ties are broken by when the lock had a leader again, because a theft and the thief's own loss may fall into the same second.
     return `${Number(cause === 'Released')} ${time.slice(0, 'YYYY-MM-DDThh:mm:ss'.length)} ${ledAgain ?? 'later'}`;
   };
   const all = grouped(({ group }) => group);
@@ -50,7 +46,7 @@ export function formatTimeOfLockLoss(time: string): string | null {
 }
 
 function adviceLine({ cause, advice, remedy }: LockLossIncident): string {
-  // The advice text ends with a short description of the fix. That description is cut off here, because it is printed on a line of its own.
+  // The advice ends with a summary of the fix, which is cut off here because it is printed on a line of its own.
   const ofCause = advice.slice(0, advice.length - (remedy?.summary?.length ?? 0)).trimEnd();
   return `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${ofCause}`;
 }
@@ -62,10 +58,7 @@ function summaryLines(remedy: LockLossIncident['remedy'], price = ''): readonly 
   ];
 }
 
-/**
- * Returns the advice for a group of leader losses: step-by-step instructions for the losses listed in `stepped`. If the group has none of
- * those, it returns only the one-line advice for the latest loss, such as longer lease durations.
- */
+/** Returns step-by-step advice for the losses of leadership in `stepped`, or else only one line of advice for the group's latest loss. */
 function remedyLines(
   group: readonly LockLossIncident[],
   stepped: ReadonlySet<LockLossIncident>,
@@ -132,7 +125,7 @@ function paragraphOf(
   return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
 }
 
-/** Returns the section about lost leaders and the causes, for the reports of `preflight` and `replay`. Empty if no leader was lost. */
+/** Returns the section about lost leaders for the reports of `preflight` and `replay`. Empty if no leader was lost. */
 export function lostLeadersReportSection(
   incidents: readonly LockLossIncident[] = [],
   colour = false,

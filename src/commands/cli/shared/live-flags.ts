@@ -1,10 +1,8 @@
-/**
- * The flags that `lockwarden review` and `lockwarden ui` share, mainly those for reading rejections from the replicas' HTTP API (`--live`).
- */
+/** The flags that `lockwarden review` and `lockwarden ui` share, mainly for reading rejections from the replicas' HTTP API. */
 import { Option } from 'commander';
 import type { CliCommand } from '../command.ts';
 
-/** Creates a `-A` flag without effect, for commands that show all namespaces anyway. It exists because kubectl users tend to type it. */
+/** Creates a `-A` flag without effect for commands that show all namespaces anyway, because kubectl users tend to type it. */
 export function allNamespacesFlag(): Option {
   return new Option('-A, --all-namespaces', 'all namespaces, which is the default').conflicts('namespace');
 }

@@ -12,7 +12,7 @@ import { clockOffsetCell, durationCell, emptyCell } from '../../../text/print/ce
 import type { Column } from '../../../text/print/table.ts';
 import { colourOfFinding } from './finding-text.ts';
 
-/** One update that `lockwarden locks --watch` prints: a lock's current table row, or the name of a lock that was deleted. */
+/** One update of `lockwarden locks --watch`: a lock's current table row, or the name of a lock that was deleted. */
 export type ChangedOrDeletedLockRow = LockRow | (LockRef & { readonly deleted: true });
 
 const renewed: Column<LockRow> = ['RENEWED', ageCell];
@@ -27,10 +27,7 @@ const findings: Column<LockRow> = [
   (row) => problemsOfLockRow(row).map(({ code }) => colourOfFinding(code))[0] ?? null,
 ];
 
-/**
- * The columns of the default table, without `-o wide`. HOLDER shows the name of the holder's pod if it is known, which says more than the
- * holder identity and is half as long.
- */
+/** The columns without `-o wide`. HOLDER shows the holder's pod if it is known, which says more than the identity and is shorter. */
 const narrow: readonly Column<LockRow>[] = [['HOLDER', holderCell], renewed, protection, findings];
 
 const wide: readonly Column<LockRow>[] = [

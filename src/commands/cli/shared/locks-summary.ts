@@ -15,9 +15,7 @@ import { rejectedCandidatesProblem } from '../../inspect/cluster/causes.ts';
 import { isAbandonedLock, problemsOfLockRow, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { isAddOnLockWithoutPolicy, type LockListing } from '../../inspect/locks/lock-listing.ts';
 
-/**
- * Whether lockwarden leaves a lock unchecked by design, as it does with the Leases of nodes, of the control plane and of lockwarden itself.
- */
+/** Whether a lock is excluded by design, like the Leases of nodes, of the control plane and of lockwarden itself. */
 export function isLockExcludedByDesign(row: LockRow): boolean {
   return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !isAddOnLockWithoutPolicy(row);
 }
@@ -73,17 +71,13 @@ function canBeStolen(row: LockRow): boolean {
   return isOpen && row.hasLease && !isLockExcludedByDesign(row);
 }
 
-/**
- * Returns a note for the case that the table calls locks protected, while the headline reports a cluster-wide problem that may break the
- * protection. Otherwise empty.
- */
+/** Explains why the table calls locks protected although the headline reports a cluster-wide problem. Empty if the two agree. */
 export function uncertainProtectionNote({ rows, cause }: LockListing): string {
   return cause !== null && rows.some(({ protection }) => protection === 'Enforcing')
     ? 'PROTECTION shows what the settings would give. The first line says why that may not hold.'
     : '';
 }
 
-/** Returns a line which says that locks without a lease duration cannot be protected. Empty if no listed lock is of that kind. */
 export function durationlessLocksNote(rows: readonly LockRow[]): string {
   const leaseless = rows.filter(({ hasLease }) => !hasLease);
   if (leaseless.length === 0) return '';
@@ -92,34 +86,26 @@ export function durationlessLocksNote(rows: readonly LockRow[]): string {
   return `A lock without a lease${named} promises no time, so no setting can protect it.`;
 }
 
-/**
- * The explanations for locks whose rules only audit or only warn. The sentences name no rule, so that locks of different kinds can share
- * one line.
- */
+/** The explanations for locks whose rules only audit or warn. They name no rule, so that locks of different kinds can share a line. */
 const mildStates: Readonly<Partial<Record<ProtectionState, string>>> = {
   AuditOnly: 'the rules are audit only, so a theft is recorded and not rejected',
   WarningOnly: 'the rules only warn, so a theft is not rejected',
 };
 
-/**
- * Returns the sentence for a lock that can be stolen because its rules only warn or audit. Undefined if thefts pass for another reason,
- * such as an exempt user or missing managedFields timestamps.
- */
+/** Explains a lock whose rules only warn or audit. Undefined if thefts pass for another reason, such as an exempt user. */
 function mildRulesOf({ protection, gaps }: LockRow): string | undefined {
   return protection !== null && gaps?.[0]?.cause === 'MildRule' ? mildStates[protection] : undefined;
 }
 
-/** Returns one line for each reason why some of the listed locks can be stolen although lockwarden is running. */
 export function whyLocksCanBeStolenLines(
   rows: readonly LockRow[],
   nameOf: (row: LockRow) => string,
 ): readonly string[] {
   const gaps = rows.flatMap((row) =>
     (row.gaps ?? [])
-      // Only the easiest way to steal each lock is shown, which is the first in its list. `lockwarden explain` shows all ways.
+      // Only the easiest way to steal each lock is shown, which is the first in its list. `lockwarden explain` shows all.
       .slice(0, 1)
-      // Locks that lockwarden does not check, and locks without a lease duration, are skipped here because other lines of the report cover
-      // them.
+      // Excluded locks and locks without a lease duration are skipped, because other lines of the report cover them.
       .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
       .map((gap) => {
         const mild = mildRulesOf(row);
@@ -146,7 +132,7 @@ export function nextStepAdviceForLocks({
 }: Pick<LockListing, 'rows' | 'state' | 'cause' | 'lockedOut' | 'namespace'>): string {
   const noLeader = rejectedCandidatesProblem({ lockedOut });
   if (noLeader !== null) return uncapitalised(noLeader.remedy);
-  // The problem `untimed`, a lock without a lease duration or renew time, gets no advice, because no setting can protect such a lock.
+  // A lock without a lease duration or renew time (`untimed`) gets no advice, because no setting can protect it.
   const problems = rows.flatMap(problemsOfLockRow).filter(({ code }) => code !== 'untimed');
   const isBroken = state === 'Down' || state === 'Elsewhere';
   if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
@@ -169,15 +155,12 @@ export function nextStepAdviceForLocks({
 function stepWithoutProblem(rows: readonly LockRow[], namespace: string | null): string {
   if (rows.some(isAbandonedLock))
     return `${diagnoseCommand(namespace)} shows whether a pod fails to take an abandoned lock.`;
-  // A cluster with only the Leases of nodes and of the control plane is treated as having no locks, because every cluster has those.
+  // The Leases of nodes and of the control plane do not count as locks here, because every cluster has those.
   const hasNoLock = namespace === null && rows.every(isLockExcludedByDesign);
   return hasNoLock ? adviceWhenNoLockFound(namespace) : 'nothing needs to be done.';
 }
 
-/**
- * Returns the advice for a user who sees no locks: run `lockwarden diagnose`. A program that lacks the permission to create its lock
- * reports that only in its own log.
- */
+/** Suggests `lockwarden diagnose`, because a program without the permission to create its lock reports that only in its own log. */
 export function adviceWhenNoLockFound(namespace: string | null): string {
   return `if you miss a lock, ${diagnoseCommand(namespace)} finds the pods that fail to create one.`;
 }

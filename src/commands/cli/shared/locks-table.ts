@@ -44,17 +44,13 @@ import {
 } from './locks-summary.ts';
 
 export interface LocksPrinterOptions {
-  /** The output format of `-o`. `wide` is a table with more columns, and `name` prints only `lease/NAME` for each lock. */
   readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'name';
   readonly sortBy: 'name' | 'age' | 'lease' | 'changes' | 'findings';
   readonly allNamespaces: boolean;
   readonly watch: boolean;
 }
 
-/**
- * For each value of `--sort-by`, a function that ranks a lock. The lowest rank is printed first, and locks of the same rank stay sorted by
- * name.
- */
+/** Ranks locks for each value of `--sort-by`. The lowest rank is printed first, and locks of equal rank stay sorted by name. */
 const ranks: Readonly<Record<LocksPrinterOptions['sortBy'], (row: LockRow) => number>> = {
   name: () => 0,
   age: ({ renewedAgoMs }) => -(renewedAgoMs?.min ?? -1),
@@ -115,23 +111,20 @@ export class LocksPrinter {
     if (isText) stdout.write(this.#report(shown));
     else this.printChanges(locks);
     this.#printedRows = byLock(locks);
-    // The table can be empty although there is a problem to report: a lock that no candidate is able to take has no row if its object was
-    // deleted or could never be created.
+    // An empty table can hide a problem: a lock that no candidate is able to take has no row if it was deleted or never created.
     const hasOnlyLockouts = isTable && !isText && lockedOut.length > 0;
     if (hasOnlyLockouts) stdout.write(`${printable(locksTableHeadline(listing))}\n`);
     else if (locks.length === 0)
       stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
     if (isTable && !isText) for (const line of unmatchedLines(listing)) stdout.write(`${line}\n`);
     this.printLimits(limits);
-    // The advice on what to do next is printed last, so that on a terminal it follows the warnings about data that could not be read.
+    // The advice on what to do next is printed last, so that on a terminal it follows the warnings about unread data.
     if ((isText || hasOnlyLockouts) && !watch)
       stdout.write(`Next: ${printable(nextStepAdviceForLocks(shown))}\n`);
-    // If there are no locks, the advice goes to standard error, because scripts take an empty standard output for an empty list, as with
-    // kubectl.
+    // Without locks, the advice goes to standard error, because scripts take empty output for an empty list, as with kubectl.
     else if (isTable && !watch) stderr.write(`Next: ${adviceWhenNoLockFound(namespace)}\n`);
   }
 
-  /** Prints the locks that have changed or were deleted since the last output, for `--watch`. */
   printChanges(rows: readonly LockRow[]): void {
     const current = byLock(rows);
     const changed = rows.filter((row) => hasChanged(row, this.#printedRows.get(describeLock(row))));
@@ -147,10 +140,7 @@ export class LocksPrinter {
     this.#printedRows = current;
   }
 
-  /**
-   * Warns on standard error about data that could not be read from the cluster, for example for lack of permission. Each warning is printed
-   * only once.
-   */
+  /** Warns on standard error about data that could not be read from the cluster. Each warning is printed only once. */
   printLimits(limits: readonly UnreadData[]): void {
     const unprinted = limits.filter((each) => !this.#printedLimits.has(describeUnreadData(each)));
     for (const line of unreadDataWarningLines(unprinted))
@@ -163,7 +153,7 @@ export class LocksPrinter {
     return rows.toSorted((a, b) => rank(a) - rank(b));
   }
 
-  /** Formats one changed or deleted lock for `--watch`. In a table, the lock's row is followed by a sentence about each new problem. */
+  /** Formats a changed or deleted lock for `--watch`. In a table, its row is followed by a sentence about each new problem. */
   #format(change: ChangedOrDeletedLockRow): string {
     const { output } = this.#options;
     if (output === 'json' || output === 'yaml') return formatJsonOrYamlStreamItem(change, output);
@@ -185,13 +175,11 @@ export class LocksPrinter {
     const nameOf = allNamespaces ? describeLock : lockKindSlashName;
     const isQuiet = (row: LockRow): boolean =>
       isLockExcludedByDesign(row) && findingsToPrintForLock(row).length === 0;
-    // Locks that lockwarden does not check are normally collapsed into one line. They stay in the table if the user lists kube-system,
-    // because such a user wants to see them.
+    // Excluded locks are collapsed into one line, except in a list of kube-system: a user who asks for that wants to see them.
     const isFolded =
       output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
     const named = rows.map((row) => ({ name: nameOf(row), findings: findingsToPrintForLock(row) }));
-    // The report suggests `lockwarden release` if a holder's pod is gone, because an administrator can free the lock at once, while
-    // candidates must wait until the lease expires.
+    // `lockwarden release` is suggested if a holder's pod is gone: candidates must wait until the lease expires, but a person need not.
     const releasable = rows
       .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
       .map((row) => `${nameOf(row)}: if its holder is dead, ${releaseCommandLine(row)}`);
@@ -231,10 +219,7 @@ function byLock(rows: readonly LockRow[]): ReadonlyMap<string, LockRow> {
   return new Map(rows.map((row) => [describeLock(row), row]));
 }
 
-/**
- * Whether `--watch` must print a lock again: its holder, pod, lease duration, policies, protection or problems have changed. A renewal is
- * no change, nor is an expiry that is too recent to count as a problem.
- */
+/** Whether `--watch` must print a lock again. A renewal is no change, nor is an expiry that is too recent to count as a problem. */
 function hasChanged(row: LockRow, before: LockRow | undefined): boolean {
   const keys = [
     'holder',

@@ -32,7 +32,6 @@ export async function readPolicyFilesAndFolders(
   return [...new Map(files.map((file) => [file.name, file])).values()];
 }
 
-/** Matches the kinds of object that commands read from policy folders: policies, fences and Namespaces, in upper or lower case. */
 const kindPattern = /^(?:Namespace|(?:Cluster)?Lock(?:Policy|Fence))$/i;
 
 /**
@@ -47,10 +46,7 @@ function isOfInterest(file: SourceFile): boolean {
   return read.manifests.some(({ value }) => kindPattern.test(textAt(value, 'kind')));
 }
 
-/**
- * Reads the files below a folder that contain policies, fences or Namespaces. Files with policy tests are skipped, because only `lockwarden
- * test` reads them.
- */
+/** Reads the files below a folder that contain policies, fences or Namespaces. Policy tests are left to `lockwarden test`. */
 async function filesIn(folder: string, stdin: StandardInput): Promise<readonly SourceFile[]> {
   const exclude = (name: string): boolean => name === 'node_modules';
   const files: SourceFile[] = [];

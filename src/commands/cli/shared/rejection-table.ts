@@ -23,7 +23,7 @@ export interface TableLayout {
 
 type SizedColumn = readonly [title: string, cell: (rejection: LoggedViolation) => string, width: number];
 
-/** The default columns of the table of rejections. The number in each entry is the column's fixed width in `--follow` mode. */
+/** The default columns of the table of rejections. Each number is the column's fixed width with `--follow`. */
 const table: readonly SizedColumn[] = [
   ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs), 20],
   ['LOCK', ({ record }) => lockNameInLogRecord(record), 22],
@@ -47,10 +47,7 @@ const wide: readonly SizedColumn[] = [
   ['UID', ({ record }) => record.reviewUid || emptyCell, 36],
 ];
 
-/**
- * The columns of the table of rejections on a narrow terminal. The current and the would-be holder are omitted, because the pod that sent
- * the write matters most.
- */
+/** On a narrow terminal, the table of rejections omits both holder columns, because the pod that sent the write matters most. */
 const narrow = table.filter(([title]) => !title.endsWith('HOLDER'));
 
 export function rejectionsCsv(rejections: readonly LoggedViolation[]): string {
@@ -74,10 +71,7 @@ export function rejectionTable(rows: readonly LoggedViolation[], { colour, width
   return print(columns, { colour, fit: { width, shorten: ['LOCK', 'WHO'] } });
 }
 
-/**
- * Returns the most compact columns for the table of rejections: times without the full date, which the report states elsewhere, and no
- * COUNT if every count is 1. That leaves room for the lock and the writer.
- */
+/** Returns the most compact columns for rejections, to leave room for the lock and the writer. The report has the full date elsewhere. */
 function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
   const days = new Set(rows.map(({ atMs }) => formatRfc3339Seconds(atMs).slice(0, 'YYYY-MM-DD'.length)));
   const from = (days.size === 1 ? 'YYYY-MM-DDT' : 'YYYY-').length;
@@ -86,10 +80,7 @@ function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
   return [time, ...narrow.filter(([title]) => title !== 'TIME' && (hasRepeats || title !== 'COUNT'))];
 }
 
-/**
- * Returns the header and a row formatter for streaming rejections with `--follow`. The columns have fixed widths, because the header is
- * printed before any row is known.
- */
+/** Formats rejections for `--follow`. The columns have fixed widths, because the header is printed before any row is known. */
 export function rejectionPrinterForFollow(
   format: RejectionOutputFormat,
   colour: boolean,
@@ -114,7 +105,7 @@ export function colourOfRejectionOutcome({ record }: Pick<LoggedViolation, 'reco
   return outcomeColorByEnforcement[record.enforcement];
 }
 
-/** Formats the lower and upper bound of a duration for a table cell, such as `1s..2s`, or `>=1s` if there is no upper bound. */
+/** Formats the bounds of a duration for a table cell, such as `1s..2s`, or `>=1s` if there is no upper bound. */
 export function durationRangeCell(min: number | null, max: number | null): string {
   if (min === null) return emptyCell;
   const [from, to] = [durationCell(min), durationCell(max)];

@@ -1,7 +1,6 @@
-/** Helpers for formatting text that the reports of `lockwarden replay`, `lockwarden preflight` and other commands share. */
+/** Text formatting that the reports of `replay`, `preflight` and other commands share. */
 import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 
-/** Joins the paragraphs of a report with blank lines and a final newline, and skips empty paragraphs. */
 export function joinParagraphs(texts: readonly string[]): string {
   return texts.flatMap((text) => (text === '' ? [] : `${text.trimEnd()}\n`)).join('\n');
 }

@@ -7,16 +7,12 @@ import { parseDurationToMs } from '../../../policy/duration.ts';
 import { printable } from '../../../text/print/text.ts';
 import { processIo, type CommandIo } from '../io.ts';
 
-/**
- * The flags that choose where `lockwarden review` reads rejections: log files, pod logs, or the replicas' HTTP API. The help texts in
- * review/flags.ts describe each flag.
- */
+/** The flags that choose where `lockwarden review` reads rejections: log files, pod logs, or the replicas' HTTP API. */
 export interface ReviewCommandSourceFlags extends Omit<LogSourceOptions, 'sinceMs'> {
   readonly since?: string;
 }
 
 export interface ReviewCommandIo extends Omit<CommandIo, 'stdin'> {
-  /** Streams standard input, and ends the stream early when `signal` aborts. */
   readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
   readonly stdinIsTerminal: boolean;
 }
@@ -33,10 +29,7 @@ async function* readStdin(signal: AbortSignal): AsyncGenerator<Buffer, void, voi
   }
 }
 
-/**
- * LIMIT: `--since` is at most a year, because no log is kept for longer, and because the value must fit the 64-bit `sinceSeconds` of a pod
- * log request.
- */
+/** LIMIT: `--since` is capped, because no log is kept for longer, and the value must fit `sinceSeconds` of a pod log request. */
 const sinceMsMax = 366 * 24 * 3_600_000;
 
 /** Parses the duration of `--since` into milliseconds. Null if the flag was not given. */
@@ -48,20 +41,14 @@ export function parseSince(text: string | undefined): number | null {
   throw usageError(`--since does not take \`${text}\`: give a duration such as 30m, 12h or 7d`);
 }
 
-/**
- * Validates the flags that choose which of lockwarden's logs to read. @throws LockwardenError for an invalid namespace or `--since`
- * duration
- */
+/** Validates the flags that choose which logs to read. @throws LockwardenError for an invalid namespace or `--since` */
 export function logSourcesFromFlags({ since, ...options }: ReviewCommandSourceFlags): LogSourceOptions {
   const namespace = options.namespace === undefined ? undefined : parseNamespace(options.namespace);
   const lockwardenNamespace = parseNamespace(options.lockwardenNamespace);
   return { ...options, namespace, lockwardenNamespace, sinceMs: parseSince(since) };
 }
 
-/**
- * Returns the I/O functions for reading lockwarden's logs. Warnings about incomplete logs go to standard error, so that users see them with
- * every output format.
- */
+/** Warnings about incomplete logs go to standard error, so that users see them with every output format. */
 export function ioForReadingLogSources(io: ReviewCommandIo): LogReaderIo {
   return { ...io, onCaveat: (sentence) => io.stderr.write(`lockwarden: ${printable(sentence)}\n`) };
 }

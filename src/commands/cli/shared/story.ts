@@ -1,4 +1,4 @@
-/** Explains one rejected write to an on-call engineer, from its log entry and the other log entries about the same lock. It does no I/O. */
+/** Explains one rejected write to an on-call engineer, from the log entries about its lock. It does no I/O. */
 import { sharedIdentityRemedy } from '../../../reports/records/shared-identity.ts';
 import { textAt } from '../../../core/locks/json.ts';
 import { quoteUntrustedText, formatDurationInSeconds } from '../../../core/message.ts';
@@ -25,10 +25,7 @@ import {
 import { withoutFailedLockCreations } from '../../inspect/logs/sightings.ts';
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 
-/**
- * The explanation of one rejected write: a headline, titled sections, and the log entry itself. `lockwarden review show -o json` prints
- * this object.
- */
+/** The explanation of one rejected write, as `lockwarden review show -o json` prints it. */
 export interface RejectionExplanation {
   readonly headline: string;
   readonly chapters: readonly Chapter[];
@@ -38,11 +35,10 @@ export interface RejectionExplanation {
 interface Chapter {
   readonly title: string;
   readonly sentences: readonly string[];
-  /** Shell commands for the user to copy, which are printed below the section's text. */
   readonly lines?: readonly string[];
 }
 
-/** Builds the explanation of a rejected write. `entries` are the surrounding log entries, which must all be about the same lock. */
+/** Explains a rejected write. `entries` are the surrounding log entries, which must all be about the same lock. */
 export function explainRejection(
   rejection: LoggedViolation,
   entries: readonly LockLogEntry[],
@@ -208,10 +204,7 @@ const fieldAdvice = {
     'lockwarden could not check the write in time, or an expression failed: look at its log and its load first.',
 };
 
-/**
- * The rejection reasons for which the explanation suggests `lockwarden release`, because the writer may have tried to replace a dead
- * holder.
- */
+/** The rejection reasons for which `lockwarden release` is suggested, because the writer may have tried to replace a dead holder. */
 const releasable = ['PrematureTakeover', 'ForeignRelease'];
 const thefts = ['PrematureTakeover', 'PrematureRecreation'];
 

@@ -1,20 +1,14 @@
-/**
- * Formats the part of the `lockwarden diagnose` report that says whether two pods acted as leader at the same time, judged by their API
- * writes. It does no I/O.
- */
+/** Formats the part of `lockwarden diagnose` that says whether the API writes of two pods show that both led at once. It does no I/O. */
 import type { ConcurrentPodWritesReport } from '../../../reports/diagnosis/work/concurrent-work.ts';
 import type { SplitBrainWritesReport } from '../../inspect/diagnose/work.ts';
 import { createTextStyler } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/words.ts';
 
-/**
- * LIMIT: the report shows at most this many cases of pods that worked at the same time, and names at most this many resource types. That is
- * enough to see a pattern, and `-o json` has all of them.
- */
+/** LIMIT: this many cases of pods that worked at once, and of resource types, are enough to see a pattern. `-o json` has all. */
 const [paragraphsMax, resourcesMax] = [10, 5];
 
-/** Returns the headline that counts the cases in which two candidate pods wrote to the API at the same time. Empty if there were none. */
+/** Returns the headline that counts the cases in which two candidate pods worked at once. Empty if there were none. */
 export function concurrentPodWorkHeadline(
   cases: readonly ConcurrentPodWritesReport[],
   scope: string,
@@ -32,10 +26,7 @@ export function concurrentPodWorkHeadline(
   return cases.length === 0 ? '' : `Two pods worked at once${scope}: ${joinAsEnglishList(parts)}.`;
 }
 
-/**
- * Returns a paragraph for each case in which two candidate pods worked at the same time, certain split brains first. If there is no case,
- * the paragraph says which writes of the audit log were compared.
- */
+/** Describes each case of two pods working at once, certain split brains first. Without any, says which writes were compared. */
 export function concurrentPodWorkParagraphs(
   work: SplitBrainWritesReport | null,
   colour: boolean,

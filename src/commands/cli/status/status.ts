@@ -13,20 +13,17 @@ import { statusTable } from './table.ts';
 import { detectTeamNamespaceScope, printTeamNamespaceStatus } from './team.ts';
 
 export interface StatusOptions extends KubeconfigFlags {
-  /**
-   * `-n`: the namespace in which lockwarden is installed. If it names another namespace, the command shows the locks of that namespace
-   * instead.
-   */
+  /** `-n`: the namespace in which lockwarden is installed, or a team's namespace, whose locks are then shown instead. */
   readonly namespace: string;
   readonly output: 'table' | DataFormat;
   /** `--wait`: whether to wait until an API server calls the webhook and, with `--enforcing`, until thefts are rejected. */
   readonly wait: boolean;
-  /** `--enforcing`: whether the command fails if lockwarden only audits thefts or warns about them, instead of rejecting them. */
+  /** `--enforcing`: whether the command fails unless thefts are rejected. */
   readonly enforcing?: boolean;
   readonly timeout: string;
 }
 
-/** Prints whether the cluster's locks are protected. Resolves to the exit code: 0 if lockwarden works as it is configured, else 1. */
+/** Prints whether the cluster's locks are protected. Resolves to the exit code: 0 if lockwarden works as configured, else 1. */
 export async function runStatusCommand(options: StatusOptions, io: CommandIo = processIo()): Promise<number> {
   const { output, enforcing = false } = options;
   const timeoutMs = parseTimeoutFlagMs(options.timeout);
@@ -41,8 +38,7 @@ export async function runStatusCommand(options: StatusOptions, io: CommandIo = p
       );
     }
     const report = await readStatusReport(scope, contextNamespace(config));
-    // Scripts check an installation with `--wait`, `--enforcing` or JSON or YAML output. So with those flags, `-n` always means
-    // lockwarden's own namespace, and never switches to listing a team's locks.
+    // Scripts check an installation with `--wait`, `--enforcing` or `-o json`, so `-n` then always means lockwarden's own namespace.
     const isForScript = output !== 'table' || options.wait || enforcing;
     const team = isForScript ? null : await detectTeamNamespaceScope(report, scope, io);
     if (team !== null) return printTeamNamespaceStatus(team, io);

@@ -19,18 +19,12 @@ import type { ClusterStatus, StatusReport } from '../../inspect/status/report.ts
 import { fenceAdviceForSplitBrain } from '../shared/finding-text.ts';
 import { wrapText } from '../shared/wrap.ts';
 
-/** One section of the status report: its title, its paragraphs and their colour. A section without paragraphs is not printed. */
+/** One section of the status report. A section without paragraphs is not printed. */
 type Topic = readonly [title: string, texts: readonly string[], style?: TerminalTextStyle | undefined];
 
-/**
- * LIMIT: messages in the status report are cut to this many characters, because they may include a holder identity, which can be
- * arbitrarily long.
- */
+/** LIMIT: status messages are cut to this length, because they may include a holder identity, which can be arbitrarily long. */
 const textMax = 900;
-/**
- * LIMIT: each list in the status report shows at most this many items, because a longer list would push the headline off the screen. `-o
- * json` has all items.
- */
+/** LIMIT: each list shows at most this many items, because more would push the headline off the screen. `-o json` has all. */
 const listedMax = 5;
 const titleWidth = 'Certificates  '.length;
 
@@ -61,10 +55,7 @@ export function statusTable(status: StatusReport, colour: boolean, width: number
   return [paint(styles[tone], printable(headline)), '', ...lines, '', printable(next), ''].join('\n');
 }
 
-/**
- * Returns the sections of the status report. If one cause explains everything else, for example that lockwarden is not installed, most
- * sections are left out.
- */
+/** Returns the sections of the status report. Most are left out if one cause, such as a missing installation, explains everything. */
 function topicsOf(status: StatusReport): readonly Topic[] {
   const { state, protection, lockedOut, certificates, summary } = status;
   const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
@@ -120,10 +111,7 @@ function problemLines({ locks, namespace }: ClusterStatus): readonly string[] {
     .map(({ lock, message }) => `${lock}: ${message}`);
 }
 
-/**
- * Lists the tasks that fail in lockwarden's replicas, with one line for all replicas that have the same failure. Replicas usually fail
- * alike, because they share their permissions and their namespace.
- */
+/** Lists the replicas' failing tasks, one line for each failure. Replicas usually fail alike, because they share their permissions. */
 function failureLines({ failures }: ClusterStatus): readonly string[] {
   return [...Map.groupBy(failures, describeFailure)].map(
     ([text, all]) => `${all.map(({ replica }) => replica).join(', ')} ${text}`,
@@ -152,8 +140,7 @@ function webhookLines({
   switch: standIn,
   apiServers,
 }: ClusterStatus): readonly string[] {
-  // That no replica answers is mentioned here only while lockwarden is suspended. In all other states, the report's headline already says
-  // so.
+  // A missing answer is mentioned only during a suspension. In all other states, the headline already says that no replica answers.
   if (!called) return state === 'Suspended' ? ['no replica answers'] : [];
   // The age of lockwarden's heartbeat Lease normally tells when an API server last called the webhook. It is omitted if a faulty API server
   // lets thefts pass, because that Lease is then released, or dated by another clock.
@@ -192,7 +179,7 @@ function addOnLine(locks: readonly string[]): string {
 }
 
 function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {
-  // Locks whose rules only audit or warn are not listed if the report's headline has already said that enforcement is off by default.
+  // Locks whose rules only audit or warn are not listed if the headline has already said that enforcement is off by default.
   const shown = exposed.filter(({ cause }) => isCertain && (remedy === null || cause !== 'MildRule'));
   return shown.map(({ locks: [first = '', ...others], thief, why, cause }) => {
     const because = cause === 'ReplicaFails' ? 'of that failure' : why;

@@ -1,4 +1,4 @@
-/** `lockwarden status -n TEAM` for a namespace other than lockwarden's: shows a team whether the locks in its namespace are protected. */
+/** `lockwarden status -n TEAM`, for a namespace other than lockwarden's: shows whether the locks there are protected. */
 import { parseNamespace } from '../../../replica/config.ts';
 import { printable } from '../../../text/print/text.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
@@ -23,8 +23,7 @@ export async function detectTeamNamespaceScope(
 ): Promise<TeamScope | null> {
   const { state, installations, namespace } = report;
   if (state !== 'Elsewhere' || installations !== undefined) return null;
-  // `LOCKWARDEN_NAMESPACE` and the default namespace are used besides the lookup, because a tenant may lack the permission to find out
-  // where lockwarden is installed.
+  // A tenant may lack the permission to look up lockwarden's namespace, so `LOCKWARDEN_NAMESPACE` and the default are used too.
   const found = io.env['LOCKWARDEN_NAMESPACE'] ?? (await findOwnNamespace(scope.client));
   const ownNamespace = parseNamespace(found ?? defaultLockwardenNamespace);
   if (ownNamespace === namespace || (await isNamespaceMissing(scope.client, namespace))) return null;

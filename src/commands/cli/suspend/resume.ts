@@ -16,10 +16,7 @@ export interface ResumeOptions extends KubeconfigFlags {
 
 const lineMax = 1_024;
 
-/**
- * Turns lockwarden's rejections back on. Resolves to the exit code: 0 once dry-run writes show that locks are protected, 1 if that takes
- * longer than `--timeout` or lockwarden is not installed.
- */
+/** Resolves to the exit code: 0 once dry-run writes show that locks are protected, 1 at the timeout or without an installation. */
 export async function runResumeCommand(options: ResumeOptions, io: CommandIo = processIo()): Promise<number> {
   const timeoutMs = parseTimeoutFlagMs(options.timeout);
   const namespace = parseNamespace(options.namespace);

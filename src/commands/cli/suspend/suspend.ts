@@ -1,7 +1,4 @@
-/**
- * `lockwarden suspend`: turns off all of lockwarden's rejections in an emergency, and checks with dry-run writes that nothing is rejected
- * any more.
- */
+/** `lockwarden suspend`: turns off all of lockwarden's rejections in an emergency, and confirms that with dry-run writes. */
 import { parseNamespace } from '../../../replica/config.ts';
 import { usageError } from '../../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
@@ -23,13 +20,11 @@ export interface SuspendOptions extends KubeconfigFlags {
   readonly for?: string;
 }
 
-/**
- * LIMIT: `lockwarden suspend --for` accepts at most a year. A longer suspension is in effect endless, which users get by omitting the flag.
- */
+/** LIMIT: the longest value of `suspend --for`. A longer suspension is in effect endless, which users get by omitting the flag. */
 const durationMaxMs = 365 * 86_400_000;
 const lineMax = 1_024;
 
-/** Turns off lockwarden's rejections. Resolves to the exit code: 0, or 3 if a dry-run write is still rejected or could not be tried. */
+/** Turns off lockwarden's rejections. Resolves to the exit code: 0, or 3 if a dry run is still rejected or could not be tried. */
 export async function runSuspendCommand(
   options: SuspendOptions,
   io: CommandIo = processIo(),

@@ -1,7 +1,4 @@
-/**
- * Renders the banner at the top of each page of `lockwarden ui`, which says whether the cluster is protected, in the same words as
- * `lockwarden status`. It does no I/O.
- */
+/** Renders the banner of `lockwarden ui`, which says whether the cluster is protected, as `lockwarden status` does. It does no I/O. */
 import {
   describeProtectionCounts,
   emptyProtectionCounts,
@@ -18,10 +15,7 @@ const styles: Readonly<Record<IsProtectedAnswer, string>> = {
   no: 'bad',
 };
 
-/**
- * LIMIT: the banner lists at most this many locks that no candidate is able to take, because more would push the list of all locks off the
- * screen.
- */
+/** LIMIT: the banner lists at most this many locks that nobody can take, because more would push the page's content off the screen. */
 const lockoutsMax = 5;
 
 export function renderProtectionBanner({
@@ -59,7 +53,6 @@ function countsOf({
     .join(', ');
 }
 
-/** Escapes a sentence for HTML, and turns text in backticks into `<code>` elements. */
 export function backticksToHtmlCode(sentence: string): string {
   return escapeHtml(sentence).replace(/`([^`]+)`/g, '<code>$1</code>');
 }

@@ -41,10 +41,7 @@ const pageLength = 50;
 /** LIMIT: the web page of a lock lists at most this many of its newest rejections. `lockwarden review` shows the older ones. */
 const rejectionsMax = 100;
 
-/**
- * LIMIT: this many characters at the end of a holder's name always stay visible when the name is shortened, because the pods of one
- * application differ only in the last 5 characters.
- */
+/** LIMIT: a shortened holder name keeps this many final characters, because the pods of one application differ only in the last 5. */
 const tailLength = 8;
 
 /** The filters and the page number from the query string of a page's URL. Unknown values are ignored. */
@@ -79,10 +76,7 @@ function pathOf({ lockKind, namespace, name }: LoggedLockName): string {
   return `/${[lockKind.toLowerCase(), namespace, name].map(encodeURIComponent).join('/')}`;
 }
 
-/**
- * Returns the labels that are shown beside a lock in the list: whether writes to it were rejected, warned about or audited in the chosen
- * time window, and its current problems, such as `expired`.
- */
+/** Returns the labels beside a lock in the list: the outcomes of rule violations in the chosen time window, and current problems. */
 function chipsOf({ row, entries }: LockShownInUi, { nowMs }: UiPageContent, query: Query): readonly string[] {
   const sinceMs = nowMs - timeWindowLengthMs(query.window);
   const found = entries.map(
@@ -95,10 +89,7 @@ function chipsOf({ row, entries }: LockShownInUi, { nowMs }: UiPageContent, quer
   return [...violations, ...(row?.findings.map(({ code }) => code) ?? [])];
 }
 
-/**
- * Counts a lock's problems in the same way as `lockwarden status`. A rejected write is not a problem, because it shows that the protection
- * works.
- */
+/** Counts a lock's problems as `lockwarden status` does. A rejected write is no problem: it shows that the protection works. */
 const countProblems = ({ lock: { row } }: LockWithProblems): number =>
   row === null ? 0 : problemsOfLockRow(row).length;
 
@@ -107,7 +98,6 @@ interface LockWithProblems {
   readonly problems: readonly string[];
 }
 
-/** Renders the HTML page that lists the locks which match the user's filters, those with problems first. */
 export function renderLockListPage(content: UiPageContent, params: URLSearchParams): string {
   const query = parseQuery(params);
   const searched = content.locks
@@ -150,10 +140,7 @@ ${pager(matching.length, page, pages, query)}
   );
 }
 
-/**
- * Returns the title of the list of locks, which counts the locks and their problems. It says "no problems" only if the banner above it also
- * reports full protection.
- */
+/** Returns the title of the list of locks. It says "no problems" only if the banner above it also reports full protection. */
 function titleOf(found: readonly LockWithProblems[], { protection, isOutdated }: UiPageContent): string {
   const locks = found.filter(({ lock }) => lock.row !== null).length;
   const problems = found.reduce((sum, each) => sum + countProblems(each), 0);
@@ -194,7 +181,6 @@ ${input('Holder', 'holder', holder, 'orders-0')}
 </form>`;
 }
 
-/** Renders a link for each kind of problem that filters the list of locks by it, and shows the number of affected locks. */
 function problemLinks(found: readonly LockWithProblems[], query: Query): string {
   const links = ['', 'any', ...Object.values(outcomeLabelByEnforcement), ...findingCodes].map((problem) => {
     const name = problem === 'any' ? 'any problem' : problem || 'all';
@@ -207,7 +193,7 @@ function problemLinks(found: readonly LockWithProblems[], query: Query): string 
   return `<nav class="problems" aria-label="Problems">${links.join('')}</nav>`;
 }
 
-/** Renders the note that says for which part of the chosen time window lockwarden's logs are available, and so its rejections are known. */
+/** Says for which part of the chosen time window lockwarden's logs, and so its rejections, are available. */
 function seenIn({ seen, nowMs }: UiPageContent, { window }: Query): string {
   const toMs = nowMs - (nowMs % redrawEveryMs);
   return renderLogCoverageHtml(
@@ -243,10 +229,7 @@ function pager(count: number, page: number, pages: number, query: Query): string
   return `<nav class="pages">${link(page - 1, 'Previous', 'prev')}<span>${first} to ${last} of ${count}</span>${link(page + 1, 'Next', 'next')}</nav>`;
 }
 
-/**
- * Renders the HTML page of one lock, with the timeline of its holders and an explanation of the selected rejection (by default the newest).
- * Null if there is no such lock.
- */
+/** Renders the page of one lock, which explains the selected rejection (by default the newest). Null if there is no such lock. */
 export function renderLockDetailPage(
   content: UiPageContent,
   path: string,
@@ -279,10 +262,7 @@ ${renderHolderHistoryTable(history)}
   );
 }
 
-/**
- * Renders a lock's timeline for a phone's screen: each holder's name stands above its row instead of beside it, so that nothing scrolls out
- * of view.
- */
+/** Renders a lock's timeline for a phone: each holder's name stands above its row, so that nothing scrolls out of view. */
 function narrowFigure(history: LockTimeline): string {
   const lanes = timelineLanesByHolder(history).map(
     ({ label, spans }) => [label, { ...history, spans, rejections: [] }] as const,
@@ -333,8 +313,7 @@ function rejectionSection(
   });
   const { chapters } = explainRejection(selected, entries);
   const definitions = chapters.map(({ title, sentences, lines = [] }) => {
-    // The web page shows only the first sentence about the violated rule. The other sentences quote docs/semantics.md, and repeat earlier
-    // sections of the explanation.
+    // The page shows only the first sentence about the violated rule. The rest quotes docs/semantics.md and repeats earlier sections.
     const text =
       title === 'Rule'
         ? `${backticksToHtmlCode(sentences[0] ?? '')} (${escapeHtml(selected.record.rule)})`
@@ -345,7 +324,6 @@ function rejectionSection(
 <article id="story"><h2>${escapeHtml(selected.record.reason)} <small>${violationOutcomeLabelOf(selected)}, ${formatRfc3339Seconds(selected.atMs)}</small></h2><dl>${definitions.join('')}</dl></article></section>`;
 }
 
-/** lockwarden's logo, a padlock, as an inline SVG for the page header and the favicon. */
 const logo =
   '<svg xmlns="http://www.w3.org/2000/svg" class="logo" viewBox="0 0 24 24" aria-hidden="true"><path d="M7 11V8a5 5 0 0 1 10 0v3" fill="none" stroke="#2f7d5b" stroke-width="2.6"/><rect x="4" y="10.5" width="16" height="11" rx="2.5" fill="#2f7d5b"/></svg>';
 

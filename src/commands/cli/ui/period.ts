@@ -3,10 +3,7 @@ import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.t
 import type { TimePeriod } from '../../../reports/records/coverage.ts';
 import { historyWindowMs, type LockShownInUi } from '../../inspect/ui/live-locks.ts';
 
-/**
- * The time windows that a user can choose for the timelines, keyed by their value in the URL. `auto` covers at most the last hour, and
- * begins with the oldest event in that hour.
- */
+/** The time windows of the timelines, by their value in the URL. `auto` begins with the oldest event of the last hour. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
   auto: [3_600_000, 'Fit to events'],
   '5m': [300_000, 'Last 5 minutes'],
@@ -20,12 +17,9 @@ export const defaultTimeWindow = 'auto';
 export const timeWindowLengthMs = (window: string): number =>
   selectableTimeWindows[window]?.[0] ?? historyWindowMs;
 
-/** LIMIT: the timelines on the page advance once per this interval, because a drawing that moves more often is distracting. */
+/** LIMIT: the timelines advance at this interval, because a drawing that moves more often is distracting. */
 export const redrawEveryMs = 5_000;
-/**
- * LIMIT: the automatically sized time window grows in steps of this length, so that the scale of the timeline does not change with every
- * refresh.
- */
+/** LIMIT: the automatic time window grows in steps of this length, so that the timeline's scale does not change at every refresh. */
 const stepMs = 30_000;
 /**
  * LIMIT: a log entry about a lock may be this much older than the lock's `creationTimestamp`, and still belong to the same object. The API
@@ -52,10 +46,7 @@ export function periodToDraw(locks: readonly LockShownInUi[], window: string, no
   return { fromMs: Math.max(fromMs, toMs - steps * stepMs), toMs };
 }
 
-/**
- * Builds the timeline of a lock's holders for the given period. Nothing is drawn before the lock's creation, unless the logs show an
- * earlier object of the same name.
- */
+/** Nothing is drawn before the lock's creation, unless the logs show an earlier object of the same name. */
 export function lockTimelineForPeriod(
   { entries, now, observed, createdMs = null, ...lock }: LockShownInUi,
   period: TimePeriod,

@@ -1,7 +1,4 @@
-/**
- * The local HTTP server for the web page of `lockwarden ui` and `lockwarden start`. It reads the cluster with the permissions of the user's
- * kubeconfig.
- */
+/** The local HTTP server for the page of `lockwarden ui` and `lockwarden start`. It reads the cluster with the user's kubeconfig. */
 import { createServer, type IncomingMessage } from 'node:http';
 import { parsePort } from '../../../replica/config.ts';
 import { messageOf } from '../../../runtime/errors.ts';
@@ -23,15 +20,12 @@ export interface UiOptions extends Omit<ReviewCommandSourceFlags, 'cluster' | 'p
 
 export interface RunningUiServer {
   readonly url: string;
-  /** A promise that is pending while the server watches the cluster's locks, and rejects when no locks can be watched any more. */
+  /** This promise stays pending while the server watches the cluster's locks, and rejects when none can be watched any more. */
   readonly watching: Promise<unknown>;
   stop(): Promise<void>;
 }
 
-/**
- * Starts the HTTP server of the web page on 127.0.0.1. The page shows the rejections from the logs of lockwarden's pods, unless the options
- * name log files or the replicas' HTTP API (`--live`).
- */
+/** Serves the page on 127.0.0.1. Rejections come from the logs of lockwarden's pods, unless the options name files or `--live`. */
 export async function serveUi(
   { port, ...options }: UiOptions,
   io: ReviewCommandIo,
@@ -68,10 +62,7 @@ export async function serveUi(
 
 const loopback = '127.0.0.1';
 
-/**
- * The only Host headers that the server accepts: loopback names, which another website cannot use for DNS rebinding. Any port is accepted,
- * to allow tunnels.
- */
+/** Only loopback names are accepted as Host headers, which prevents DNS rebinding. Any port is accepted, to allow tunnels. */
 const ownHosts = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i;
 
 const headers = {

@@ -2,7 +2,6 @@
 import { processIoForReviewCommand, type ReviewCommandIo } from '../shared/review-io.ts';
 import { serveUi, type UiOptions } from './server.ts';
 
-/** Serves the web page of the cluster's locks until Ctrl-C. Resolves to the exit code. */
 export async function runUiCommand(
   options: UiOptions,
   io: ReviewCommandIo = processIoForReviewCommand(),

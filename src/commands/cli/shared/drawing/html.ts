@@ -33,12 +33,9 @@ const barHeight = 20;
 const top = 14;
 const markHeight = 36;
 const axisHeight = 34;
-/**
- * LIMIT: the holder's name beside a row of the timeline is cut to this many characters, so that it fits the left margin. Two characters
- * take about 15 SVG units.
- */
+/** LIMIT: a holder's name is cut to this length to fit the timeline's left margin. Two characters take about 15 SVG units. */
 const labelMax = 28;
-/** LIMIT: a bar in the timeline is at least this many SVG units wide, because a narrower bar would be invisible. */
+/** LIMIT: a bar in the timeline is at least this many SVG units wide, so that it stays visible. */
 const barMin = 2;
 /** LIMIT: the HTML timeline shows at most this many of the latest table rows and rejection markers, so that the page opens instantly. */
 const listMax = 2_000;
@@ -74,7 +71,6 @@ export function renderLogCoverageHtml(coverage: ReportTimeCoverage): string {
   return `<p class="seen">${describeReportTimeCoverage(coverage).map(escapeHtml).join('<br>')}</p>`;
 }
 
-/** The CSS for timelines, shared by the HTML file of `lockwarden review timeline` and the pages of `lockwarden ui`. */
 export const timelineCss = `
 :root { color-scheme: light dark; --ink: #1d2433; --soft: #5b6475; --line: #d8dce5; --paper: #fff; --stripe: #f5f7fa;
   --held: #2f7d5b; --free: #aab2c0; --unknown: #c9962c; --deny: #c8323c; --warn: #b87400; --audit: #6b7589; }
@@ -111,13 +107,9 @@ export function renderTimelineLegend(kinds = Object.keys(legend) as (keyof typeo
   return `<p class="key">${items.join('')}</p>`;
 }
 
-/** A function that maps a time in Unix milliseconds to an x coordinate in the timeline's SVG. */
 type Scale = (ms: number) => number;
 
-/**
- * Returns the HTML for the SVG timeline of a lock's holders, with its legend. If `linkTo` is given, the marker of each rejected write links
- * to the URL that it returns.
- */
+/** Returns the SVG timeline of a lock's holders, with its legend. With `linkTo`, the marker of each rejected write is a link. */
 export function renderTimelineSvgFigure(
   timeline: LockTimeline,
   linkTo?: (reviewUid: string) => string,
@@ -146,7 +138,6 @@ export function renderTimelineSvgFigure(
   ].join('\n');
 }
 
-/** Draws a compact timeline with all holders of a lock in one thin row of flexible width, for use in a list of locks. */
 export function renderOneRowTimelineSvg(timeline: LockTimeline): string {
   const x: Scale = (ms) => round(positionOnTimeAxis(timeline, ms) * width);
   const shapes = timeline.spans.map((span) => bar(span, timeline, holderLabelOfTimelineSpan(span), x, 0));
@@ -182,10 +173,7 @@ function bar(span: TimelineSpan, timeline: LockTimeline, lane: string, x: Scale,
   return `<rect class="${span.kind}${open}" ${position} ${size}><title>${escapeHtml(title)}</title></rect>`;
 }
 
-/**
- * Draws the timeline marker for a write that broke a rule: a diamond, with a tail up to the write's last repetition. A rejected write also
- * gets a thin vertical line through the holders' rows.
- */
+/** Marks a rule violation by a diamond, with a tail up to its last repetition. A rejected write also gets a line through all rows. */
 function mark(rejection: LoggedViolation, x: Scale, y: number): string {
   const { enforcement } = rejection.record;
   const [at, end] = [x(rejection.atMs), x(rejection.lastMs)];
@@ -201,7 +189,6 @@ function tooltip({ record, atMs }: LoggedViolation): string {
   return `<title>${escapeHtml(`${what}\n${who}\n${record.reviewUid}`)}</title>`;
 }
 
-/** Returns an HTML table of who held the lock when. If leaders lost the lock, a second table gives the causes. */
 export function renderHolderHistoryTable(timeline: LockTimeline): string {
   const holders = table(timeline.spans, {
     From: (span) => cell(formatTimelineSpanTimes(span, timeline).from, 'time'),

@@ -1,6 +1,4 @@
-/**
- * Layout code that the terminal and HTML timelines of a lock share: a row (lane) for each holder, the ticks of the time axis, and captions.
- */
+/** The layout that a lock's terminal and HTML timelines share: a row (lane) for each holder, the time axis, and captions. */
 import { formatTimeSpan as duration } from '../../../../core/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../../../text/print/words.ts';
 import type { LoggedViolation } from '../../../inspect/logs/entry.ts';
@@ -14,10 +12,7 @@ interface Lane {
   readonly spans: readonly TimelineSpan[];
 }
 
-/**
- * LIMIT: at most this many holders get their own row in a timeline, because more rows are unreadable. Further holders share one row, and
- * still appear in the table below it.
- */
+/** LIMIT: at most this many holders get their own row in a timeline, because more are unreadable. The rest share one row. */
 const lanesMax = 12;
 
 /**
@@ -44,7 +39,7 @@ export function timelineLanesByHolder(timeline: LockTimeline): readonly Lane[] {
   return lanes.filter(({ spans }) => spans.length > 0);
 }
 
-/** Returns the position of a time on the timeline's axis, from 0 at the start of the drawn period to 1 at its end. */
+/** Returns 0 for a time at the start of the timeline's period, and 1 for a time at its end. */
 export function positionOnTimeAxis({ fromMs, toMs }: TimePeriod, atMs: number): number {
   return Math.max(0, Math.min(1, (atMs - fromMs) / (toMs - fromMs)));
 }
@@ -65,10 +60,7 @@ const tickSteps = [
   ...[1, 2, 7, 14, 30, 90].map((each) => each * day),
 ];
 
-/**
- * Yields the ticks of a timeline's time axis with their labels: round times in UTC within the drawn period, at most about `countMax` of
- * them.
- */
+/** Yields the ticks of a timeline's axis with their labels: round times in UTC, at most about `countMax` of them. */
 export function* timeAxisTicks(
   { fromMs, toMs }: TimePeriod,
   countMax: number,
@@ -81,10 +73,7 @@ export function* timeAxisTicks(
   }
 }
 
-/**
- * Formats the start, end and length of one period in a lock's timeline, such as a holder's term. `-` stands for a value that is unknown,
- * because the period reaches the edge of the timeline.
- */
+/** Formats the start, end and length of a period in a timeline. `-` means unknown, because the period reaches the timeline's edge. */
 export function formatTimelineSpanTimes(
   span: TimelineSpan,
   timeline: LockTimeline,

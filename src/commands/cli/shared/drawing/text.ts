@@ -45,15 +45,10 @@ const unicode = {
 const ascii = { held: '#', free: '-', unknown: '?', line: '-', tick: '+', Deny: 'x', Warn: '!', Audit: '.' };
 const laneStyles = { held: 'green', free: 'gray', unknown: 'yellow' } as const;
 
-/**
- * LIMIT: the text timeline is between these numbers of columns wide, because a narrower one is unreadable and a wider one is no clearer.
- */
+/** LIMIT: the text timeline stays within these widths, because a narrower one is unreadable and a wider one is no clearer. */
 const [widthMin, widthMax] = [50, 200];
 const [labelMin, labelMax] = [10, 28];
-/**
- * LIMIT: the tables of holders and rejections below the timeline have at most this many rows, which fill a screen or two. `-o json` has all
- * rows.
- */
+/** LIMIT: the tables below the timeline have at most this many rows, which fill a screen or two. `-o json` has all rows. */
 const listMax = 40;
 
 export function renderTimelineForTerminal(
@@ -79,14 +74,11 @@ export function renderTimelineForTerminal(
 interface Canvas {
   readonly width: number;
   readonly isUtf8: boolean;
-  /** Whether the output goes to a pipe or a file. Long holder names are then not shortened, even if they make the timeline wider. */
+  /** Whether the output is a pipe or a file, in which long holder names are not cut, even if they make the timeline wider. */
   readonly isPiped: boolean;
 }
 
-/**
- * Yields the lines of the text timeline: a row for each holder, a row each for rejected, warned-about and audited writes, and two lines for
- * the time axis.
- */
+/** Yields the text timeline: a row for each holder and for each outcome of rule violations, and two lines for the time axis. */
 function* chart(
   timeline: LockTimeline,
   { width, isUtf8, isPiped }: Canvas,
