@@ -102,7 +102,7 @@ export function stepForHardCodedDurations(
   const off = settingThatDisablesElection(deployed, program);
   const ask = `No flag of ${program.name} sets them, so ask its maintainers for ${durationOptionNamesOfLibrary('client-go')}.`;
   if (replicas !== null && replicas > 1)
-    return buildRemedyStep([ask, 'Until then, leave it is: it has a standby already.']);
+    return buildRemedyStep([ask, 'Until then, leave it as it is: it has a standby already.']);
   return buildRemedyStep([
     ask,
     `Until then, a second replica shortens the gap${replicas === null ? ', if it has only one' : ''}.`,
