@@ -267,9 +267,9 @@ function narrowFigure(history: LockTimeline): string {
   const lanes = timelineLanesByHolder(history).map(
     ({ label, spans }) => [label, { ...history, spans, rejections: [] }] as const,
   );
-  const newestFirst =
+  const rejectionLanes =
     rejectionsInDrawnPeriod(history).length === 0 ? [] : [['rejections', { ...history, spans: [] }] as const];
-  const items = [...lanes, ...newestFirst].map(
+  const items = [...lanes, ...rejectionLanes].map(
     ([label, lane]) => `<li><small>${escapeHtml(label)}</small>${renderOneRowTimelineSvg(lane)}</li>`,
   );
   const scale = `<p><span>${formatTimeSpan(history.toMs - history.fromMs)} ago</span><span>now</span></p>`;
