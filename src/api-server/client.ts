@@ -67,7 +67,10 @@ export interface KubeClient {
    * given, the new client connects directly to that API server.
    */
   another?(address?: string): KubeClient;
-  /** The number of connections that the client has opened. While it is unchanged, the client talks to the same API server. */
+  /**
+   * The number of connections that the client has opened so far. While that number is unchanged, the client still talks to the same API
+   * server.
+   */
   opened?(): number;
   /** Aborts all open streams, such as watches, with the error `why`. Later requests and streams use new connections. */
   reconnect?(why: KubeError): void;

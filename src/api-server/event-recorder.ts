@@ -30,7 +30,10 @@ export interface EventRecorderOptions {
   readonly sleep: Sleep;
 }
 
-/** LIMIT: a queued Event takes about 1 KiB. Elections and certificate rotations come one at a time, so only a storm needs more. */
+/**
+ * LIMIT: the queue holds this many Event series, of about 1 KiB each. Elections and certificate rotations come one at a time, so only a
+ * flood of Events fills the queue.
+ */
 const seriesMax = 256;
 /**
  * An Event that repeats within this time continues its series, as in client-go; a later repeat creates a new Event.

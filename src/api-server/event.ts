@@ -102,7 +102,10 @@ function namespaceOf(namespace: string): string {
   return namespace === '' ? 'default' : namespace;
 }
 
-/** Truncates an Event's `note` to its byte limit, and marks the cut with an ellipsis. `end` is appended, and never cut. */
+/**
+ * Truncates an Event's `note` to its byte limit, and marks the cut with an ellipsis. The suffix `end` is appended to the note, and is never
+ * cut.
+ */
 export function truncateEventNote(note: string, end = ''): string {
   const bytes = Buffer.from(note, 'utf8');
   if (bytes.length + Buffer.byteLength(end) <= noteBytesMax) return note + end;

@@ -1,7 +1,7 @@
 /**
  * Checks whether a lock holder's process still runs, by reading its pod from the API server. An admission request waits for the check, so
- * the caller gets an answer within a deadline, "unknown" at worst. A later answer is still useful, because a thief who first releases or
- * deletes the lock needs a second write to take it.
+ * the caller gets an answer within a deadline, "unknown" at worst. A later answer is still useful: if another process has released or
+ * deleted the lock to take it early, its next write, which acquires the lock, can still be rejected.
  */
 import type { HolderProcessLookup } from '../core/facts.ts';
 import {
@@ -32,9 +32,15 @@ export interface HolderProcessLookupResult {
  * webhook two seconds, of which a decision may take one (`requestLimits`). Ordinary renewals need no such read.
  */
 export const admissionLookupDeadlineMs = 800;
-/** LIMIT: a slower read of the holder's pod would be too late to stop a thief who has released or deleted the lock. */
+/**
+ * LIMIT: the read of the holder's pod times out after this long. If another process has released or deleted the lock, a later answer would
+ * be too late to reject its takeover.
+ */
 const lateMs = 5_000;
-/** LIMIT: the API server replays a pod's past watch events immediately, so waiting longer for its deletion gains nothing. */
+/**
+ * LIMIT: a watch looks this long for the past deletion of the holder's pod. The API server replays past events immediately, so waiting
+ * longer gains nothing.
+ */
 const replayMs = 1_000;
 /**
  * LIMIT: only this many reads of holders' pods run at once. Ordinary renewals cause none, so it takes many restarting controllers and a
@@ -48,7 +54,9 @@ export class HolderProcessChecker {
   readonly #sleep: Sleep;
   /** The pod reads in flight, by pod uid. Concurrent checks of one pod share a request, even for different locks. */
   readonly #inFlight = new Map<string, Promise<PodProcessStatus | null>>();
-  /** The uids of pods that are gone, while a watch from an earlier resource version still looks for their deletion. */
+  /**
+   * The uids of holders' pods that no longer exist, and whose DELETED event a watch from an earlier resource version is still looking for.
+   */
   readonly #replaying = new Set<string>();
 
   constructor(client: KubeClient, deadlineMs = admissionLookupDeadlineMs, sleep = timerSleep) {
@@ -81,9 +89,10 @@ export class HolderProcessChecker {
   }
 
   /**
-   * The state of the holder's process to assume when the check misses its deadline, usually "unknown". A watch from the lock's last renewal
-   * would show a later deletion of the pod at once. So if the pod is gone and that watch stays empty, the pod was gone before the renewal,
-   * and another pod may have renewed under the same identity ("outlived").
+   * The state to assume for the holder's process when the read of its pod misses the deadline, usually "unknown". A watch that starts at
+   * the lock's last renewal would show a later deletion of the pod at once. So if the pod is gone and that watch has no event, the pod was
+   * gone before the renewal. If the holder identity may be shared by several pods, the state is then "outlived": another pod has renewed
+   * the lock.
    */
   #stateWhenOverdue({ pod, mayBeCarriedOn }: HolderProcessLookup): HolderProcessState {
     return mayBeCarriedOn === true && this.#replaying.has(pod.uid) ? 'outlived' : 'unknown';

@@ -19,7 +19,7 @@ const pageObjects = 500;
  * managedFields entries.
  */
 const pageBytesMax = 64 * 1024 * 1024;
-/** LIMIT: this many pages hold five million objects. An API server that continues a list beyond that is broken. */
+/** LIMIT: a list may have this many pages, which hold five million objects. An API server that sends more pages is broken. */
 const pagesMax = 10_000;
 /** LIMIT: a page of a list may take as long as the API server's own timeout for requests other than watches. */
 const listTimeoutMs = 60_000;
@@ -105,7 +105,7 @@ async function getPage<T>(
     // Without a resourceVersion, the API server lists the most recent state, and never a stale one from its cache.
     query: { limit: String(limit), ...(next !== '' && { continue: next }), ...selectorQueryParams(resource) },
     bytesMax: pageBytesMax,
-    // A small list gets the shorter timeout, so that a lost request does not delay the following watch by a minute.
+    // A list with small pages gets the shorter timeout, so that a lost request does not delay the watch that follows the list by a minute.
     timeoutMs: isSmall ? defaultRequestTimeoutMs : listTimeoutMs,
     signal,
   });

@@ -48,7 +48,10 @@ export type ObjectReconcileResult =
 
 /** LIMIT: the longest back-off. Two lockwarden installations that fight over an object each write it only this often. */
 const repairCapMs = 30_000;
-/** LIMIT: the back-off starts over once nobody else has changed the object for this long, because the fight has then ended. */
+/**
+ * LIMIT: the back-off between restores of the object is reset once nobody else has changed the object for this long, because the other
+ * writer has then stopped.
+ */
 const quietMs = 2 * repairCapMs;
 /** LIMIT: a forbidden create is retried this often. A newly granted permission is then used soon, and the retries are cheap. */
 const createRejectedMs = 10_000;
@@ -87,7 +90,8 @@ export class ObjectReconciler<T extends KubeObject> {
   /** Writes `desired` if the stored object differs from it. @throws KubeError, or what `writeTimeoutMs` throws */
   async keep(desired: T, conditions: ReconcileWriteOptions): Promise<ObjectReconcileResult> {
     const isApplied = desired === this.#applied || JSON.stringify(desired) === JSON.stringify(this.#applied);
-    // Keep the caller's instance of an unchanged desired state, so that the next call can compare by reference.
+    // If the desired state is equal to the last one applied, remember the caller's instance, so that the next call can compare by reference
+    // instead of by JSON.
     if (isApplied) this.#applied = desired;
     if (isApplied && !this.#mayHaveChanged) return { kind: 'kept', changed: [], wasEdited: false };
     try {
@@ -117,7 +121,7 @@ export class ObjectReconciler<T extends KubeObject> {
     conditions: ReconcileWriteOptions,
   ): Promise<ObjectReconcileResult> {
     const { drift } = this.#options;
-    // INVARIANT: the flag is cleared before the object is read, so that a change during the read causes another read.
+    // INVARIANT: `#mayHaveChanged` is cleared before the object is read, so that a change during the read causes another read.
     this.#mayHaveChanged = false;
     const stored = await this.read(conditions.signal);
     const wanted = stored === null ? desired : withManagerOf(stored, desired);

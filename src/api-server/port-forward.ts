@@ -14,7 +14,7 @@ export interface ForwardTarget {
   readonly port: number;
 }
 
-/** The members that a port-forward uses of client-node's WebSocket. */
+/** The part of client-node's WebSocket that a port-forward uses. */
 interface Tunnel {
   onclose: (() => void) | null;
   close(): void;

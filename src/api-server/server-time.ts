@@ -25,7 +25,10 @@ export interface ServerTimeSamplerOptions {
   readonly sleep: Sleep;
 }
 
-/** LIMIT: between two samples of the API server's clock, a drift of 100 ppm adds only 1 ms, and the requests are small. */
+/**
+ * LIMIT: the API server's clock is sampled this often. A clock drift of 100 ppm adds only 1 ms of error between two samples, and the
+ * requests are small.
+ */
 const intervalMs = 10_000;
 /** LIMIT: a request that samples the API server's clock times out early, because its duration adds to the uncertainty. */
 const timeoutMs = 2_000;
@@ -44,7 +47,10 @@ export async function sampleServerTime(
   return dateMs === null ? null : { sentAt, receivedAt: clock.monotonicMs(), dateMs };
 }
 
-/** Samples the API server's clock periodically, for CLI commands. A replica gets its samples from its tests of the webhook. */
+/**
+ * Samples the API server's clock periodically, for CLI commands. A replica needs no sampler, because its periodic test requests to the API
+ * server return `Date` headers too.
+ */
 export class ServerTimeSampler extends Loop {
   constructor(client: KubeClient, { clock, onSample, sleep }: ServerTimeSamplerOptions) {
     super({

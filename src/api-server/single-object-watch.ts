@@ -35,7 +35,10 @@ export class SingleObjectWatch<T> {
   readonly #onChange: () => void;
   #latest: WatchedObject<T> | null = null;
   #known = false;
-  /** Counts the updates of the cached object, so that a direct read or write notices a state that has arrived meanwhile. */
+  /**
+   * Counts the updates of the cached object, so that a request for the object can detect that the watch has delivered a state while the
+   * request was in flight.
+   */
   #changes = 0;
   /** The resource version of the last direct list of the object. Older events from a lagging watch are ignored. */
   #polledVersion = '';
@@ -61,13 +64,15 @@ export class SingleObjectWatch<T> {
       added: update,
       modified: update,
       deleted: (event) => update(event, null),
-      // `onChange` is not called before the list ends, because the list may still contain a new object of the same name.
+      // A new list shows that the cached object was deleted. `onChange` is called only when the list ends, because the list may still
+      // contain a new object of the same name.
       deletedUnseen: () => {
         this.#latest = null;
       },
       connected: () => undefined,
       disconnected: ({ message: reason, kind }, retryInMs) => {
-        // Forget the polled resource version when the watch breaks, because etcd may come back from a backup with lower versions.
+        // Forget the resource version of the last `poll` when the watch breaks, because etcd may be restored from a backup with lower
+        // versions.
         this.#polledVersion = '';
         logger.warn({ object: what, reason, retryInMs }, 'watch of an object interrupted');
         onLost?.(reason, retryInMs, kind);
@@ -128,7 +133,8 @@ export class SingleObjectWatch<T> {
   async #updateFrom(response: Promise<T | null>): Promise<void> {
     const before = this.#changes;
     const stored = parseWatchedObject<T>(await response);
-    // INVARIANT: a direct response must not overwrite a newer version, or a deletion, that the watch has delivered meanwhile.
+    // INVARIANT: the response to a GET or a write must not overwrite a newer version of the object, or its deletion, that the watch has
+    // delivered meanwhile.
     if (this.#changes !== before) return;
     this.#known = true;
     this.#update(stored);

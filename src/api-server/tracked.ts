@@ -21,7 +21,8 @@ export class WatchedObjectUidTracker<T> {
     const key = keyOf(object);
     this.#listed?.add(key);
     if (!this.#passes(object.object)) return this.#known.delete(key);
-    // Store only a new uid, because a fresh string on every renewal of a Lease would add work for the garbage collector.
+    // Store the uid only if it has changed, because keeping a fresh string on every renewal of a Lease would add work for the garbage
+    // collector.
     if (this.#known.get(key) !== object.uid) this.#known.set(key, object.uid);
     return true;
   }

@@ -48,7 +48,10 @@ export interface WatchEventHandler<T> {
   modified(object: WatchedObject<T>): void;
   /** Called for a watch's DELETED event. `object` is the last state of the deleted object. */
   deleted(object: WatchedObject<T>): void;
-  /** Called when a new list lacks a known object, or has another of its name. The time and state of the deletion are unknown. */
+  /**
+   * Called when a new list shows that a known object was deleted: the list lacks it, or has an object with the same name but another uid.
+   * The time of the deletion and the object's last state are unknown.
+   */
   deletedUnseen(object: ObjectDeletedUnseen): void;
   /**
    * Called when the watch has connected or reconnected. After an idle timeout, the call waits for proof that the new connection works: an
@@ -157,7 +160,10 @@ export class Watch<T> {
   #mustCheck = false;
   /** Whether the last watch connection hit the idle timeout, and no event has arrived since. */
   #isSilent = false;
-  /** Whether the API server has answered 410 Gone, and no watch connection has stayed up for long since. */
+  /**
+   * Whether the API server has answered 410 Gone, and no watch connection has lasted `stableMs` since. A further 410 then does not reset
+   * the back-off.
+   */
   #hasExpired = false;
   #events = 0;
   /** The number of events that the watch has received, apart from bookmarks. */
@@ -239,8 +245,8 @@ export class Watch<T> {
       return null;
     } catch (error) {
       const failure = this.#failureOf(error);
-      // These errors require a new list. After bad data or an exception in the handler, it is unclear which events were delivered. After a
-      // 404, the handler may have dropped its objects.
+      // After these errors, the collection must be listed again. After bad data or an exception in the watch's handler, it is unclear which
+      // events were delivered. After a 404, the handler may have dropped its objects.
       this.#mustList ||= ['gone', 'invalid', 'malformed', 'too-large', 'not-found'].includes(failure.kind);
       return failure;
     } finally {
@@ -387,7 +393,8 @@ export class Watch<T> {
   async #closeWhenQuiet(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     const quietMs = this.#idleMs * quietShare;
     while (await this.#untilIdle(quietMs, over)) {
-      // If this process was paused, the idle timeout may have passed too. It then closes the watch, so no list is needed.
+      // If this process was frozen for a while, the whole idle timeout may have passed too. The idle timer then closes the watch, so no
+      // list is needed to check for missed events.
       if (this.#silentMs >= this.#idleMs) return false;
       const progress = { version: this.#version, tracked: this.#tracked.size };
       if ((await isWatchUpToDate(this.#client, this.#resource, progress, over)) === true) {
@@ -395,7 +402,8 @@ export class Watch<T> {
         stream.close();
         return true;
       }
-      // The list failed or showed a missed write. During this wait, the event arrives or the idle timeout ends the watch.
+      // The list failed, or showed a write that the watch has not delivered. Wait until that write's event arrives or the idle timeout ends
+      // the watch.
       await this.#sleep(quietMs, over);
     }
     return false;
@@ -406,7 +414,8 @@ export class Watch<T> {
     const resource = { ...this.#resource, metadataOnly: true };
     const waited = (ms: number): Promise<boolean> => this.#sleep(ms, over).then(() => !over.aborted);
     let comparedAt = this.#clock.monotonicMs();
-    // The interval between comparisons with a list is recomputed often, because it depends on the number of objects.
+    // Wake up often to check whether the watch is due to be compared with a fresh list, because the interval between comparisons changes
+    // with the number of watched objects.
     while (this.#compareEveryMs !== undefined && (await waited(eventDelayMs))) {
       const [writes, progress] = [this.#writes, { version: this.#version, tracked: this.#tracked.size }];
       if (this.#clock.monotonicMs() - comparedAt < this.#compareEveryMs(progress.tracked)) continue;

@@ -14,11 +14,11 @@ import { durationRegexSource } from './duration.ts';
 export const apiGroup = 'lockwarden.dev';
 export const apiVersion = `${apiGroup}/v1alpha1`;
 
-/** LIMIT: the API server accepts no longer object name. */
+/** LIMIT: this is the maximum length of an object name that the API server accepts. */
 const nameMaxLength = 253;
-/** LIMIT: the lists in a policy should stay readable. For more items, use a pattern or another policy. */
+/** LIMIT: a list in a policy may have this many items, so that it stays readable. For more items, use a pattern or another policy. */
 const listMaxItems = 64;
-/** LIMIT: the length limit keeps a policy's CEL expressions simple, and helps to bound their run time. */
+/** LIMIT: a CEL expression in a policy may have this many characters, which keeps it simple and helps to bound its run time. */
 const expressionMaxLength = 1024;
 
 /** The values of a policy's `deadHolder.action`, from the mildest to the most aggressive. */

@@ -145,8 +145,9 @@ function isNamed(store: PolicyStore, namespace: string, kinds: readonly LockKind
 }
 
 /**
- * The well-known Leases that are not used for leader election, and that no policy selects by name. A result without `namespace` holds for
- * all namespaces. If a policy selects the name somewhere, the result holds only for the Lease's usual namespace.
+ * The well-known Leases that are not used for leader election, and that no policy selects by name. An item has only a `name` if no policy
+ * selects that name in any namespace. If policies select the name, but not in the namespace where its program is usually installed, the
+ * item has that `namespace` too.
  */
 export function nonElectionLeasesWithoutPolicy(
   store: PolicyStore,

@@ -10,9 +10,15 @@ import type { PolicyStore } from './store.ts';
  * policies.
  */
 const timeFactor = 20;
-/** LIMIT: the rate limit allows a burst of ten recomputations for the costliest policies that a namespace may have. */
+/**
+ * LIMIT: the rate limit on recomputing a value from the policies allows a burst of ten recomputations, even with the costliest policies
+ * that a namespace may have.
+ */
 const burstMs = 3_000 * timeFactor;
-/** LIMIT: the rate limit may leave a computed value stale for at most this time after a policy change. */
+/**
+ * LIMIT: after a policy change, the rate limit on recomputing may leave a value that is computed from the policies stale for at most this
+ * time.
+ */
 const restMsMax = 10_000;
 
 export class RateLimitedPolicyComputation<Value> {
@@ -20,7 +26,10 @@ export class RateLimitedPolicyComputation<Value> {
   readonly #clock: { monotonicMs(): number };
   readonly #compute: () => Value;
   #known: { readonly version: number; readonly value: Value } | null = null;
-  /** When the CPU time spent on recomputing will have been paid back at the allowed long-term rate. */
+  /**
+   * The monotonic time at which the time spent on recomputing the value will be back within its allowed share of the elapsed time (one in
+   * `timeFactor`).
+   */
   #caughtUpAt = -Infinity;
 
   constructor(store: Pick<PolicyStore, 'version'>, clock: { monotonicMs(): number }, compute: () => Value) {

@@ -145,7 +145,10 @@ export class EffectivePolicyBuilder {
   readonly #conflicts: PolicyFieldConflict[] = [];
   readonly #replaced: ReplacedInheritedField[] = [];
   readonly #overruled: ValueOverruledByFloor[] = [];
-  /** The merged values of the ClusterLockPolicies alone, and their sources. Set only if a floor and a LockPolicy cover the lock. */
+  /**
+   * The merged values of the ClusterLockPolicies alone, and the policy that supplied each value. Set only if both a floor and a LockPolicy
+   * cover the lock.
+   */
   #cluster: Snapshot | undefined;
 
   /** @param ceiling the cluster's default enforcement. No rule is enforced more strictly, unless a policy says so */
@@ -311,8 +314,9 @@ export class EffectivePolicyBuilder {
       }
       return clusterValuesToCheckUnderFloor(under, tolerance, ofFloor) ?? [];
     });
-    // If a LockPolicy has shortened the `tolerance`, rejections of early takeovers name that LockPolicy as their cause. A takeover that is
-    // too early for the cluster's tolerance too is attributed to the ClusterLockPolicy by the floor's separate check.
+    // If a LockPolicy has shortened the `tolerance` (how early a takeover is allowed), rejections of early takeovers name that LockPolicy
+    // as their cause. If a takeover is also too early for the ClusterLockPolicy's tolerance, the floor's own check of the write names the
+    // ClusterLockPolicy.
     const setter = team.tolerance < cluster.tolerance ? this.#setters.get('tolerance') : undefined;
     if (setter !== undefined)
       for (const reason of aboutTolerance) origins[reason] = describePolicy(setter.ref);

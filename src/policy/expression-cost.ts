@@ -10,7 +10,10 @@ export interface CelStepBudget {
   steps: number;
 }
 
-/** LIMIT: the steps of all CEL expressions for one write. Two nested loops over a user's 64 groups take about half of them. */
+/**
+ * LIMIT: all CEL expressions for one write may take this many evaluation steps together. Two nested loops over a user's 64 groups take
+ * about half of them.
+ */
 export const celEvaluationStepsMax = 100_000;
 /**
  * LIMIT: a string or list in a CEL evaluation may be this long. The run time of `join` and `lastIndexOf` grows with the product of two

@@ -14,7 +14,10 @@ export type CompiledExpression =
 
 /** LIMIT: a CEL expression may have three times as many syntax nodes as the longest expression that lockwarden ships. */
 const nodesMax = 300;
-/** LIMIT: two nested CEL loops over lists of 64 items take about 4,000 iterations; three would take 260,000. */
+/**
+ * LIMIT: loops in a CEL expression may nest this deeply. Two nested loops over lists of 64 items take about 4,000 iterations; three would
+ * take 260,000.
+ */
 const nestedLoopsMax = 2;
 
 const record = { held: 'bool', holder: 'string', leaseDurationSeconds: 'double', transitions: 'int' };

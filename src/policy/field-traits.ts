@@ -25,7 +25,8 @@ const fieldTraits = {
   profile: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: true },
   enforcement: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: true },
   tolerance: { configures: [], isChecked: true, hasParts: false, locksOut: false, relaxes: true },
-  // A floor either allows a LockPolicy's exemptions or replaces them with the cluster's, so writes need no second check.
+  // A floor either allows a LockPolicy's exemptions or replaces them with the ClusterLockPolicies' exemptions, so a write never has to be
+  // checked against both.
   exempt: { configures: [], isChecked: false, hasParts: true, locksOut: false, relaxes: true },
   leaseDuration: {
     configures: ['LeaseDurationOutOfBounds'],

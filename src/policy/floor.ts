@@ -63,7 +63,7 @@ export function mildestAllowedEnforcement(floor: FloorSpec, reason: ViolationRea
   );
 }
 
-/** The ClusterLockPolicies' enforcement of a rule, as far as the floor keeps LockPolicies from relaxing it. */
+/** The enforcement of a rule that LockPolicies cannot relax: the milder of the ClusterLockPolicies' enforcement and the floor's. */
 export function clusterEnforcementKeptByFloor(
   { floor, cluster }: FloorWithClusterAndTeamValues,
   reason: ViolationReason,
@@ -126,9 +126,11 @@ export const floorLimiterByField: {
     return holdsFully(under, 'LiveLockDeleted') ? 'Deny' : team.deletion;
   },
   exempt: ({ floor, cluster }) => (floor.exemptions === 'Allowed' ? undefined : cluster.exempt),
-  // Every floor keeps `inspectRenewals` on, because a renewal that never reaches the webhook cannot even be recorded.
+  // Under any floor, a LockPolicy cannot turn off the ClusterLockPolicies' `inspectRenewals`, because a renewal that never reaches the
+  // webhook cannot even be recorded.
   inspectRenewals: ({ cluster, team }) => (cluster.inspectRenewals && !team.inspectRenewals) || undefined,
-  // A floor keeps `failurePolicy: Fail` only if it demands `Deny` for some rule, because failing closed cannot merely warn.
+  // A floor stops a LockPolicy from relaxing `failurePolicy: Fail` only if the floor demands `Deny` for some rule, because failing closed
+  // rejects writes and cannot merely warn.
   failurePolicy({ floor, cluster, team }) {
     const isRelaxed = cluster.failurePolicy === 'Fail' && team.failurePolicy !== 'Fail';
     return isRelaxed &&
@@ -143,8 +145,8 @@ const rankOf = (action: DeadHolderSettings['action']): number => deadHolderActio
 
 /**
  * Restricts a LockPolicy's `deadHolder` setting under a floor, because releasing a dead holder's lock early lets the next candidate in
- * before the lease has expired. `deadHolder.container` is restricted too, because naming a container that exits early would trigger such a
- * release.
+ * before the lease has expired. `deadHolder.container`, the container whose exit counts as the holder's death, is restricted too, because
+ * naming a container that exits early would trigger such a release.
  */
 function limitDeadHolder(under: FloorWithClusterAndTeamValues): DeadHolderSettings | undefined {
   const [inherited, own] = [under.cluster.deadHolder, under.team.deadHolder];
@@ -179,9 +181,9 @@ export function floorForcesRenewalInspection(ofNamespace: readonly Policy[]): bo
 }
 
 /**
- * Finds the rules that would reject a holder's own renewals only because of a floor, so that they warn instead. A client that violates such
- * a rule does so in every renewal, and would lose its lock. A floor can still demand the rejection by listing the rule. `wanted` and
- * `actual` are the lock's settings before and after the floors.
+ * Finds the rules that would reject a holder's own renewals only because of a floor; the caller turns those rejections into warnings. A
+ * client that violates such a rule does so in every renewal, and would lose its lock. A floor can still demand the rejection by listing the
+ * rule. `wanted` and `actual` are the lock's settings before and after the floors.
  */
 export function rulesWaivedForHolderRenewals(
   floors: readonly FloorSpec[],

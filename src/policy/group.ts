@@ -24,7 +24,7 @@ export interface StoredPolicy {
   readonly inForce: Policy | null;
   /** The validation errors of the policy's latest generation. */
   readonly faults: readonly PolicyValidationError[];
-  /** A phrase that describes the namespace's quota which the policy exceeds; undefined if the policy fits. */
+  /** If the policy exceeds one of its namespace's quotas on LockPolicies, a phrase that describes that quota; otherwise undefined. */
   readonly overLimit?: string | undefined;
 }
 
@@ -112,8 +112,8 @@ export class PoliciesOfOneScope {
   }
 
   /**
-   * Marks the policies that exceed the namespace's quota, and takes them out of force. Apart from the policy `changed`, the loop skips
-   * policies that were over the quota before and still are, so a flood of such policies adds no work.
+   * Marks the LockPolicies that exceed the namespace's quota, and takes them out of force. `changed` is the policy that was just added or
+   * updated. The loop skips other policies that were over the quota before and still are, so a flood of such policies adds no work.
    */
   #applyLimits(changed?: GroupMember): void {
     if (!this.#isLimited) return;

@@ -12,14 +12,20 @@ import { isPatternSubsetOf, patternsOverlap } from './pattern.ts';
 export interface PatternOverlaps {
   /** The input name patterns, plus a pattern for each overlap between them. */
   readonly patterns: readonly string[];
-  /** The input patterns that were skipped, because their overlaps would exceed the budget. Earlier lists use the budget first. */
+  /**
+   * The input name patterns that were skipped, because computing their overlaps would exceed the work budget. Patterns of earlier input
+   * lists use the budget first.
+   */
   readonly leftOut: readonly string[];
 }
 
 interface Budget {
   /** How many more overlaps the search may produce. Each further list of patterns can multiply their number. */
   overlaps: number;
-  /** How many more steps the search for overlaps may take. They grow exponentially with the wildcards, which tenants choose. */
+  /**
+   * How many more steps the search for overlapping name patterns may take. The steps grow exponentially with the number of wildcards, which
+   * tenants choose.
+   */
   steps: number;
 }
 
@@ -53,7 +59,7 @@ function overlapsOf(pattern: string, others: readonly string[], budget: Budget):
     )
       continue;
     const found = budget.overlaps < 0 ? [] : [...new Set(intersect(pattern, other, budget))];
-    // Charge the budget for removing redundant overlaps, which compares every pair of the overlaps found.
+    // Charge the work budget for `dropSubsumedPatterns` below, which compares every pair of the overlapping patterns found.
     budget.steps -= found.length ** 2;
     if (budget.steps < 0 || found.length > budget.overlaps) budget.overlaps = -1;
     if (budget.overlaps < 0) return null;

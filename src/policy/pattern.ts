@@ -5,7 +5,10 @@ export function matchesPattern(pattern: string, name: string): boolean {
   return pattern.includes('*') ? endsAgree(pattern, name) && compilePattern(pattern)(name) : pattern === name;
 }
 
-/** Whether the literal prefixes and suffixes of two patterns allow a common name. This runs for millions of pairs. */
+/**
+ * Whether the literal prefixes and suffixes of two wildcard patterns allow a name that matches both. This test must be cheap, because it
+ * runs for millions of pairs of patterns.
+ */
 function endsAgree(a: string, b: string): boolean {
   const tail = Math.min(a.length - a.lastIndexOf('*'), b.length - b.lastIndexOf('*')) - 1;
   if (!a.endsWith(b.slice(b.length - tail))) return false;

@@ -22,7 +22,10 @@ export interface DeadHolderSettings {
 /** By default, candidates wait for the lease to expire even if the holder has died. */
 export const defaultDeadHolderSettings: DeadHolderSettings = { action: 'Wait', container: null };
 
-/** The parsed policy fields that a more specific policy can override, by their names in messages. Durations are in milliseconds. */
+/**
+ * The parsed values of the policy fields that a more specific policy can override. Each key is the field's name as messages show it.
+ * Durations are in milliseconds.
+ */
 export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforcement> {
   profile: 'Compatible' | 'Strict';
   enforcement: Enforcement;
@@ -92,7 +95,7 @@ export type ParsedPolicy =
 
 /** LIMIT: a longer `tolerance` for early takeovers would leave the shortest common leases almost unprotected. */
 export const toleranceMsMax = 10_000;
-/** LIMIT: many validation errors in a policy usually have one cause, and the first few show it. */
+/** LIMIT: at most this many validation errors are reported for a policy. Many errors usually have one cause, and the first few show it. */
 const faultsMax = 10;
 
 /** Validates and parses a policy, and never throws: any input gives a policy or at least one validation error. */

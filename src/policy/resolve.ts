@@ -41,8 +41,9 @@ export function resolveEffectivePolicy(
   const base = builtInSettings(lock, ownNamespace);
   const isSystem = isExcludedNamespace(lock.namespace);
 
-  // A catch-all policy must not override the built-in exceptions. A policy applies in a namespace like `kube-system` only if it lists that
-  // namespace, and to an excepted lock such as Istio's only if its name pattern is narrower than `*`.
+  // A policy that matches all locks must not override the built-in exceptions. So a policy applies in a namespace like `kube-system` only
+  // if it lists that namespace. It applies to a lock that is excluded or not enforced by default, such as Istio's, only if its name pattern
+  // is narrower than `*`.
   const applies = ({ spec, scope }: Policy): boolean =>
     isSystem
       ? spec.match?.namespaces?.includes(lock.namespace) === true
@@ -56,7 +57,8 @@ export function resolveEffectivePolicy(
   // Equally specific policies are sorted by name, so that a lock's settings never depend on the order of the API server's list.
   covering.sort((a, b) => a.rank - b.rank || (a.name < b.name ? -1 : 1));
 
-  // Test all policies before filtering them by namespace: that test is cheap and nearly always false.
+  // Check first whether any policy at all has a floor that forces `inspectRenewals`: that is nearly always false, and cheaper than
+  // filtering the policies by namespace.
   const isKeptInspected =
     floorForcesRenewalInspection(policies) &&
     floorForcesRenewalInspection(

@@ -10,7 +10,10 @@ import { selectorMatches, type Labels, type PolicyNamespaceSelector } from './se
 
 type Ranking = (name: string) => number | null;
 
-/** LIMIT: the radix exceeds every partial rank of a policy, so that the ranks can be the digits of one number. */
+/**
+ * LIMIT: a policy's ranks for a lock's namespace, name and kind are combined as the digits of one number in this base, so each of them must
+ * be lower than the base.
+ */
 const radix = 10_000;
 
 export class PolicyLockMatcher {

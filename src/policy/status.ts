@@ -12,27 +12,34 @@ export interface PolicyStatusInputs {
   readonly conflicts: readonly PolicyFieldConflict[];
   /** Counts the policy's locks by what protects them while lockwarden is down, such as the stand-in or `Nothing`. */
   readonly whileDown: Readonly<Partial<Record<string, number>>>;
-  /** Whether the stand-in leaves out the policy's namespace, because the policies for it are too long together. */
+  /**
+   * Whether the stand-in does not protect the policy's namespace, because that namespace's policies are too long to be included in the
+   * stand-in.
+   */
   readonly isTooLarge: boolean;
   /** A phrase for each reason why an early takeover of the policy's locks would be allowed while lockwarden is down. */
   readonly gapsWhileDown?: readonly string[];
   readonly ifHoldersDied: readonly LockCountPerDeadHolderAction[];
   readonly releaseDeniedIn?: readonly string[];
   /**
-   * How well the policy's locks are protected at present, for the status condition `Enforcing`. `states` lists the protection states that
-   * occur, `counts` says in words how many locks are in each state, and `gaps` has a phrase for each reason why a theft would succeed.
+   * How well the policy's locks are protected at present, for the status condition `Enforcing`. `states` lists the locks' protection
+   * states, such as `Enforcing`; `counts` says in words how many locks are in each state; and `gaps` has a phrase for each reason why an
+   * early takeover would be allowed.
    */
   readonly protection?: {
     readonly states: readonly string[];
     readonly counts: string;
     readonly gaps: readonly string[];
-    /** Why the reported protection may be wrong, such as outdated policies in a replica. Null or absent if there is no doubt. */
+    /**
+     * Why the reported protection of the policy's locks may be wrong, such as a replica that has outdated policies. Null or absent if there
+     * is no such reason.
+     */
     readonly doubt?: string | null;
   };
   readonly isSuspended?: boolean;
   /** Whether the holders of the policy's locks could acquire them again. Absent if the policy does not restrict candidates. */
   readonly reelections?: HolderReelectionProblems | undefined;
-  /** The messages of the lint errors in the policy, for the status condition `Mistaken`. */
+  /** The messages of the policy's lint errors. They appear in the policy's status, in the condition of the type `Mistaken`. */
   readonly mistakes?: readonly string[] | undefined;
   /** The messages for the condition `HasWarnings`: values that a floor overrules, that drop inherited ones, or have no effect. */
   readonly warnings?: readonly string[] | undefined;
@@ -48,7 +55,10 @@ export interface LockCountPerDeadHolderAction {
 export interface HolderReelectionProblems {
   /** A message for each lock whose current holder would be rejected if it tried to acquire the lock again. */
   readonly refused: readonly string[];
-  /** The number of locks whose holder may or may not be able to acquire them again, because its user is not known. */
+  /**
+   * The number of locks for which it is unknown whether the policy would let the holder acquire them again, because the holder's Kubernetes
+   * user is not known.
+   */
   readonly unknown: number;
   /** A message for each ServiceAccount in the policy's `candidates.serviceAccounts` that does not exist. */
   readonly missingAccounts: readonly string[];

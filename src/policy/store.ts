@@ -18,9 +18,9 @@ export type { StoredPolicy };
  */
 const resolvedMax = 150_000;
 /**
- * LIMIT: the cached effective settings of one namespace may weigh this much, which is at most 20 MiB and has room for all of its name
- * patterns. A result weighs eight, plus one for each of its policies. The cap is needed because a tenant's lock names can select any subset
- * of its policies, and each subset has its own result.
+ * LIMIT: the maximum size of one namespace's cache of effective settings. A cached result counts as eight units, plus one for each policy
+ * that it merges. The maximum takes at most 20 MiB, and has room for all of the namespace's name patterns. It is needed because a tenant's
+ * lock names can select any subset of its policies, and each subset has its own result.
  */
 const ownWeightMax = 40_000;
 

@@ -24,7 +24,7 @@ export function generationOf({ metadata }: LockPolicyObject): number {
   return metadata?.generation ?? 0;
 }
 
-/** The generation in a policy's `status.lastValid`; 0 if the status has none. */
+/** The generation of a policy's last valid `spec`, from `status.lastValid`; 0 if the status has none. */
 export function lastValidGenerationOf({ status }: LockPolicyObject): number {
   return status?.lastValid?.generation ?? 0;
 }

@@ -23,7 +23,10 @@ export interface LintContext {
 
 type Example = EffectivePolicy & { readonly lock: LockRef };
 
-/** LIMIT: a policy may have 64 patterns for lock names and 64 for namespaces, too many to check all their combinations. */
+/**
+ * LIMIT: lint makes up at most this many example locks for a combination of policies. A policy may have 64 patterns for lock names and 64
+ * for namespaces, too many to check all their combinations.
+ */
 const examplesMax = 256;
 /** LIMIT: the search for overlapping name patterns may take only milliseconds, because lint checks every pair of policies. */
 const overlapLimits = { overlaps: examplesMax, steps: 20_000 };
@@ -103,8 +106,8 @@ function exampleNames(kind: LockOrNamespace, lists: readonly (readonly string[])
 }
 
 function sharedPatterns(a: readonly string[], b: readonly string[]): readonly string[] {
-  // The search for overlaps has a budget, and drops all overlaps of a pattern in the second list if they do not fit. With the shorter list
-  // first, each such pattern has fewer overlaps.
+  // The search for overlapping name patterns has a budget, and drops all overlaps of a pattern in the second list if they exceed it. So the
+  // shorter list goes first, which gives each pattern of the second list fewer overlaps.
   const lists = a.length <= b.length ? [a, b] : [b, a];
   const given = new Set(lists.flat());
   const isShared = (pattern: string): boolean =>

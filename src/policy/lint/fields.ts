@@ -161,7 +161,10 @@ function oneOf(found: unknown, values: readonly string[]): string {
   return didYouMean(found, values) ?? `it takes ${quotedList(completions.length > 0 ? completions : values)}`;
 }
 
-/** The schema's description of a policy field, or else of its nearest parent that has one, at the latest `spec`. */
+/**
+ * The description of a policy field in the JSON Schema. A field without one gets that of its nearest parent that has one; `spec` always
+ * does.
+ */
 function descriptionAt(path: YamlFieldPath, kind: Kind): string {
   const description = schemaAt(schemas[kind], path)?.description;
   if (description === undefined) return descriptionAt(path.slice(0, -1), kind);

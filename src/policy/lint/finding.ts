@@ -118,7 +118,7 @@ export function lintFindingAtPosition(
   return { file, line, column, severity: lintRules[rule], rule, message, suggestion };
 }
 
-/** A hint for a misspelled name. Null if no known name is similar. */
+/** Builds the hint "did you mean ...?" for a misspelled name. Null if none of the `known` names is similar. */
 export function didYouMean(name: unknown, known: readonly string[]): string | null {
   const meant = typeof name === 'string' ? nearestName(name, known) : null;
   return meant === null ? null : `did you mean \`${meant}\`?`;

@@ -70,7 +70,10 @@ function hasLastingRule(settings: Settings): boolean {
   );
 }
 
-/** LIMIT: a policy's condition may make candidates wait after the lease has expired, but a longer wait counts as a lock-out. */
+/**
+ * LIMIT: a policy's CEL condition may make candidates wait after the lease has expired. If the holder would still be rejected this long
+ * after expiry, it counts as unable to acquire the lock again.
+ */
 const patienceMs = 3_600_000;
 
 export function checkHolderCanBeReelected(
@@ -134,7 +137,10 @@ function withoutRequester(settings: Settings): Settings {
 /** An arbitrary renew time for the simulated takeover: CEL expressions see only how much time has passed. */
 const renewedAtMs = Date.UTC(2026, 0);
 
-/** Simulates the holder's takeover of a lease that expired `waitedMs` ago, and returns the violation that rejects it, if any. */
+/**
+ * Simulates that the lock's current holder acquires it again from another holder, whose lease expired `waitedMs` ago. Returns the violation
+ * that would reject that write, if any.
+ */
 function rejectionOf(
   lock: LockRef,
   record: LockRecord,

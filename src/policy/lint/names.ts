@@ -1,6 +1,6 @@
 /** Validates Kubernetes names, and makes up a valid name that matches a wildcard pattern. */
 
-/** Selects the rules for a valid name: a lock's name is a DNS subdomain, and a namespace's name is a DNS label. */
+/** The kind of name to validate: a lock's name must be a DNS subdomain, and a namespace's name a DNS label. */
 export type LockOrNamespace = 'lock' | 'namespace';
 
 /**

@@ -24,7 +24,7 @@ export interface SettingRequiredByRule {
   /** Whether the values include the setting that the rule needs. Undefined if they leave that field to other policies. */
   readonly isMet: (given: Given, wanted: Enforcement) => boolean | undefined;
   readonly isMetByDefault?: true;
-  /** Set if the rule does its main job even without the required setting, so that only `lockwarden explain` mentions it. */
+  /** Set if the rule is still useful without the setting that it requires. Only `lockwarden explain` then mentions the missing setting. */
   readonly isMinor?: true;
   /** The setting that the rule requires, as messages name it, such as `inspectRenewals: true`. */
   readonly setting: string;
