@@ -11,7 +11,10 @@ export function parseFlagChoice<T extends string>(flag: string, text: string, ch
   throw usageError(`${flag} does not take \`${text}\`: ${advice}`);
 }
 
-/** Parses a flag's comma-separated list of choices, in which `any` stands for `all`. @throws LockwardenError that lists the choices */
+/**
+ * Parses a flag's comma-separated list of choices. The word `any` in that list is replaced by the choices in the parameter `all`.
+ * @throws LockwardenError that lists the choices
+ */
 export function parseFlagChoiceList<T extends string>(
   flag: string,
   text: string | undefined,

@@ -30,8 +30,8 @@ export class CliCommand extends Command {
   /** The full name of the subcommand that the user has run, such as `lockwarden certs status`. */
   running = 'lockwarden';
   /**
-   * The key of this command's flag for lockwarden's namespace, and a test whether the cluster may be asked for its default. Null if the
-   * command has no such flag, or never contacts a cluster.
+   * Describes this command's flag for lockwarden's namespace: commander's name for the flag's value, and a function that tells whether the
+   * default may be looked up in the cluster. Null if the command has no such flag, or never contacts a cluster.
    */
   #ownNamespace: { readonly key: string; readonly readsCluster: ReadsCluster } | null = null;
   #argumentHint: string | null = null;

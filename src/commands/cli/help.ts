@@ -6,7 +6,7 @@ import { wrapText } from './shared/wrap.ts';
 const helpWidthMax = 100;
 
 export class TerminalWidthHelp extends Help {
-  /** This minimum is set low, because commander does not wrap the descriptions of flags at all if a long flag leaves fewer columns. */
+  /** Commander does not wrap the descriptions of flags at all if fewer columns than this are left for them, so the value is low. */
   override minWidthToWrap = 10;
 
   /** Commander passes a width only if the output is a terminal, so other output gets the help text at its maximum width. */

@@ -77,7 +77,7 @@ export function buildCommandTree(version: string): CliCommand {
       'Makes the Kubernetes API server reject takeovers that break leader-election lease semantics.',
     )
     .version(version)
-    // Without commander's positional options here and on `review`, `review` would consume the flags that are meant for `review show`.
+    // Flags are tied to the command that they follow, here and in `review`. Otherwise `review` would consume those of `review show`.
     .enablePositionalOptions()
     .exitOverride()
     .addHelpText('after', examples);
@@ -113,7 +113,7 @@ function groupByTask(program: CliCommand): void {
       ([name, summary]) => named.get(name)?.helpGroup(heading).summary(summary) ?? [],
     ),
   );
-  // The help lists the subcommands in the order of `tasks`. Commander would list them in the order of their declaration.
+  // The help lists the subcommands in the order of the table `tasks`, and not in commander's default order of declaration.
   program.configureHelp({
     visibleCommands: (command) => [...new Set([...listed, ...new Help().visibleCommands(command)])],
     groupItems: (_declared, visible, groupOf) => Map.groupBy(visible, groupOf),

@@ -6,7 +6,7 @@ export interface ShutdownSignalPromises {
   readonly second: Promise<NodeJS.Signals>;
 }
 
-/** LIMIT: under npm, the parent process is checked at this interval, so that the command appears to end together with npm. */
+/** LIMIT: if npm started the command, the parent process is checked for its exit this often, so that both seem to end together. */
 const parentCheckMs = 500;
 
 export function listenForShutdownSignals(): ShutdownSignalPromises {

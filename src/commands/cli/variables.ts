@@ -11,7 +11,7 @@ export function nameEnvVariablesInError(error: unknown, command: Command): unkno
     const key = option.attributeName();
     if (command.getOptionValueSource(key) !== 'env') continue;
     variables.set(option.long, option.envVar).set(option.short, option.envVar);
-    // The error for any invalid namespace says `--namespace`, so only the quoted value tells whether `LOCKWARDEN_NAMESPACE` is meant.
+    // The error for an invalid namespace always names `--namespace`. It is about `LOCKWARDEN_NAMESPACE` only if it quotes that value.
     const isQuoted = error.message.includes(`\`${String(command.getOptionValue(key))}\``);
     if (key === 'lockwardenNamespace' && isQuoted) variables.set('--namespace', option.envVar);
   }

@@ -137,7 +137,7 @@ function hasLeaseSpec({ spec }: AuditRequestOrResponseBody): boolean {
 function fromRequest(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | null {
   const { verb, requestObject: object } = event;
   if (verb === 'delete') return [{ shows: 'deleted', object: null }];
-  // The request does not show the resulting lock if it is a JSON patch (a list), or if the object has only `generateName`.
+  // The request body does not show the resulting lock if it is a JSON patch, or if the object has `generateName` instead of a name.
   if (verb === 'deletecollection' || object === null || lockOf(event, kind, object).name === '') return null;
   if (verb !== 'patch' || isCreate) return [{ shows: 'sent', object }];
   // A strategic merge patch with directives such as `$patch` counts as unknown content, because applying it needs the kind's schema.

@@ -7,7 +7,7 @@ import type { AuditRequestFields } from './audit-line.ts';
 import type { ValidatedAuditRequest } from './audit-check.ts';
 
 export interface EventFilter {
-  /** A quick test of an unparsed log line. It may pass too many, but must pass every line with a matching event, in any export format. */
+  /** A quick test of an unparsed log line. False positives are allowed, but a matching event in any export format must return true. */
   readonly mayMatch: (line: string) => boolean;
   readonly matches: (request: AuditRequestFields) => boolean;
 }

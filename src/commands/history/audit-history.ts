@@ -66,8 +66,8 @@ export class AuditLogLockHistories {
   }
 
   /**
-   * Adds an audit event's writes to their locks' histories. Several consumers share this object, so an event that is passed twice in a row
-   * counts only once.
+   * Adds an audit event's writes to their locks' histories. An event that is passed twice in a row is added only once, because several
+   * callers share these histories.
    */
   read(event: AuditEvent): readonly AuditedWriteWithLockHistory[] {
     if (event === this.#last?.event) return this.#last.steps;
@@ -128,7 +128,7 @@ function writeEventOf(
     did: isDeletion ? 'deleted' : record === null ? 'wrote' : 'stored',
     record,
     atMs: storedMs(event, logged),
-    // The `resourceVersion` precondition reveals missing writes: the log of one API server lacks those that went to another.
+    // If the write's `resourceVersion` precondition is not the last known version, the log lacks writes, such as another API server's.
     isNext: basedOn === '' || version === '' || basedOn === version,
     client,
     pod: isOfPod ? `${pod.namespace}/${pod.name}` : null,
@@ -138,8 +138,8 @@ function writeEventOf(
 }
 
 /**
- * Estimates from an audit event the time that the API server put into the write's managedFields, by which lockwarden's replicas date the
- * write. A slow write gets that time long before it is stored: after the API Priority and Fairness queue, and before admission.
+ * Estimates from an audit event the write's managedFields timestamp, which lockwarden's replicas take as the time of the write. The API
+ * server sets it after the API Priority and Fairness queue and before admission, so a slow write is stored much later.
  */
 function storedMs(event: AuditEvent, logged: AuditLoggedLockWrite): number {
   const isShown = logged.shows !== 'nothing';

@@ -28,7 +28,9 @@ const objectRef =
   /Ref":\{"resource":"([\w.-]+)"(?:,"namespace":"[^"]*")?(?:,"name":"[^"]*")?(?:,"uid":"[^"]*")?(?:,"apiGroup":"([\w.-]*)")?(?:,"apiVersion":"[^"]*")?(?:,"resourceVersion":"[^"]*")?(?:,"subresource":"([\w/.-]*)")?\},(?:"responseStatus":\{"metadata":\{\},(?:"status":"Success",)?"code":(\d+)\}|"requestReceivedTimestamp")/y;
 const times =
   /ReceivedTimestamp":"([\d-]{10}T[\d:]{8}\.\d{6}Z)","stageTimestamp":"([\d-]{10}T[\d:]{8}\.\d{6}Z)"(?:\}$|,"annotations":\{)/y;
-/** Finds a second audit event on a line. A crash leaves half an event with the next one behind it, and some exports join events. */
+/**
+ * Matches the ID key of a second audit event on one line. A crash can leave half an event before the next, and some exports join events.
+ */
 const anotherEvent = /auditID\\*"/g;
 
 /**

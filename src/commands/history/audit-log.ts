@@ -29,7 +29,7 @@ export interface AuditLogSource {
   readonly stdin: () => AsyncIterable<Buffer>;
   /** Shows the progress while the logs are read. `begin` receives a function that returns the current progress text. */
   readonly progress?: { begin(describe: () => string): void; end(): void };
-  /** Called once if the first writes to Leases are all logged at the level Metadata, to tell the user early that objects are missing. */
+  /** Called once if the first writes to Leases all have the audit level Metadata, to warn early that the log lacks the written objects. */
   readonly onMetadataOnly?: () => void;
 }
 
@@ -79,7 +79,7 @@ async function* entriesOf(
   const levels: string[] = [];
   for (const { path: file, size } of work.files) {
     const reader = new AuditReader(counts, filter);
-    // A file that a scan found nearly sorted is read only up to its size at that scan, because later lines may be in any order.
+    // If the files were found to be nearly in time order, each is read only up to its size then: lines added since may be in any order.
     const end = work.isStreamed ? size - 1 : Infinity;
     const chunks = file === '-' ? stdin() : createReadStream(file, { highWaterMark, end });
     for await (const pieces of splitLogIntoLinesOrObjects(streamLogAsUtf8(file, work.counted(chunks)))) {
@@ -138,7 +138,7 @@ class Work {
     }
   }
 
-  /** Returns the progress text. Compressed files count with their compressed size. */
+  /** Returns a text such as "read 5 of 20 MiB (25 %)". For a compressed file, the compressed bytes are counted. */
   #describe(): string {
     const share = (part: number, whole: number): string => `(${Math.floor((100 * part) / whole)} %)`;
     if (this.checked > 0 && !this.isStreamed)

@@ -78,7 +78,7 @@ export async function emitAuditEventsInStorageOrder(
 class Copies {
   readonly #requests = new Map<string, { readonly rank: number; readonly versions: Set<ResourceVersion> }>();
   #times = '';
-  /** The first audit event with the current timestamps. Equal timestamps are rare, so it is indexed only if a second event has them. */
+  /** The first audit event with the latest timestamps. It is added to `#requests` only if a second event has the same, which is rare. */
   #first: AuditEvent | null = null;
 
   /** Whether an audit event is a duplicate. Events must come sorted by time, and then with the most detailed audit level first. */
@@ -171,7 +171,7 @@ interface Slot {
   version: ResourceVersion;
   readonly key: string;
   readonly atMs: number;
-  /** The previous write to the same object, as long as that write is still held back for reordering. */
+  /** The preceding write to the same Kubernetes object, as long as that write is still buffered for reordering by `resourceVersion`. */
   previous: Slot | undefined;
 }
 
@@ -212,7 +212,7 @@ class VersionWindow {
       if (slot === undefined || !(slot.atMs < beforeMs || this.#added - this.#taken > keptMax)) return;
       this.#slots[this.#taken % ringLength] = undefined;
       if (this.#newest.get(slot.key) === slot) this.#newest.delete(slot.key);
-      // The slot of an event that has been passed on gets the version zero, so that no later write can swap places with it.
+      // The event leaves the buffer, so its `resourceVersion` is set to zero here, which keeps later writes from swapping places with it.
       slot.version = 0;
       slot.previous = undefined;
       this.#onLeave(slot.event);

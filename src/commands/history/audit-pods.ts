@@ -26,9 +26,12 @@ import { clientOfAuditEvent, AuditLogLockHistories } from './audit-history.ts';
  * renew twice in that time, which shows who held the lock when the request was made.
  */
 const lookAheadMs = 60_000;
-/** LIMIT: at most this many requests, about 10 MiB, wait for the renewals that show who led. In a busier log, the wait is shorter. */
+/**
+ * LIMIT: at most this many requests, about 10 MiB, are buffered until later renewals show which pod was the leader when they were made. In
+ * a busier audit log, requests leave the buffer earlier.
+ */
 const waitingMax = 20_000;
-/** LIMIT: as many pods and users are tracked as `lockwarden replay` tracks locks. Only the latest locks that each wrote matter. */
+/** LIMIT: as many pods and users are tracked as `lockwarden replay` tracks locks. For each, only the locks it wrote last are kept. */
 const [writersMax, locksMax] = [20_000, 32];
 
 export class AuditLogPodRequestReader {
@@ -36,12 +39,15 @@ export class AuditLogPodRequestReader {
   readonly #history: AuditLogLockHistories;
   /** The locks that each writer has written, keyed both by the ID of the writer's pod and by its user name. */
   readonly #locks = new Map<string, Map<string, true>>();
-  /** Caches each leadership term together with its pod. Callers keep these for many requests, so sharing them saves memory. */
+  /** Caches the object that pairs a leadership term with its pod. Callers keep it with many requests, so sharing it saves memory. */
   readonly #podTerms = new WeakMap<LeadershipTerm, LeadershipTermOfPod | null>();
   readonly #fencedMs = new Map<string, number>();
   #waiting: PodRequestInAuditLog[] = [];
 
-  /** `onRequest` gets every request in order. Its `role` tells whether the pod was the leader then, and works only during that call. */
+  /**
+   * `onRequest` receives each API request in order. Its argument `role` tells whether the requesting pod was the leader at that time, and
+   * may be called only until `onRequest` returns.
+   */
   constructor(
     onRequest: (request: PodRequestInAuditLog, role: () => PodElectionRole) => void,
     history = new AuditLogLockHistories(),
@@ -58,7 +64,7 @@ export class AuditLogPodRequestReader {
     if (pod !== null) for (const { followed } of steps) this.#index([pod.id, user], followed.key);
     if (result === 'fenced') setInLruMap(this.#fencedMs, fenceKeyOf(request), doneMs, writersMax);
     this.#waiting.push(request);
-    // Requests that were held back are passed on in batches, because removing the first item of a long array is slow.
+    // The buffered requests go to `onRequest` in batches, because removing the first item of a long array is slow.
     if (this.#waiting.length >= waitingMax) this.#pass(waitingMax / 4);
     else if (doneMs - (this.#waiting[0]?.doneMs ?? doneMs) > 1.25 * lookAheadMs)
       this.#pass(this.#waiting.findIndex((each) => doneMs - each.doneMs <= lookAheadMs));

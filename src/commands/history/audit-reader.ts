@@ -23,7 +23,7 @@ import { validateAuditRequestFields, type AuditEvent, type UnvalidatedAuditEvent
  * SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/
  */
 const failureAnnotation = 'validation.policy.admission.k8s.io/validation_failure';
-/** LIMIT: writes without objects are counted for this many pairs of resource and audit level, because a logged level may be any text. */
+/** LIMIT: `withoutObjects` counts writes for at most this many pairs of resource and audit level, because a level may be any text. */
 const levelsMax = 32;
 /** LIMIT: this many requests that violated a fence, a few megabytes, are remembered. Beyond that, duplicate events count twice. */
 const fencedMax = 50_000;
@@ -34,7 +34,10 @@ export class AuditLogReadStatistics {
   lines = 0;
   /** The skipped lines and events of the audit log, by reason. `cut` counts incomplete last lines, as in a log that is still growing. */
   readonly skipped = { other: 0, unfinished: 0, notEvents: 0, tooLong: 0, cut: 0, repeated: 0 };
-  /** The relevant audit events that an export has damaged, and what is wrong with the first. `skipped.notEvents` counts them too. */
+  /**
+   * Counts the audit events that the command needs but that a log export has made unusable, and says what is wrong with the first.
+   * `skipped.notEvents` includes them.
+   */
   readonly damaged = { count: 0, why: '' };
   /** The number of failed writes to Leases, ConfigMaps and Endpoints, by cause. */
   readonly failed = { conflict: 0, refusedByLockwarden: 0, refusedByOthers: 0 };
@@ -72,7 +75,7 @@ export class AuditLogReadStatistics {
     if (this.#fencedRequests.size < fencedMax) this.#fencedRequests.add(request);
   }
 
-  /** Counts a damaged audit event, and keeps the reason for the one with the lowest line number: lines are parsed out of order. */
+  /** Counts an unusable audit event. Lines are parsed out of order, so the line number decides which event's reason is reported. */
   addDamaged(why: string, lineNumber: number): void {
     this.damaged.count += 1;
     if (lineNumber >= this.#firstDamagedLine) return;

@@ -169,7 +169,7 @@ function hasOnlyCutObjects(given: UnvalidatedAuditEvent, event: AuditEvent): boo
  */
 const zoneMsMin = 10 * 60_000;
 
-/** Whether an audit timestamp without an offset is in local time, as shown by the object's managedFields times, which are in UTC. */
+/** Whether an audit timestamp without a time zone must be local time, because it is far from all managedFields times, which are UTC. */
 function contradictsStamps(event: AuditEvent, time: string): boolean {
   const [sent, stored] = [metadataOf(event.requestObject), metadataOf(event.responseObject)];
   const [before, after] = [asText(sent.resourceVersion), asText(stored.resourceVersion)];

@@ -27,7 +27,7 @@ export async function maxLinesOutOfTimeOrder(files: readonly FilePathAndSize[]):
   if (!files.every(({ size }) => size > 0)) return null;
   const [times, block] = [new Disorder(), Buffer.allocUnsafe(blockBytes)];
   for (const file of files) {
-    // The scan ignores a read error, because the main pass over the audit log meets the same error, and reports it.
+    // A read error is ignored here, because it happens again when the audit log's events are read, and is reported then.
     if (!(await scan(file, block, times).catch(() => false))) return null;
   }
   return times.reach;
@@ -79,14 +79,17 @@ const timeKey = Buffer.from('stageTimestamp":"');
 const quotedTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z"$/;
 const quotedTimeBytes = 28;
 
-/** Passes every `stageTimestamp` to `times`, because a line may hold several events. A fake one can only make the log seem less sorted. */
+/**
+ * Passes every `stageTimestamp` in the bytes to `times`, because a line may hold several events. The same key inside a logged object can
+ * only make the log seem less sorted. Returns false if the log cannot be sorted in memory.
+ */
 function scanLines(bytes: Buffer, times: Disorder): boolean {
   let keyAt = bytes.indexOf(timeKey);
   for (let start = 0; start < bytes.length;) {
     const lineEnd = bytes.indexOf(lineFeed, start);
     const end = lineEnd === -1 ? bytes.length : lineEnd;
     if (bytes.toString('latin1', start, start + lineStart.length) !== lineStart) return false;
-    // A line without a `stageTimestamp` fails the scan, unless it is the file's last line and is still being written.
+    // A line without a `stageTimestamp` rules out sorting in memory, unless it is the file's last line and is still being written.
     if (keyAt === -1 || keyAt > end) return lineEnd === -1 && bytes.at(-1) !== closingBrace;
     while (keyAt !== -1 && keyAt < end) {
       const timeAt = keyAt + timeKey.length;

@@ -30,7 +30,7 @@ export class PolicyTestRequestDetector {
       this.#untilMs.set(lock, Date.parse(asText(event.annotations[mark])));
       return true;
     }
-    // A policy test is over once its lock is created again, or the webhook answers a write to it without the test's audit annotation.
+    // A run of `lockwarden test` is over for a lock once it is created again, or the webhook answers a write without marking it as a test.
     const isOver =
       (event.verb === 'create' && event.stage === 'ResponseComplete') ||
       annotations.some((key) => key.includes(ofWebhook));

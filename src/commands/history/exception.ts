@@ -48,8 +48,8 @@ function isServiceAccount(user: string): boolean {
 
 /**
  * Returns the policy settings that let the given rejected writers pass, by exempting their users or by relaxing rules to warnings. All
- * candidates usually share one ServiceAccount, so exempting it would let them steal the lock from each other. A ServiceAccount that breaks
- * only harmless rules therefore gets those rules relaxed instead.
+ * candidates usually share one ServiceAccount, so exempting it would let them steal the lock from each other. If a ServiceAccount only
+ * writes odd values, such as a skewed `renewTime`, the rules about those values are therefore relaxed instead.
  *
  * @param kept existing settings that the result must include, because the new policy replaces them
  */
@@ -163,7 +163,10 @@ export function wouldRejectApacheCamelTakeover(
   return !isExempt(anyAccount, exempt) && !exempt.usernames.some((each) => each.startsWith(accounts));
 }
 
-/** Returns a policy that allows Apache Camel's early takeovers of a lock. Null if the lock is not Camel's, or if they already pass. */
+/**
+ * Returns a policy that lets Apache Camel take its lock before the lease expires, as it does by design. Null if the lock is not Camel's, or
+ * if such takeovers are already allowed.
+ */
 export function policyYamlForApacheCamelLock(
   lock: LockRef,
   object: unknown,

@@ -1,4 +1,4 @@
-/** Caches a function's result for its latest argument, because `replay` passes each audit event to two consumers in a row. */
+/** Caches a function's result for its latest argument, because `lockwarden replay` examines each audit event twice in a row. */
 export function memoizeLast<Argument extends object, Result>(
   compute: (argument: Argument) => Result,
 ): (argument: Argument) => Result {

@@ -78,10 +78,11 @@ export function recentElectionRiskMessages(
     seen !== null && atMs - seen.atMs < shownMs ? seen.message : null;
   return {
     ...hazards,
-    // `no-candidate` is dropped if the lock has a holder, because it may have been taken since the pods were read.
+    // The problem that nobody tries to take the lock is dropped if it has a holder: it may have been taken since the pods were read.
     'no-candidate': record?.holder == null ? hazards['no-candidate'] : null,
     'near-miss': ifRecent(renewals.nearMiss, nearMissShownMs) ?? hazards['near-miss'],
-    // A replica's report of a shared identity beats a guess from the timing of renewals, because it may have seen the pods' tokens.
+    // If a lockwarden replica has found that pods share one holder identity, that beats a guess from the timing of renewals, because the
+    // replica may have seen the pods' tokens.
     'shared-identity':
       hazards['shared-identity'] ?? ifRecent(renewals.sharedIdentity, sharedIdentityEvidenceMaxAgeMs),
   };

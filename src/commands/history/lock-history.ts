@@ -61,7 +61,7 @@ export class LockHistory {
   last: KnownLockState | null = null;
   /** The lock's last renewal, if it came on time and broke no rule. Further such renewals by the same client skip the rules. */
   routine: OnTimeRenewal | null = null;
-  /** The lock's last on-time renewal, if the renewing pod is already remembered. Further renewals then only update the time. */
+  /** The lock's last on-time renewal, if `entry` already knows the pod that sent it. The next such renewal then only updates the time. */
   settled: OnTimeRenewal | null = null;
   /** The lock's last state with a holder. Reports take the client library and the lease duration from it, even if the lock is free. */
   lastHeld: Pick<ElectionClientEvidence, 'object' | 'record'> | null = null;
@@ -74,7 +74,10 @@ export class LockHistory {
   unseen = 0;
   /** The lock's leadership terms: who held it when. Null if the command reports only rule violations, and so does not track terms. */
   #terms;
-  /** Whether the holder's last write was seen live, and not in a list. Only then is the time until its next write a renewal interval. */
+  /**
+   * Whether the holder's last write came from a watch or an audit log, and not from a list call. Only then is the time until its next write
+   * a renewal interval.
+   */
   #isFollowed = false;
   #renewTimes = 0;
   #onlyMilliseconds = true;

@@ -34,7 +34,7 @@ export class LockRenewalStatistics {
    * a new holder's first renewal may come immediately.
    */
   #paced: Pick<LeadershipTerm, 'gapsMs'> = { gapsMs: [] };
-  /** An interval between renewals that used up most of the lease. It is kept until more renewals show whether it is unusual. */
+  /** An interval between two renewals that used up most of the lease. It is reported only if later renewals show that it is unusual. */
   #suspect: IntervalBetweenRenewals | null = null;
   #lastAtMs: number | null = null;
   #sharing = new SharedIdentityDetector();
@@ -63,7 +63,7 @@ export class LockRenewalStatistics {
     );
     this.#lastAtMs = atMs;
     if (gap !== null) this.#addGap(gap, term, atMs);
-    // A shared identity is guessed from the timing of renewals only if no audit log names the writing pod, which is better evidence.
+    // Whether pods share one holder identity is guessed from the timing of renewals only if no audit log names the writing pod.
     const sign = client?.pod == null ? this.#sharing.stored(before, after, atMs) : null;
     if (sign !== null) this.sharedIdentity = { message: sign.message, atMs };
   }

@@ -16,9 +16,9 @@ import {
 const locksMaxDefault = 100_000;
 
 export class LockHistoryStore extends LockTable<LockHistory> {
-  /** How many times an existing lock was evicted from this table, because the table was full. */
+  /** How many times a lock that still exists was forgotten, because the maximum number of tracked locks was reached. */
   evictions = 0;
-  /** The locks that a running list call has returned so far. At its end, known locks that are not in this set count as deleted. */
+  /** The locks that the current list call has returned so far. When it ends, the known locks not in this set are marked as deleted. */
   readonly #found = new Set<string>();
   readonly #hasTerms: boolean;
 
@@ -84,7 +84,7 @@ export class LockHistoryStore extends LockTable<LockHistory> {
         history.missedWrite();
   }
 
-  /** Gets or creates a lock's history, and marks it as recently used. A full table evicts the least recently used lock. */
+  /** Gets or creates a lock's history, and marks it as recently used. If too many locks are tracked, the least recently used is evicted. */
   open(lock: LockRef): LockHistory {
     const entry = this.touch(lock);
     const quietest = this.surplus();

@@ -46,7 +46,10 @@ export interface PastWriteCheckerOptions {
   readonly ownNamespace: string;
   /** The only namespace whose writes are checked. Null means all namespaces. */
   readonly namespace: string | null;
-  /** Whether to skip the statistics that only `preflight` needs, and the rules for repeated on-time renewals. False by default. */
+  /**
+   * Whether to save time by collecting no statistics, which only `preflight` needs, and by not checking a client's repeated on-time
+   * renewals against the rules. False by default.
+   */
   readonly onlyViolations?: boolean;
   readonly locksMax?: number;
   readonly recordsMax?: number;
@@ -272,13 +275,17 @@ export class PastWriteChecker {
     this.records.add({ ...record, agent: printable(agent, agentMax), manager: printable(manager, agentMax) });
   }
 
-  /** Whether the `matchConditions` filter out a write as an ordinary renewal. lockwarden would not see it, so no violation is reported. */
+  /**
+   * Whether a write is an ordinary renewal that the webhook's `matchConditions` filter out. lockwarden would not see such a write, so no
+   * violation is reported for it.
+   */
   #isPlainRenewal(write: LockWrite, change: LockStateChange): boolean {
     const { lock, before, after } = write;
     if (before === null || after === null || !['renew', 'unchanged'].includes(lockWriteKindOf(write)))
       return false;
     if (after.stamps.count > 0) return !this.#reachesWebhook(lock, change);
-    // If the audit log omits managedFields, the `matchConditions` cannot be evaluated, so renew times and lease durations are compared.
+    // Without managedFields in the audit log, the webhook's `matchConditions` cannot be evaluated. A renewal then counts as filtered out if
+    // its `renewTime` does not go back and its lease duration stays the same.
     const [previous, next] = [lockRecordOf(before), lockRecordOf(after)];
     const [from, to] = [previous?.renewTime?.at ?? null, next?.renewTime?.at ?? null];
     return from !== null && to !== null && to >= from && previous?.leaseDurationMs === next?.leaseDurationMs;
@@ -316,8 +323,8 @@ function decideAfterwards(write: LockWrite, facts: DecisionFacts, settings: Sett
 }
 
 /**
- * Whether a write came from a lockwarden replica, which releases a lock early where a policy asks for it; the webhook lets such writes
- * pass. Any ServiceAccount in lockwarden's namespace counts, because its name is configurable.
+ * Whether a write came from a lockwarden replica, which releases a lock early if a policy asks for that. The webhook allows such writes.
+ * Any ServiceAccount in lockwarden's namespace is accepted as lockwarden's, because the name is configurable.
  */
 function isOfReplica({ request }: ObservedLockWrite, ownNamespace: string): boolean {
   return (

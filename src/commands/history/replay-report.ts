@@ -16,7 +16,7 @@ export interface ReplayReport {
   };
   /** The names of the policies against which the audit log was replayed. Empty if only the built-in defaults applied. */
   readonly policies: readonly string[];
-  /** The number of checked writes. `wouldBe` counts each write that broke a rule once, by its most severe violation. */
+  /** The number of writes that were checked against the policies. `wouldBe` says how many would be rejected, warned about or audited. */
   readonly judged: number;
   readonly wouldBe: { readonly refused: number; readonly warned: number; readonly recorded: number };
   readonly dryRuns: number;

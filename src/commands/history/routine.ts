@@ -18,7 +18,10 @@ export interface OnTimeRenewal {
   readonly effect: Extract<WriteEffectOnLockMemory, { kind: 'asserted' }>;
 }
 
-/** LIMIT: a renewal skips the rules only if its `renewTime` is this close to the API server's time: half the skew that causes a warning. */
+/**
+ * LIMIT: a repeated renewal goes unchecked only if its `renewTime` is this close to the API server's time, which is half the clock skew
+ * that causes a warning.
+ */
 const punctualMaxMs = 30_000;
 
 /** Describes a checked write if it is an on-time renewal that broke no rule, so that the next renewals can skip the rules. Else null. */

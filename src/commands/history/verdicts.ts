@@ -18,7 +18,7 @@ export interface RuleViolations {
   /** The times of the first and the last write that broke this rule, in RFC 3339. */
   readonly firstAt: string;
   readonly lastAt: string;
-  /** How many of these writes would have been rejected only if the holder's pod was still running, which nobody can tell afterwards. */
+  /** How many writes that broke this rule would have been rejected only if the holder's pod still ran, which nobody can tell afterwards. */
   readonly onlyIfPodRan: number;
   /** How long before the lease's expiry the most premature takeover came. Null for other rules than `PrematureTakeover`. */
   readonly earlyMs: number | null;
@@ -30,11 +30,14 @@ const writersMax = 5;
 export class ViolationCounts {
   /** The number of writes to the lock that could not be checked, because the write before them was missed, or they came out of order. */
   unjudged = 0;
-  /** The number of writes that would be rejected, except those of a second pod with the holder's identity: a policy asks for that. */
+  /**
+   * The number of writes to the lock that would be rejected. Writes by a second pod with the holder's identity are not counted, because a
+   * policy has asked for their rejection.
+   */
   denied = 0;
   deniedByDefaults = 0;
   deniedByStrict = 0;
-  /** Of the lock's first `renewals` renewals, the API server would send the number `asked` to the webhook. */
+  /** `renewals` counts the lock's sampled renewals, and `asked` those of them that the API server would send to the webhook. */
   readonly calls = { renewals: 0, asked: 0 };
   readonly #offences = new Map<string, Omit<RuleViolations, 'by'> & { readonly by: Map<string, number> }>();
 
@@ -48,7 +51,7 @@ export class ViolationCounts {
       );
   }
 
-  /** Counts the violations in the decision about one write. A decision with a `question` assumes that the holder's pod was running. */
+  /** Counts one write's rule violations. If the decision has a `question`, it rests on the assumption that the holder's pod was running. */
   add(
     { outcome, violations, expiry, question }: Decision,
     writer: string,
@@ -65,7 +68,8 @@ export class ViolationCounts {
       const by = known?.by ?? new Map<string, number>();
       if (by.has(writer) || by.size < writersMax) by.set(writer, (by.get(writer) ?? 0) + 1);
       const isConditional = outcome === 'Deny' && enforcement === 'Deny' && question !== null;
-      // The lowest possible age of the lease is used, because the `tolerance` that is suggested from it must cover the worst case.
+      // How early the takeover came is computed from the lease's lowest possible age, so that a suggested `tolerance` covers the worst
+      // case.
       const earlyMs =
         reason === 'PrematureTakeover' && isLeaseWithDurationAndTime(expiry)
           ? expiry.leaseDurationMs - expiry.ageMs.min

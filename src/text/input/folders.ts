@@ -1,7 +1,10 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Yields the files below a folder by name, except in hidden folders and node_modules. Links are followed; a broken one is a file. */
+/**
+ * Yields the paths of the files below a folder, sorted by name, and skips hidden folders and node_modules. Symbolic links are followed, and
+ * a broken link is yielded like a file.
+ */
 export function* filesBelow(folder: string, visited = new Set<string>()): Generator<string> {
   const real = realpathSync(folder);
   if (visited.has(real)) return;

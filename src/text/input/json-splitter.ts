@@ -39,7 +39,7 @@ export class JsonSplitter {
   #last = '';
   #inString = false;
   #isEscaped = false;
-  /** The start of the latest string at the top level of the JSON object. A key such as `items` announces an array of log records. */
+  /** The first characters of the JSON object's latest top-level string, to detect keys such as `items` that hold the log records. */
   #key = '';
   /** The depth of open arrays in a wrapper object such as `{"items": […]}`. Zero outside such a wrapper's array. */
   #lists = 0;
@@ -82,7 +82,9 @@ export class JsonSplitter {
     else if (this.#place !== 'between') this.#isAtLineEnd = true;
   }
 
-  /** Ends the input, and emits the unfinished JSON record. That counts as complete only if it is one line whose ending was seen. */
+  /**
+   * Ends the input, and emits the unfinished JSON record. It is marked as cut off, unless it is a single line that ended with a newline.
+   */
   end(): void {
     if (this.#place !== 'between') this.#finish(this.#isAtLineEnd && !this.#spansLines);
   }
@@ -107,7 +109,7 @@ export class JsonSplitter {
     return start;
   }
 
-  /** Returns the offset at which the scan stopped: the end of the JSON record, the start of an array of records, or the buffer's end. */
+  /** Reads JSON from `start`, and returns the offset of the record's end, of the start of an array of records, or of the buffer's end. */
   #scan(bytes: Buffer, start: number): number {
     const open = this.#open;
     for (let at = start; at < bytes.length; at += 1) {

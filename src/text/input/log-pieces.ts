@@ -28,7 +28,7 @@ export async function* splitLogIntoLinesOrObjects(
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
-/** LIMIT: a longer JSON line is probably a whole exported log, so it is split into its objects while it is still being read. */
+/** LIMIT: a JSON line of more bytes than this is probably a whole exported log, so it is split into objects while it is being read. */
 const wholeLineMax = 2 ** 20;
 
 /** Splits a log into lines. Only JSON that spans several lines or is very long goes through the slower JSON splitter. */

@@ -32,7 +32,7 @@ export function findJsonRecordsInText(
  * message, inside a list of search results is ten levels deep.
  */
 const depthMax = 12;
-/** LIMIT: this many failed attempts to parse are enough to skip labels in braces before a record. A line with more is other text. */
+/** LIMIT: the search for a JSON record in a log line gives up after this many parse failures, enough to skip prefixes like `{app=x}`. */
 const failuresMax = 4;
 
 interface Search {
@@ -129,7 +129,7 @@ function searchValue(value: unknown, search: Search): JsonRecordSearchResult {
   const found = children.map((each) => searchValue(each, { ...search, writtenAt, depth: search.depth - 1 }));
   const records = found.filter((each) => typeof each !== 'string');
   if (records.length === 0) return found.includes('torn') ? 'torn' : 'none';
-  // Only an object's first field with log records counts, because some log shippers keep both the raw text and the parsed record.
+  // If several fields of an object hold log records, only the first is used: some log shippers keep both the raw and the parsed record.
   return Array.isArray(value) ? records.flat() : (records[0] ?? 'none');
 }
 

@@ -80,7 +80,7 @@ async function* merge(file: RunFile): AsyncGenerator<readonly string[], void, vo
   // The merge keeps a cursor for each sorted run. Its `lines` are the unread lines of the run's current block, in descending order, and its
   // `line` is a lower bound for all unread lines of the run.
   const heads = file.runs.map((run) => ({ line: run.first, lines: [] as string[], blocks: file.read(run) }));
-  // The merge's cursors are kept in descending order. Taking the last is cheap, because the same cursor usually goes back there.
+  // The cursors are sorted in descending order, so the smallest line is last, where removing and reinserting a cursor is cheap.
   heads.sort((a, b) => (a.line < b.line ? 1 : -1));
   const merged: string[] = [];
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
@@ -99,7 +99,10 @@ async function* merge(file: RunFile): AsyncGenerator<readonly string[], void, vo
 
 const fastest = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 const headerBytes = 4;
-/** LIMIT: this much of a sorted run's first line stays in memory to order the runs. A prefix never sorts after its whole line. */
+/**
+ * LIMIT: to order the sorted runs of the merge sort, this many characters of each run's first line stay in memory. That is safe because a
+ * prefix never sorts after its whole line.
+ */
 const firstMax = 128;
 
 class RunFile {
@@ -127,7 +130,7 @@ class RunFile {
     const bytes = Buffer.concat(parts);
     await this.#use((handle) => handle.appendFile(bytes));
     const start = this.runs.at(-1)?.end ?? 0;
-    // The prefix of the run's first line is copied, because a V8 string slice would keep the whole line in memory.
+    // The prefix of the first line is cloned, because in V8 a slice of a string keeps the whole string in memory.
     this.runs.push({
       first: structuredClone(sorted[0].slice(0, firstMax)),
       start,

@@ -34,7 +34,7 @@ interface Cell {
 
 /** LIMIT: a table column is at most this wide by default, because a wider one would push the next column off the screen. */
 const widthMax = 60;
-/** LIMIT: a shortened cell keeps at least the start of a pod's name, and the five final characters that tell it from its siblings. */
+/** LIMIT: a shortened table cell keeps at least this many characters: the start of a pod's name, and its five random final ones. */
 const shortenedMin = 14;
 const gap = '  ';
 

@@ -113,12 +113,12 @@ class CommandLine {
   }
 }
 
-/** Makes the value of a variadic flag optional, because after its first value such a flag takes words only until the next flag. */
+/** Returns a copy of a flag with several values in which the value is optional, because a new flag may follow after the first value. */
 function moreValuesOf({ flags }: Option): Option {
   return new Option(flags.replace('<', '[').replace('>', ']'));
 }
 
-/** Defines a flag that is typed before the subcommand which declares it, such as `-n` in `lockwarden -n team locks`. */
+/** Returns a commander option for a flag that is typed before its subcommand, such as `-n` in `lockwarden -n team locks`. */
 function leadingOption(flag: string): Option {
   if (allNamespacesFlags.includes(flag)) return new Option(flag);
   return new Option(`${flag} <${flag === '--kubeconfig' ? 'file' : 'name'}>`);

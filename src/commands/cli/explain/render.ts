@@ -107,7 +107,7 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
       `It reads Leases, and the annotation ${leaderAnnotation}. Any other lock in this object is not protected either, and no setting changes that.`,
       'To see the locks that it knows: lockwarden locks -A',
     ];
-  // If writes to the object are blocked because lockwarden is down, the full report is printed: it names the policy that blocks them.
+  // If an admission policy blocks writes to this object while lockwarden is down, the full report is needed: it names that policy.
   if (protection === 'FailingClosed') return null;
   const holders = leaseless.holders.map(({ identity, role, pod }) => {
     const inPod = pod === null || pod.name === identity ? '' : `, in the pod ${pod.name}`;
@@ -206,8 +206,8 @@ function verdictSentence({ lock, protection, exists, failure, cause }: LockExpla
     return `The protection of ${lock} is not known${failure === undefined ? '' : `: ${failure}`}.${known}`;
   }
   const [, meaning] = protectionStates[protection];
-  // The lock's own weaknesses are listed after this sentence. That list omits cluster-wide problems, such as writes that went past the
-  // webhook or an API server that may not call it, so those are mentioned here.
+  // The report goes on to list how this lock can be stolen. That list omits cluster-wide problems, such as writes that bypassed the webhook
+  // or an API server that may not call it, so this sentence mentions them.
   const but = protection === 'Enforcing' && cause !== null ? ` But ${printable(cause.why)}.` : '';
   const verdict = verdicts[protection];
   const wouldBe = verdict === 'not protected' ? 'not be protected' : `be ${verdict}`;
@@ -225,7 +225,7 @@ const verdicts: Readonly<Record<ProtectionState, string>> = {
   Nothing: 'not protected',
 };
 
-/** Says what protects the lock while lockwarden is down. A weakness that the report has already named is not repeated. */
+/** Says what protects the lock while lockwarden is down, and why that is not enough, unless the report has already said why. */
 function outageSentences({ whileDown, gapWhileDown: gap, gaps }: LockExplanation): readonly string[] {
   if (whileDown === 'Unknown') return [];
   const isReported = gaps.some(

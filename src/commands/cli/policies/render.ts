@@ -62,7 +62,7 @@ async function storeOfCluster(options: RenderCommandOptions): Promise<PolicyStor
   const { store, caveats } = await withKubeClient(kubeconfigOf(options), (client) =>
     readPolicies(client, null, options.namespace),
   );
-  // The command fails if some lock policies could not be read, because the user would apply a stand-in that ignores them.
+  // The command fails if some policies could not be read, because the printed admission policies (the stand-in) would ignore them.
   const [first] = caveats;
   if (first !== undefined) throw new LockwardenError('PermissionMissing', first);
   return store;

@@ -72,7 +72,7 @@ export async function runReplayCommand(options: ReplayOptions, io: CommandIo = p
       }),
     );
   const format = options.records ? 'records' : options.output;
-  // On a terminal, the note about unchecked writes is omitted after a table, because the table's report already says the same.
+  // The note about unchecked writes goes to standard error, unless a terminal has just shown the report, which says the same.
   if (stdout.isTTY !== true || !['table', 'wide'].includes(format))
     printSkippedWrites(read, history, format, io);
   return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitCodeForFindings : 0;

@@ -14,7 +14,7 @@ export interface RejectionList {
   /** The number of older rejections that match the filters but are not printed, because of `--limit`. */
   readonly leftOut: number;
   readonly reading: LogPeriodReadResult;
-  /** The flag that chose where the rejections were read. Null if they come from log files. */
+  /** The flag that chose the source of the rejections: pod logs (`--cluster`) or the replicas' HTTP API (`--live`). Null for log files. */
   readonly source: '--cluster' | '--live' | null;
   /** The namespace given with `-n`, if no rejection matches and that namespace does not exist. Otherwise null. */
   readonly missingNamespace: string | null;

@@ -101,7 +101,7 @@ async function list(
     enforcementActions,
   );
   const newest = new NewestLogEntries();
-  // The enforcement levels for `--fail-on` are noted separately, because a flood could push a violation out of the kept log entries.
+  // `--fail-on` needs the enforcement level of every violation, so the levels are collected here: only the newest log entries are kept.
   const found = new Set<string>();
   const note = ({ record }: LoggedViolation): void => {
     if (!record.dryRun) found.add(record.enforcement);

@@ -58,7 +58,7 @@ export async function runReviewShowCommand(
   return 0;
 }
 
-/** Says whether a policy could let the rejected write pass. Only `-o policies` prints it, because the writer may really be a thief. */
+/** Says whether a policy could let the rejected write pass. Only `-o policies` prints that policy, because the writer may be a thief. */
 function wayOutText({ wayOut }: Pick<RejectionWithRemedy, 'wayOut'>): string {
   if (wayOut !== 'policy') return `${capitalised(withoutPolicy[wayOut])}.\n`;
   return 'Only if the write was right: `-o policies` prints a policy that lets this writer pass. Read it before you apply it.\n';

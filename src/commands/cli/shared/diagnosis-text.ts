@@ -39,7 +39,7 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
   const stepped = isWide ? remedied : remedied.slice(-1);
   const hasTwoLeaders = work?.concurrent.some(({ isTwoLeaders }) => isTwoLeaders) === true;
   const ofWork = concurrentPodWorkParagraphs(work, colour);
-  // Two pods that led under one identity are printed first, because the long advice for other lost leaders would bury them.
+  // Incidents in which two pods led under one holder identity come first, because the long advice for other incidents would bury them.
   const { shared = [], lost = [] } = Object.groupBy(incidents, ({ cause }) =>
     cause === 'SharedIdentity' ? 'shared' : 'lost',
   );
@@ -49,8 +49,8 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
     ...(hasTwoLeaders ? [...ofWork, ...ofIncidents] : [...ofIncidents, ...ofWork]),
     formatFirstFindingsPerCode(findings, createTextStyler(colour)).join('\n'),
     listOf(
-      // If some logs could not be read, the heading does not promise that unused locks may be deleted, because those logs might show a
-      // candidate that fails to take such a lock.
+      // If some logs could not be read, they might show a candidate that fails to take a seemingly abandoned lock. The heading then does
+      // not promise that such locks may be deleted.
       caveats.length === 0
         ? 'Abandoned locks, which are no outage and may be deleted:'
         : 'Abandoned locks, which may be deleted unless a pod fails to take them:',
@@ -82,8 +82,8 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
 }
 
 /**
- * Whether the report's section on pods that worked at the same time already covers this case of two pods with one holder identity. That
- * section also names the renewals of both pods, so the case is not printed twice.
+ * Whether this incident, two pods with one holder identity, is already shown in the report's section on pods that wrote to the API at the
+ * same time. That section also names the renewals of both pods, so the incident is not printed twice.
  */
 function isShownAsWork({ cause, lock, pod }: LockLossIncident, { work }: DiagnosisReport): boolean {
   return (work?.concurrent ?? []).some(
@@ -91,7 +91,7 @@ function isShownAsWork({ cause, lock, pod }: LockLossIncident, { work }: Diagnos
   );
 }
 
-/** Picks for each lock the loss of leadership whose advice is printed: the latest of those that need the longest `RenewDeadline`. */
+/** Picks for each lock the loss of leadership whose advice is printed: the latest of those that suggest the longest `RenewDeadline`. */
 function lastRemedies(incidents: readonly LockLossIncident[]): readonly LockLossIncident[] {
   const rank = ({ remedy }: LockLossIncident): number => remedy?.durations?.renewDeadlineMs ?? 0;
   const ranked = incidents.filter(({ remedy }) => remedy !== null).sort((a, b) => rank(a) - rank(b));
@@ -148,7 +148,7 @@ function firstLine(
   return `${describeLockLossCounts(incidents)}${scope}${isPartly ? ', as far as that time was seen' : doubt}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
 }
 
-/** Says which period the evidence covers. A cluster without lockwarden shows single lost leaders, but cannot prove that it had none. */
+/** Says which period the diagnosis covers. Without lockwarden, a cluster keeps only scattered records, so incidents may be missing. */
 function seenLines(coverage: ReportTimeCoverage): readonly string[] {
   const { seen, fromMs, toMs } = coverage;
   return seen.length > 0 || fromMs >= toMs

@@ -12,7 +12,7 @@ import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.t
 
 /** LIMIT: a paragraph lists at most this many losses of leadership, which is enough to see a pattern. `-o json` has all. */
 const linesMax = 8;
-/** LIMIT: nobody reads more paragraphs about lost leaders than this. Beyond it, all losses of one kind share a paragraph. */
+/** LIMIT: nobody reads more paragraphs about lost leaders than this. If there would be more, all losses with one cause share one. */
 const paragraphsMax = 25;
 
 /**
@@ -29,7 +29,7 @@ export function formatLockLossesByCause(
   ];
   const orderOf = (group: readonly LockLossIncident[]): string => {
     const { cause, time = '', ledAgain } = group.at(-1) ?? {};
-    // Ties are broken by when the lock had a leader again, because a theft and the thief's own loss may fall into the same second.
+    // Losses in the same second are ordered by when the lock had a leader again, because a thief may lose the stolen lock at once.
     return `${Number(cause === 'Released')} ${time.slice(0, 'YYYY-MM-DDThh:mm:ss'.length)} ${ledAgain ?? 'later'}`;
   };
   const all = grouped(({ group }) => group);
@@ -46,7 +46,7 @@ export function formatTimeOfLockLoss(time: string): string | null {
 }
 
 function adviceLine({ cause, advice, remedy }: LockLossIncident): string {
-  // The advice ends with a summary of the fix, which is cut off here because it is printed on a line of its own.
+  // The text in `advice` ends with `remedy.summary`, which is cut off here because it is printed on a line of its own.
   const ofCause = advice.slice(0, advice.length - (remedy?.summary?.length ?? 0)).trimEnd();
   return `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${ofCause}`;
 }
@@ -58,7 +58,7 @@ function summaryLines(remedy: LockLossIncident['remedy'], price = ''): readonly 
   ];
 }
 
-/** Returns step-by-step advice for the losses of leadership in `stepped`, or else only one line of advice for the group's latest loss. */
+/** Returns the advice for a group of lost leaders: step by step for those in `stepped`, or, if there are none, one line for the latest. */
 function remedyLines(
   group: readonly LockLossIncident[],
   stepped: ReadonlySet<LockLossIncident>,

@@ -86,7 +86,7 @@ export function durationlessLocksNote(rows: readonly LockRow[]): string {
   return `A lock without a lease${named} promises no time, so no setting can protect it.`;
 }
 
-/** The explanations for locks whose rules only audit or warn. They name no rule, so that locks of different kinds can share a line. */
+/** Says why thefts pass if a lock's rules only audit or warn. The texts name no rule, so that different locks can share a line. */
 const mildStates: Readonly<Partial<Record<ProtectionState, string>>> = {
   AuditOnly: 'the rules are audit only, so a theft is recorded and not rejected',
   WarningOnly: 'the rules only warn, so a theft is not rejected',
@@ -155,7 +155,7 @@ export function nextStepAdviceForLocks({
 function stepWithoutProblem(rows: readonly LockRow[], namespace: string | null): string {
   if (rows.some(isAbandonedLock))
     return `${diagnoseCommand(namespace)} shows whether a pod fails to take an abandoned lock.`;
-  // The Leases of nodes and of the control plane do not count as locks here, because every cluster has those.
+  // A cluster counts as having no locks if it has only the Leases of nodes, the control plane and lockwarden, which every cluster has.
   const hasNoLock = namespace === null && rows.every(isLockExcludedByDesign);
   return hasNoLock ? adviceWhenNoLockFound(namespace) : 'nothing needs to be done.';
 }

@@ -175,7 +175,7 @@ export class LocksPrinter {
     const nameOf = allNamespaces ? describeLock : lockKindSlashName;
     const isQuiet = (row: LockRow): boolean =>
       isLockExcludedByDesign(row) && findingsToPrintForLock(row).length === 0;
-    // Excluded locks are collapsed into one line, except in a list of kube-system: a user who asks for that wants to see them.
+    // The locks that lockwarden does not check are summed up in one line, unless the user lists kube-system and so wants to see them.
     const isFolded =
       output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
     const named = rows.map((row) => ({ name: nameOf(row), findings: findingsToPrintForLock(row) }));
@@ -219,7 +219,7 @@ function byLock(rows: readonly LockRow[]): ReadonlyMap<string, LockRow> {
   return new Map(rows.map((row) => [describeLock(row), row]));
 }
 
-/** Whether `--watch` must print a lock again. A renewal is no change, nor is an expiry that is too recent to count as a problem. */
+/** Whether a lock has changed enough for `--watch` to print it again. Renewals do not count, nor an expiry too recent to be a problem. */
 function hasChanged(row: LockRow, before: LockRow | undefined): boolean {
   const keys = [
     'holder',

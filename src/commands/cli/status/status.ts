@@ -38,7 +38,7 @@ export async function runStatusCommand(options: StatusOptions, io: CommandIo = p
       );
     }
     const report = await readStatusReport(scope, contextNamespace(config));
-    // Scripts check an installation with `--wait`, `--enforcing` or `-o json`, so `-n` then always means lockwarden's own namespace.
+    // `-n` may name a team's namespace, except with `--wait`, `--enforcing` or `-o json`, by which scripts check the installation itself.
     const isForScript = output !== 'table' || options.wait || enforcing;
     const team = isForScript ? null : await detectTeamNamespaceScope(report, scope, io);
     if (team !== null) return printTeamNamespaceStatus(team, io);

@@ -140,10 +140,10 @@ function webhookLines({
   switch: standIn,
   apiServers,
 }: ClusterStatus): readonly string[] {
-  // A missing answer is mentioned only during a suspension. In all other states, the headline already says that no replica answers.
+  // That no replica answers is mentioned only while lockwarden is suspended. In all other states, the headline already says so.
   if (!called) return state === 'Suspended' ? ['no replica answers'] : [];
-  // The age of lockwarden's heartbeat Lease normally tells when an API server last called the webhook. It is omitted if a faulty API server
-  // lets thefts pass, because that Lease is then released, or dated by another clock.
+  // The time of the last webhook call comes from the Lease that lockwarden renews to show that it is up. That time is omitted if a faulty
+  // API server lets thefts pass, because the Lease is then released, or dated by another clock.
   if (faultLetsTheftsPass(apiServers?.gap ?? null)) return [];
   const age = lastProof === null ? 'just now' : `${formatTimeSpan(Math.max(0, lastProof.ageMs))} ago`;
   return standIn === 'Awake'

@@ -23,7 +23,7 @@ export async function detectTeamNamespaceScope(
 ): Promise<TeamScope | null> {
   const { state, installations, namespace } = report;
   if (state !== 'Elsewhere' || installations !== undefined) return null;
-  // A tenant may lack the permission to look up lockwarden's namespace, so `LOCKWARDEN_NAMESPACE` and the default are used too.
+  // A team may lack the permission to look up lockwarden's namespace, so `LOCKWARDEN_NAMESPACE` wins, and the default is the fallback.
   const found = io.env['LOCKWARDEN_NAMESPACE'] ?? (await findOwnNamespace(scope.client));
   const ownNamespace = parseNamespace(found ?? defaultLockwardenNamespace);
   if (ownNamespace === namespace || (await isNamespaceMissing(scope.client, namespace))) return null;

@@ -24,7 +24,7 @@ export interface SuspendOptions extends KubeconfigFlags {
 const durationMaxMs = 365 * 86_400_000;
 const lineMax = 1_024;
 
-/** Turns off lockwarden's rejections. Resolves to the exit code: 0, or 3 if a dry run is still rejected or could not be tried. */
+/** Turns off lockwarden's rejections. Resolves to the exit code: 0, or 3 if a dry-run theft is still rejected or could not be sent. */
 export async function runSuspendCommand(
   options: SuspendOptions,
   io: CommandIo = processIo(),

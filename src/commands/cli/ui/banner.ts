@@ -15,7 +15,7 @@ const styles: Readonly<Record<IsProtectedAnswer, string>> = {
   no: 'bad',
 };
 
-/** LIMIT: the banner lists at most this many locks that nobody can take, because more would push the page's content off the screen. */
+/** LIMIT: the banner lists at most this many locks whose candidates are all rejected, because more would push the page off the screen. */
 const lockoutsMax = 5;
 
 export function renderProtectionBanner({

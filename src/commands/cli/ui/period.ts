@@ -3,7 +3,7 @@ import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.t
 import type { TimePeriod } from '../../../reports/records/coverage.ts';
 import { historyWindowMs, type LockShownInUi } from '../../inspect/ui/live-locks.ts';
 
-/** The time windows of the timelines, by their value in the URL. `auto` begins with the oldest event of the last hour. */
+/** The periods that a timeline can show, keyed by their name in the URL. `auto` shows the last hour from its oldest event on. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
   auto: [3_600_000, 'Fit to events'],
   '5m': [300_000, 'Last 5 minutes'],
