@@ -49,7 +49,10 @@ export function writesThatMayStillBeStored(admitted: Writes, state: LockState, a
   return open.length === 0 ? noAdmittedWrites : open;
 }
 
-/** The takeovers and renewals that this replica allowed for the current holder, and that may have been stored since `previous`. */
+/**
+ * The writes that this replica has allowed which take or renew the lock for the holder in `state`, and which may have been stored since the
+ * lock's `previous` state.
+ */
 export function admittedTakeoversAndRenewals(
   admitted: Writes,
   previous: ObservedStoredLock | null,
@@ -127,7 +130,10 @@ export function whoEndedLease(
   return enders.length === 0 ? null : enders.reduce(leastSuspiciousDeleter);
 }
 
-/** The newest old object in the admission requests of these deletions and releases. Null if all are older than `shown`. */
+/**
+ * The newest lock state that any of the given deletions and releases had as the old object of its admission request. Null if all of those
+ * are older than `shown`, the lock's last watched state.
+ */
 export function newestLockStateBeforeEnding(
   ends: readonly AdmittedLeaseEndingWrite[],
   shown: LockState | null,

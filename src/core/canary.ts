@@ -14,12 +14,15 @@ export const canaryLeaseName = 'lockwarden-canary';
  * answer with a rejection or only with a warning, because API servers count and log every rejection.
  */
 export const canaryTakeoverIdentities = {
-  /** The webhook rejects a dry-run takeover of the canary Lease under this identity. Earlier releases know no other identity. */
+  /**
+   * The holder identity whose dry-run takeover of the canary Lease the webhook rejects. Earlier lockwarden releases know no other identity
+   * for that test.
+   */
   refused: 'lockwarden-canary-rogue',
   /** The webhook allows a dry-run takeover of the canary Lease under this identity, but warns that it would have rejected it. */
   routine: 'lockwarden-canary-probe',
   /**
-   * A dry-run takeover of the canary Lease under this holder identity also gets only a warning. But the API server skips the webhook for
+   * A holder identity whose dry-run takeover of the canary Lease the webhook allows with a warning. The API server skips the webhook for
    * this identity while lockwarden is suspended, so the warning proves that lockwarden is not suspended.
    */
   unlessSuspended: 'lockwarden-canary-probe-unless-suspended',

@@ -67,13 +67,17 @@ function offBy(ms: number): string {
 
 /** How much longer an expired lock is reserved for candidates with a correct clock: until two leases after its last renewal. */
 function precedenceMs({ transition, expiry }: RuleContext): number {
-  // If the time of the last renewal is unknown, the lock is not reserved for correct clocks, because that would never end.
+  // An expired lock is reserved for candidates with a correct clock only if the time of its last renewal is known. Otherwise the
+  // reservation would never end.
   if (transition !== 'takeover' || !isLeaseWithDurationAndTime(expiry) || expiry.source === 'recorded')
     return 0;
   return Math.max(0, 2 * expiry.leaseDurationMs - expiry.ageMs.min);
 }
 
-/** A candidate whose clock is behind is rejected only while the lock is reserved for candidates with a correct clock. */
+/**
+ * Limits a violation by a candidate whose clock is behind to a warning, except shortly after the lease has expired, when candidates with a
+ * correct clock go first.
+ */
 function atMostOf(context: RuleContext): { readonly atMost?: Enforcement } {
   return precedenceMs(context) > 0 ? {} : { atMost: 'Warn' };
 }

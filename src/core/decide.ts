@@ -149,8 +149,9 @@ function violationOf(finding: RuleFinding, context: RuleContext): Violation {
   const asked = milderEnforcement(settings.enforcement[finding.reason], finding.atMost ?? 'Deny');
   const exempt = requesterMayBreakRules(context);
   const clause = exempt && finding.clause === 'U15' ? 'U14' : finding.clause;
-  // Two early takeovers are allowed by default: by the pod that stored the current holder (U20), and after the holder's process has ended
-  // (U21). Setting their rules to `Deny` does reject them, as ordinary thefts (U15), so they are not marked as impossible to reject.
+  // Two early takeovers are allowed by default: by the pod that wrote the current holder into the lock (U20), and after the holder's
+  // process has ended (U21). Setting their rules to `Deny` rejects them as ordinary thefts (U15). So they do not get `isCapped`, which
+  // means that no policy can reject the write.
   const isWeak = (finding.atMost ?? 'Deny') !== 'Deny' && clause !== 'U20' && clause !== 'U21';
   const isCapped = exempt || isWeak;
   return {
@@ -282,8 +283,8 @@ function attributionOf(context: RuleContext): LeaseEndedByOrSuspected {
   if (facts.bindings.holderProcess === 'ended') return 'system';
   if (relation === 'own') return 'holder';
   if (relation === 'foreign') return 'other';
-  // The pod that took the lock has ended, and another pod has renewed since. So the holder identity names a resource and not a pod, and any
-  // pod may release the lock as its holder.
+  // `outlived` means that the process which took the lock has ended, and another pod has renewed since. The holder identity then names a
+  // resource, such as a job, and not a pod. So a release by any pod counts as the holder's own.
   if (facts.bindings.holderProcess === 'outlived') return 'holder';
   return facts.bindings.holderProcess === 'unknown' ? 'suspected' : 'unknown';
 }
@@ -364,7 +365,7 @@ export function processLookupForEarlyTakeover(
   return question && { ...question, asksForDeath: true };
 }
 
-/** Null if the lock is free or the holder's pod is unknown. */
+/** Builds the request to look up whether the holder's process still runs in `pod`. Null if the lock is free or the pod is unknown. */
 export function holderProcessLookupFor(
   pod: PodRef | null,
   state: LockState | null,
@@ -376,7 +377,7 @@ export function holderProcessLookupFor(
   return mayBeCarriedOn ? { ...question, mayBeCarriedOn } : question;
 }
 
-/** Whether it matters who deletes the lock: the policy rejects deletions by others, or the deleted lease must stay protected. */
+/** Whether lockwarden must find out if a lock's deleter is its holder: to reject the deletion, or to keep protecting the deleted lease. */
 function isAttributed({ write, settings }: RuleContext): boolean {
   if (write.before?.terminating === true) return false;
   if (isControlPlaneDeleter(write.requester)) return mayBeGarbageCollector(write.requester) && !write.dryRun;

@@ -50,23 +50,29 @@ export type WriteEffectOnLockMemory =
       readonly kind: 'asserted';
       readonly holder: string;
       readonly renewTime: string | null;
-      /** The pod that took or renewed the lock. Null if the token is bound to no pod, or if the renewed identity is another pod's. */
+      /**
+       * The pod that took or renewed the lock. Null if the requester's token is bound to no pod, or if the requester has renewed under
+       * another pod's holder identity.
+       */
       readonly pod: PodRef | null;
       /** Set if the write is a renewal and not a takeover: the lock had the same holder before. */
       readonly renews?: true;
       /**
-       * Set if a policy allows only one pod per holder identity (P5). That rule needs a record of the holder's pod from the current
-       * leadership term, so this renewal replaces an outdated record even if it names the same pod.
+       * Set if this renewal must replace an outdated record of the holder's pod, even a record that names the same pod. The rule of one pod
+       * per holder identity (P5) needs a record from the current leadership term.
        */
       readonly refreshes?: true;
     })
   /**
-   * The write leaves the lock without a holder, while an earlier lease of the deleted or released lock is still protected. `traces` is the
-   * written times and transition count, by which the stored result is recognised. `frees` marks a forced release, which ends that
-   * protection.
+   * A write that leaves a deleted or released lock without a holder, while the last holder's lease still keeps candidates out. `traces` is
+   * the written times and transition count, by which the replica recognises the write once it is stored. `frees` marks a forced release,
+   * which lets candidates take the lock at once.
    */
   | (WriteTargetVersion & { readonly kind: 'vacant'; readonly traces: string; readonly frees?: true })
-  /** The write ends the lease that `state` shows: it deletes the lock, or it releases or shortens it (`isEmptying`). */
+  /**
+   * A write that ends a lease early: it deletes the lock, or it releases the lock or shortens the lease (`isEmptying`). `state` is the lock
+   * before the write.
+   */
   | {
       readonly kind: 'ended';
       readonly state: LockState;

@@ -25,7 +25,10 @@ export interface EndedLeaseWithSharedFacts {
   readonly promise: ObservedStoredLock;
   readonly by: LeaseEndedByOrSuspected;
   readonly holderPod: PodRef | null;
-  /** When the deleted or released lock's lease has expired at the latest, by the API server's clock. Null if no replica shared it. */
+  /**
+   * The time by which the deleted or released lock's lease has certainly expired, on the API server's clock. Null if no replica has shared
+   * a report of the deletion or release.
+   */
   readonly spentBy: ServerMs | null;
 }
 

@@ -42,7 +42,10 @@ export type RenewalTimeSource = 'observed' | 'stamped' | 'recorded';
  */
 export type Expiry = { readonly verdict: 'free' | 'untimed' } | HeldLeaseExpiry;
 
-/** Whether the lease of a held lock is live. The lock has a duration, and a renew time or an acquire time with a server timestamp. */
+/**
+ * The result of checking whether a held lock's lease has expired. It exists only for a lock with a lease duration, and with either a renew
+ * time or an acquire time that has a managedFields timestamp.
+ */
 export interface HeldLeaseExpiry {
   readonly verdict: 'live' | 'expired' | 'doubt';
   readonly holder: string;

@@ -15,7 +15,7 @@ import type { Interval, ServerMs } from './time.ts';
 export interface RenewalObservation {
   readonly ageMs: Interval;
   readonly stampedAt: ServerMs | null;
-  /** Set if the watch has not shown the lock's current renewal yet, so that this observation is about an older renewal. */
+  /** Set if this observation is about an earlier renewal than the lock's current one, because the watch is behind. */
   readonly isOfEarlierPair?: true;
 }
 
@@ -38,7 +38,10 @@ export interface LeaseTombstone {
   readonly attribution: 'other' | 'suspected' | 'unknown';
   /** The pod that last took or renewed the lock before it was deleted, released or shortened. Null if that pod is not known. */
   readonly holderPod: PodRef | null;
-  /** Set if another holder may have taken and released the lock unseen since this lease. Early takeovers then only cause warnings. */
+  /**
+   * Set if this replica may have missed a later holder that took and released the lock. Taking the lock before the remembered lease has
+   * expired then only causes a warning.
+   */
   readonly mayBeOver?: true;
 }
 
@@ -49,15 +52,15 @@ export interface HolderProcessLookup {
   /** The lock's resource version, which is usually that of its last renewal. Null if it is not known. */
   readonly version: ResourceVersion | null;
   /**
-   * Set if the holder identity may be the UID of a resource that any pod can renew for, and the lock's last write was a renewal. If the
-   * holder's pod was already gone at that resource version, another pod has renewed.
+   * Set if the holder identity may be the UID of a resource, such as a job, for which any pod can renew, and the lock's last write was a
+   * renewal. If the holder's pod was already gone at the resource version `version`, another pod has made that renewal.
    */
   readonly mayBeCarriedOn?: true;
-  /** If set, the holder's process counts as ended only if it died, and not if its pod completed and left the lock held on purpose. */
+  /** If set, the pod lookup does not count the holder's process as ended when its pod has completed and left the lock held on purpose. */
   readonly asksForDeath?: true;
   /**
-   * Set if the lookup's result may reject a second pod that uses the holder's identity (P5). The caller must then also read the ConfigMap
-   * that replicas share, and check that it names the same pod as the holder's.
+   * Set if this pod lookup may lead to the rejection of a second pod that uses the holder's identity (P5). The caller must then also read
+   * the ConfigMap in which replicas share each holder's pod, and check that it names the same pod.
    */
   readonly needsConfirmation?: true;
 }

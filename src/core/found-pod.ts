@@ -46,10 +46,11 @@ export function requesterMayBeRealHolder(found: PodRef, holder: string, write: L
   if (isByAnotherFieldManager(write.before, write.after) || mayBeGarbageCollector(write.requester))
     return false;
   const pod = requesterPodOf(write.requester);
-  // A requester without a pod may be the holder: the pod that the identity names may write with a kubeconfig, or the holder may run in
-  // another cluster.
+  // A requester whose token is bound to no pod may still be the holder: the pod in the holder identity may write with a kubeconfig, or the
+  // holder may run in another cluster.
   if (pod === null) return true;
-  // A process with `hostNetwork` uses its node's name as its identity, and an unrelated pod may have that name too.
+  // The requester may be a holder with `hostNetwork`, whose identity is its node's name. The pod that was found under that name is then
+  // unrelated.
   if (identityContainsNodeName(holder, write.requester.pod?.node ?? '')) return true;
   // The holder identity may also mean the requester's pod: that pod has the same name as the found pod but another namespace, or the
   // identity contains the names of both pods.

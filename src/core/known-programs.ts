@@ -17,7 +17,10 @@ interface Program {
 interface TakingByPriority extends Program {
   readonly habit: 'TakesByPriority';
   readonly locks: readonly string[];
-  /** A looser name pattern for the locks that this program may take early. It applies only in the program's usual namespace. */
+  /**
+   * A broader name pattern for the locks that this program's candidates may take from a live holder. The pattern applies only in the
+   * namespace where the program is usually installed.
+   */
   readonly locksAtHome?: string;
 }
 
@@ -27,7 +30,10 @@ interface ElectingNobody extends Program {
   readonly locks: readonly string[];
 }
 
-/** A program whose ServiceAccount manages Leases for nodes. It only gets warnings for overwriting holders and removing times. */
+/**
+ * A program that writes Leases on behalf of nodes, as Longhorn does. Its ServiceAccount only gets a warning when it replaces a live holder
+ * or removes a lease's times.
+ */
 interface KeepingForNodes extends Program {
   readonly habit: 'KeepsForNodes';
   readonly account: string;

@@ -58,7 +58,10 @@ export interface LockMemory {
    */
   readonly known: SharedLockFacts;
   readonly renewTimes: RecentRenewTimesByHolder;
-  /** When the replica last learnt something about the lock that it must remember even after the object is deleted. */
+  /**
+   * When the replica last learnt something about the lock that it must remember for a while even if the object is gone. Null if there is
+   * nothing of that kind.
+   */
   readonly learntAt: MonotonicMs | null;
 }
 
@@ -224,8 +227,8 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   const previous = memory.stored;
   const promise =
     state === null ? previous : nextStoredLock(previous, state, 'list', { min: -Infinity, max: at });
-  // The memory of a lock that had a holder must outlive the object. A late report from another replica can then be recognised as older than
-  // the last holder.
+  // If a deleted lock ever had a holder, the replica keeps its record of the lock. It can then recognise that a late report from another
+  // replica is older than the last holder.
   const learntAt = memory.heldAt > 0 ? at : memory.learntAt;
   const ends = writes
     .admittedLeaseEndingWrites(memory.admitted)
@@ -281,8 +284,9 @@ function withAuthors(
   const authors = exact.filter((write) => isTaking(write) || isNews(write));
   const renewed = authors.reduce((each, { pod }) => withAuthor(each, stored, pod), memory);
   if (!isNewHolder || exact.some(isTaking)) return renewed;
-  // The holder has renewed since it took the lock, so the stored state matches none of the allowed takeovers exactly. The last allowed
-  // takeover is assumed only while answering an admission request, because that works on a temporary copy of the lock's memory.
+  // The holder has renewed since it took the lock, so the stored state matches none of the takeovers that this replica has allowed. The
+  // replica guesses that the last of them was stored, but only while it answers an admission request, because the guess then goes into a
+  // temporary copy of its record of the lock.
   const taking = source === 'request' ? claims.findLast(isTaking) : undefined;
   if (taking === undefined && authors.length === 0) return memory;
   const heldFrom = versionPlus(stored.version, -1);
@@ -316,8 +320,8 @@ function withAuthor(
 function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
   const { promise, by = null, isEmptying } = memory.ending ?? {};
   if (promise === undefined || by === null || by === 'suspected') return memory;
-  // Even the holder's own release is shared if the lock is terminating. Otherwise a replica that missed the release would treat the
-  // object's disappearance as a possible theft.
+  // If the lock is terminating, the other replicas are told even of a release by the holder itself. Otherwise a replica that missed the
+  // release would treat the object's disappearance as a possible theft.
   if (isEmptying === true && by !== 'other' && !promise.state.terminating) return memory;
   const deleted = facts.deletionFactOf(
     promise.state,
@@ -339,8 +343,8 @@ function freed(memory: LockMemory, serverNow: Interval | null): LockMemory {
 }
 
 /**
- * Marks a deletion that replicas have shared as harmless, if this replica knows that the lock had a holder again afterwards, or that the
- * holder gave up the lock itself.
+ * Marks the lock's last deletion, which the replicas have shared, as harmless so that it keeps no candidate out. This happens only if this
+ * replica knows that the lock had a holder again afterwards, or that the holder gave up the lock itself.
  */
 function corrected(memory: LockMemory): LockMemory {
   const { ending, heldAt, known } = memory;

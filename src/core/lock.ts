@@ -165,7 +165,10 @@ export interface ManagedFieldsStamp {
   readonly ownsRenewTime: boolean;
   /** Whether this managedFields entry owns the holder: `spec.holderIdentity` of a Lease, or else the leader annotation. */
   readonly ownsHolder: boolean;
-  /** Set if this entry of a Lease also owns metadata, such as labels. A write to that moves the entry's time without a renewal. */
+  /**
+   * Set if this managedFields entry of a Lease also owns metadata, such as labels. A change of that metadata updates the entry's timestamp
+   * without a renewal.
+   */
   readonly ownsMetadata?: true;
 }
 
@@ -194,7 +197,7 @@ export function syntheticManagedFieldsAt(at: ServerMs | null): ManagedFieldsStam
 
 /** The parsed state of a lock object at one resource version. */
 export interface LockState {
-  /** Empty on an object that is only about to be created. */
+  /** The lock's `metadata.uid`. Empty if the object is only about to be created. */
   readonly uid: string;
   /** The lock's `metadata.resourceVersion`. Null if it is absent or not a number. */
   readonly version: ResourceVersion | null;

@@ -70,7 +70,8 @@ function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boo
   if (essence === '') yield [summary, held(48), wayOut];
   for (const lengthMax of [64, 40, 20])
     yield [essence, held(lengthMax), essence === '' ? expires : '', wayOut];
-  // No version of the message fits the length limit, so the last version does not cut the holder's name short: that would gain nothing.
+  // This last version is used only if no version of the message fits the length limit. Abbreviating the holder identity further would then
+  // gain nothing.
   if (essence + wayOut !== '') yield [essence || summary, held(quotedMaxLength), expires, wayOut];
 }
 

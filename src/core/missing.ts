@@ -43,8 +43,8 @@ export interface DecisionInputs {
  */
 const expectedMs = 3_000;
 /**
- * LIMIT: the time after which all replicas are assumed to know of a new holder. It is five times as long as a report between replicas
- * takes. The watch is faster still, and either source is enough.
+ * LIMIT: all replicas are assumed to know of a lock's new holder after this time. That is five times as long as one replica needs to tell
+ * the others through a ConfigMap. Their watch on the lock is faster still, and either source is enough.
  */
 const spreadMs = 250;
 

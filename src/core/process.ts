@@ -55,8 +55,8 @@ export interface HolderAcquireAndRenewTimes {
   /** The name of the container that runs the leader election in the holder's pod. Null if it could be any container. */
   readonly container?: string | null;
   /**
-   * Set if a policy rejects other pods that use this holder identity (P5). The holder has then ended as soon as its pod has, even if the
-   * identity is not unique.
+   * Set if a policy rejects other pods that use this holder identity (P5). The end of the holder's pod then proves that the holder's
+   * process has ended, even if the identity is not unique.
    */
   readonly isExclusive?: true;
 }
@@ -271,7 +271,7 @@ export function holderProcessStateOf(
 ): HolderProcessState {
   if (report === null) return 'unknown';
   if (proveHolderProcessEnded(report, tenancy).proof !== null) return 'ended';
-  // The process in this pod has ended, but a process in another pod may hold the lock under the same identity.
+  // The holder's process in the looked-up pod has ended, but a process in another pod may hold the lock under the same identity.
   if (endInPod(report, tenancy).proof !== null) return 'unknown';
   const hasTakerEnded = endInPod(report, { ...tenancy, renewedAt: tenancy.acquiredAt }).proof !== null;
   if (hasTakerEnded && electorsOf(report, tenancy).every((each) => hasEndedBefore(each, tenancy)))

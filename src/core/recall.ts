@@ -75,8 +75,8 @@ export function lockMemoryCaughtUpToRequest(
     state.version === view.stored?.version && state.uid === view.stored.state.uid
       ? view
       : nextLockMemory(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
-  // An AdmissionReview may be forged. So an allowed deletion of an object that the watch has not shown yet counts only if it would free the
-  // lock, and never leads to the rejection of a candidate.
+  // An AdmissionReview may be forged. So if this replica has allowed the deletion of an object that its watch has not shown yet, that
+  // deletion is taken into account only if it lets candidates take the lock, and never to reject one.
   const ends = admittedLeaseEndingWrites(memory.admitted)
     .filter(
       ({ state, attribution }) =>
@@ -109,7 +109,8 @@ function guardingEnding(
   if (ending === null) return null;
   const { promise, spentBy } = ending;
   if (spentBy !== null && serverNow !== null && serverNow.min >= spentBy) return null;
-  // The remembered lease of a deleted or released lock is ignored if the stored object is older, or has a new lease of its own.
+  // The remembered lease of a deleted or released lock is ignored if the stored object is older than that lease, or has a new lease of its
+  // own.
   if (stored !== null && (stored.state.version ?? Infinity) < promise.version) return null;
   if (stored?.holder != null && !isLeaseShortened(promise.state, stored.state)) return null;
   // The remembered lease is obsolete if another replica has reported a later holder, which this replica's watch has not shown yet.
@@ -127,8 +128,8 @@ function tombstoneOf(
   voidBefore: MonotonicMs | null,
 ): LeaseTombstone | null {
   if (isEndedByHolderOrSystem(by)) return null;
-  // Times left in a free lock suggest a holder that this replica missed, but only if the object was recreated. A lock that was merely
-  // released still has the times of its known holder.
+  // A free lock that still has a renew or acquire time suggests a holder that this replica has missed, but only if the object was
+  // recreated. A lock that was merely released still has the times of its known holder.
   const mayBeOver = unseenUntil > promise.version && stored?.state.uid !== promise.state.uid;
   return {
     state: promise.state,
@@ -148,7 +149,8 @@ function isWatchBehind(
   before: LockState | null,
   serverNow: Interval | null,
 ): boolean {
-  // The watch skips a ConfigMap or Endpoints without the leader annotation, so such an object does not show that it is behind.
+  // The watch skips a ConfigMap or Endpoints without the leader annotation, so missing such an object does not mean that the watch is
+  // behind.
   if (before?.reading.kind !== 'record' || before.uid === stored?.state.uid) return false;
   return (serverNow?.min ?? -Infinity) - (before.createdAt ?? Infinity) > shownWithinMs;
 }

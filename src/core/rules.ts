@@ -70,7 +70,10 @@ function takeoverOfLiveLock(context: RuleContext): RuleFinding {
   return { clause: 'U15', reason: 'PrematureTakeover', summary, detail: '' };
 }
 
-/** The phrases for a message about a lease that was cut off: `released` if the lock is still the same object, or else `deleted`. */
+/**
+ * The phrases with which a violation message says how a live lease was ended: `released` if the lock is still the same object, or else
+ * `deleted`.
+ */
 const endings = {
   deleted: {
     summary: 'it was deleted while held',
@@ -397,7 +400,9 @@ const rulesOf: Readonly<Record<LockWriteKind, readonly Rule[]>> = {
   delete: [liveLockDeleted, policyConditionsRule],
 };
 
-/** The clauses that check a lock's times and transition count, which make sense only in a leader election. */
+/**
+ * The ids of the clauses in docs/semantics.md that check a lock's times and transition count, and so make sense only in a leader election.
+ */
 const aboutElections: readonly SpecClauseId[] = ['U12', 'S2', 'W1', 'W2', 'W3', 'W4'];
 
 /**

@@ -33,7 +33,10 @@ export interface ApiServerClockEstimate {
   readonly offset: Interval | null;
   /** When a clock jump was last noticed, or null. Monotonic times from before the jump cannot be compared with later ones. */
   readonly steppedAt: MonotonicMs | null;
-  /** An interval that covers the clock offsets of all API servers, while those are known to differ. It then replaces the samples. */
+  /**
+   * An interval that covers the offsets of all API servers' clocks from the monotonic clock, while those clocks are known to differ. It is
+   * then used in place of the measurements from `Date` headers.
+   */
   readonly spread?: Interval | null;
 }
 

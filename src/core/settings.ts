@@ -44,18 +44,18 @@ type UncheckedSetting =
   | 'note';
 
 /**
- * The ClusterLockPolicy settings that a team's LockPolicy has overridden although a floor applies. Each write is checked against these
- * settings too, so that the team cannot weaken them.
+ * The settings of a floor: the ClusterLockPolicy's values that a team's LockPolicy has overridden. Each write is checked against these
+ * values too, so that the team cannot weaken them.
  */
 export interface PolicyFloorSettings {
   readonly values: Required<Omit<Settings, UncheckedSetting | 'origins'>> & Pick<Settings, 'origins'>;
-  /** For each rule, the strictest action that the check against this floor may cause. */
+  /** For each admission rule, the strictest action (`Deny`, `Warn` or `Audit`) that a violation of the floor's settings may cause. */
   readonly atMost: Settings['enforcement'];
 }
 
 /**
- * A policy that made the tolerance or the exemptions stricter, with the milder values that it replaced. If a rejected write would pass with
- * the milder values, the rejection names this policy.
+ * The earlier, milder values of the takeover tolerance or the exempt users, with the name of the policy that made them stricter. If a
+ * rejected write would pass with the milder values, the rejection names that policy.
  */
 export interface SettingsBeforeStricterPolicy {
   readonly policy: string;
@@ -65,7 +65,10 @@ export interface SettingsBeforeStricterPolicy {
 export interface Settings {
   /** The name of the most specific policy that applies to the lock, or `built-in defaults`. */
   readonly policy: string;
-  /** For each rule, the policy that set it, if that is not the most specific policy. Violation messages name that policy. */
+  /**
+   * For each admission rule, the name of the policy that set it, unless that is the lock's most specific policy. Violation messages name
+   * the policy that set the violated rule.
+   */
   readonly origins?: Readonly<Partial<Record<ViolationReason, string>>>;
   readonly floors?: readonly PolicyFloorSettings[];
   readonly tightened?: readonly SettingsBeforeStricterPolicy[];

@@ -78,7 +78,7 @@ export interface SharedLockFacts {
 
 export const noSharedLockFacts: SharedLockFacts = { asserted: [], deleted: null };
 
-/** Who may have deleted or released a lock, from the most to the least likely to be a thief. */
+/** The kinds of writer that may have deleted or released a lock, ordered from the most to the least likely to be a thief. */
 const bySuspicion: readonly LeaseEndedByOrSuspected[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
 
 /**
@@ -146,7 +146,7 @@ export function holderPodFactsOfTerm(
   const before = within.findLastIndex((each) => each.holder !== span.holder || !continues(each, span));
   const all = within.slice(before + 1);
   const term = all.filter(({ pod }) => pod?.isFound !== true);
-  // A pod that was only looked up by name counts only if no replica saw any pod write during this leadership term.
+  // A pod that was only looked up by name counts as the holder's pod only if no replica saw any pod write during this leadership term.
   if (term.length < 2) return term.length === 0 ? all.slice(-1) : term;
   // Each resource version comes from one write. If two pods are recorded for the same version, one of them lost a race with identical
   // content, or sent a forged AdmissionReview. Then only a pod whose name is in the holder identity counts.

@@ -122,7 +122,7 @@ export function isByAnotherFieldManager(before: LockState | null, after: LockSta
   return holders.length > 0 && stamped.length > 0 && !stamped.some(isOfHolder);
 }
 
-/** Null if there is no lock state, or its election record is missing or unreadable. */
+/** The election record of a lock state. Null if there is no state, or its record is missing or unreadable. */
 export function lockRecordOf(state: LockState | null): LockRecord | null {
   return state?.reading.kind === 'record' ? state.reading.record : null;
 }

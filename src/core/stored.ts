@@ -66,7 +66,8 @@ export function nextStoredLock(
   const { holder, renewTime } = holderAndRenewTimeOf(state);
   const isSame = previous?.holder === holder && previous.renewTime === renewTime;
   const known = previous?.version ?? 0;
-  // Without resource versions, a local counter orders the lock's states. It advances by two, to leave room for an unseen write.
+  // Without resource versions, a local counter orders the lock's states. It advances by two, so that a write which this replica has not
+  // seen can be placed between two states.
   const version = laterVersion(known, state.version ?? versionPlus(known, isSame ? 0 : 2));
   if (isSame) return { ...previous, state, version };
   if (previous !== null && isRenewTimeSetBack(previous.state, state)) {
@@ -178,7 +179,7 @@ export function podThatTookLock(
   return first !== undefined && first.version <= term.heldFrom ? podIfSeenWritingLock(first.pod) : null;
 }
 
-/** Null if no replica saw the pod write to the lock, and it was only looked up by the name in the holder identity. */
+/** Returns the pod if a replica saw it write to the lock. Null if the pod was only looked up by the name in the holder identity. */
 export function podIfSeenWritingLock(pod: PodRef | null): PodRef | null {
   return pod?.isFound === true ? null : pod;
 }

@@ -32,8 +32,9 @@ export function isLeaseManagedForNode({ write, before, facts, settings }: RuleCo
     ({ account }) => requester.username === `system:serviceaccount:${lock.namespace}:${account}`,
   );
   if (program === undefined || matchesAnyName(program.elections, lock.name)) return false;
-  // The program's ordinary leader elections must stay protected, even if the table of known programs does not list them. They are
-  // recognised by a holder identity that names a host or a pod, or by candidates that belong to the same workload.
+  // A program that manages Leases for nodes also has ordinary leader elections, which must stay protected even if the table of known
+  // programs does not list them. They are recognised by a holder identity that names a host or a pod, or by candidates that belong to the
+  // same workload.
   const [holder, pod, { holderPod }] = [before?.holder ?? '', requesterPodOf(requester), facts.bindings];
   if (hostInIdentity(holder) !== null || identityContainsPodName(holder, holderPod?.name ?? '')) return false;
   return (
@@ -84,7 +85,8 @@ export function mayBeSuccessorOfManagingPod({ write, before, after, facts, setti
  */
 function mayBeItself(holder: string, next: string, pod: PodRef, node: string): boolean {
   if (identityContainsPodName(holder, pod.name) || identityContainsPodName(next, pod.name)) return true;
-  // A process with `hostNetwork` uses its node's name as its identity, so both identities may be the requester's own.
+  // A process with `hostNetwork` uses its node's name as its identity. So if the old and the new holder identity both contain the name of
+  // the requester's node, both may be the requester's own.
   if (uuidsIn(holder).length === 0)
     return identityContainsPodName(holder, node) && identityContainsPodName(next, node);
   // A restarted process generates a new UUID for its `HOST_UUID` identity, but keeps its host name.
@@ -100,8 +102,8 @@ export function isTakeoverAllowedIfHolderDead({ before, facts, settings }: RuleC
   const { holderPod, takenBy } = facts.bindings;
   if (settings.enforcement.DeadHolderTakeover === 'Deny') return false;
   if (holderPod === null || before?.holder == null) return false;
-  // A decision can look up only one pod. So if the lock also has a remembered lease from before a deletion or release, that lease must
-  // belong to the same pod as the current one.
+  // An admission decision can look up the state of only one pod. So if the lock also has a remembered lease from before a deletion or
+  // release, the takeover is allowed only if that lease and the current one belong to the same pod.
   if (facts.tombstone !== null && facts.tombstone.holderPod?.uid !== holderPod.uid) return false;
   if (identityContainsPodName(before.holder, holderPod.name)) return true;
   return isIdentityOfOnePod(before.holder, holderPod) && takenBy?.uid === holderPod.uid;

@@ -34,7 +34,7 @@ export function enclosingInterval(a: Interval, b: Interval): Interval {
   return { min: Math.min(a.min, b.min), max: Math.max(a.max, b.max) };
 }
 
-/** Null if the intervals are disjoint. */
+/** The intersection of two intervals. Null if they are disjoint. */
 export function intersect(a: Interval, b: Interval): Interval | null {
   const both = { min: Math.max(a.min, b.min), max: Math.min(a.max, b.max) };
   return both.min <= both.max ? both : null;

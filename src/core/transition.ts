@@ -20,7 +20,10 @@ export type LockWriteKind =
   | 'takeover'
   | 'delete';
 
-/** Never throws: a missing old or new object counts as an object without an election record. */
+/**
+ * Classifies a write to a lock as a takeover, renewal, release and so on. Never throws: a missing old or new object counts as an object
+ * without an election record.
+ */
 export function lockWriteKindOf(write: Pick<LockWrite, 'operation' | 'before' | 'after'>): LockWriteKind {
   if (write.operation === 'DELETE') return 'delete';
   if (write.operation === 'CREATE')

@@ -36,7 +36,10 @@ interface Case extends SuspectedWebhookBypass {
   comparisons: number;
 }
 
-/** LIMIT: a replica compares its allowed writes with those of the other replicas at most this often, however many leaders step down. */
+/**
+ * LIMIT: to detect writes that bypassed the webhook, the replicas compare their lists of allowed writes. Each does so at most this often,
+ * however many leaders step down.
+ */
 export const webhookBypassCheckIntervalMs = 2_000;
 /**
  * LIMIT: a suspicious write is compared with the other replicas' lists at most this many times. That gives ten seconds to a replica that is
@@ -44,8 +47,8 @@ export const webhookBypassCheckIntervalMs = 2_000;
  */
 const comparisonsMax = 6;
 /**
- * LIMIT: each list of writes in a replica's ConfigMap entry has at most this many items, which is 5 KiB. If more locks change their holder
- * in one burst, some of those writes are not checked for bypassing the webhook.
+ * LIMIT: each list of writes in a replica's entry in the ConfigMap `lockwarden-bypasses` has at most this many items, which is 5 KiB. If
+ * more locks change their holder in one burst, some of those writes are not checked for bypassing the webhook.
  */
 const listedMax = 200;
 /**
@@ -56,8 +59,8 @@ const rememberedMax = 10_000;
 /** LIMIT: a replica keeps at most this many reports of writes that bypassed the webhook, as many as `lockwarden status` prints. */
 const foundMax = 5;
 /**
- * LIMIT: a report about a lock waits at most this long to learn whether a write bypassed the webhook. That is time for two comparisons
- * between the replicas, and as long again for a busy API server.
+ * LIMIT: the explanation of why a lock lost its leader waits at most this long to learn whether a write bypassed the webhook. That is time
+ * for the replicas to compare their allowed writes twice, and as long again for a busy API server.
  */
 const decidedMs = 4 * webhookBypassCheckIntervalMs;
 /** LIMIT: for this long after a write has bypassed the webhook, it is offered as evidence for why its lock lost a leader. */
@@ -79,8 +82,8 @@ export class AllowedWritesComparer {
   #found: readonly WriteThatBypassedWebhook[] = [];
   #claimed: readonly string[] = [];
   /**
-   * Counters of the changes to this replica's ConfigMap entry that other replicas must learn of: how many were made, sent to the API
-   * server, and stored. They show whether the entry must be written again.
+   * Counts the changes to this replica's entry in the ConfigMap `lockwarden-bypasses` that other replicas must learn of: how many were
+   * made, sent to the API server, and stored. The counts show whether the entry must be written again.
    */
   readonly #news = { made: 0, sent: 0, stored: 0 };
 
@@ -126,8 +129,8 @@ export class AllowedWritesComparer {
 
   stored(suspect: SuspectedWebhookBypass): void {
     const { lock, holder, change } = suspect.bypass;
-    // A deletion leaves no managedFields entry, so it does not show who deleted. If the lock is then recreated by a thief, the pending
-    // writes that ended the same holder's lease count as thefts too.
+    // A deletion leaves no managedFields entry, so it does not show who deleted. If a thief then recreates the lock, the earlier suspicious
+    // writes that ended the same holder's lease, and are still being checked, count as thefts too.
     if (change === 'create' && suspect.isTheft)
       for (const each of this.#open)
         each.isTheft ||= each.bypass.lock === lock && each.bypass.holder === holder;
@@ -165,8 +168,8 @@ export class AllowedWritesComparer {
   }
 
   /**
-   * Compares the suspicious writes with all replicas' ConfigMap entries, as read right after this replica stored its own. Returns the
-   * writes that bypassed the webhook and that this replica must report.
+   * Checks whether any replica has allowed each suspicious write, from the entries in the ConfigMap `lockwarden-bypasses` as read right
+   * after this replica stored its own. Returns the writes that bypassed the webhook and that this replica must report.
    */
   compare(entries: ReadonlyMap<string, ReplicaWebhookBypassReport>): readonly SuspectedWebhookBypass[] {
     const others = new Map([...entries].filter(([name]) => name !== this.#name));

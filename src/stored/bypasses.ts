@@ -18,11 +18,16 @@ export const webhookBypassRetentionMs = 3_600_000;
 const entrySchema = z.object({
   /** When the replica wrote this ConfigMap entry, in Unix milliseconds on the API server's clock. */
   atMs: z.number(),
-  /** The ids of recent stored writes that ended a live lease, and that this replica was not asked about. Usually another one was. */
+  /**
+   * The ids of recent stored writes that ended a live lease, and for which this replica got no admission request. Usually another replica
+   * got it.
+   */
   notAllowed: z.array(z.string()),
   /** The latest writes that this replica has reported because they were stored although no replica had allowed them. */
   found: z.array(webhookBypassSchema),
-  /** The hashes of the latest writes that this replica has allowed. Older releases write neither this field nor the following ones. */
+  /**
+   * The hashes of the latest writes that this replica has allowed. Older lockwarden releases write neither this field nor those below it.
+   */
   allowed: z.array(z.string()).default([]),
   /**
    * The hashes of the writes that this replica allowed although they released another pod's lock. Other replicas need the list, because in

@@ -48,7 +48,10 @@ export interface CanaryTakeoverResult {
   /** The time from the `Date` header of the response to the dry-run takeover. Null if the takeover was rejected. */
   readonly dateMs: number | null;
   readonly warnings: readonly string[];
-  /** Whether the dry-run takeover also proved that lockwarden is not suspended: a suspension skips the webhook for its identity. */
+  /**
+   * Whether the dry-run takeover also proved that lockwarden is not suspended, by using a holder identity for which the API server skips
+   * the webhook during a suspension.
+   */
   readonly isUnsuspended?: boolean;
 }
 
@@ -149,8 +152,9 @@ export class CanaryLeaseClient {
   }
 
   /**
-   * Finds out which version of lockwarden's heartbeat Lease the stand-in sees in this API server, by a dry run that the stand-in rejects
-   * with a message quoting that Lease. Null if the API server skipped the stand-in, and undefined if the response shows neither.
+   * Finds out which renew time the stand-in sees, in this API server's cache, on the Lease that replicas renew to keep the stand-in
+   * inactive (the heartbeat Lease). The stand-in rejects a special dry run with a message that quotes that time. Null if the API server
+   * skipped the stand-in, and undefined if the response shows neither.
    */
   async seenHeartbeat(
     reading: CanaryLeaseWithServerTime,
@@ -158,8 +162,8 @@ export class CanaryLeaseClient {
   ): Promise<CachedHeartbeatRenewTime | undefined> {
     const question = { ...reading, lease: withCachedHeartbeatQuery(reading.lease) };
     try {
-      // The API server evaluates admission policies before webhooks, and the stand-in always rejects this dry run. So an answer from the
-      // webhook shows that the API server has skipped the stand-in.
+      // The API server evaluates admission policies before webhooks, and the stand-in always rejects a dry run that asks for its view of
+      // the heartbeat Lease. So an answer from the webhook shows that the API server has skipped the stand-in.
       const { outcome } = await this.trySteal(question, canaryTakeoverIdentities.routine, signal);
       return outcome === 'proven' ? null : undefined;
     } catch (error) {

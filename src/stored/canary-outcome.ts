@@ -52,9 +52,9 @@ export interface CanaryCheckFailure {
 }
 
 /**
- * The names of lockwarden's two test webhooks, escaped for the patterns that recognise a rejection or a failed call in the API server's
- * error message. Only the first quoted name in a message counts, because later ones may be part of arbitrary text from another webhook or
- * policy.
+ * The names of the two webhooks that get dry-run takeovers of the canary Lease, escaped for the patterns that recognise a rejection or a
+ * failed call in the API server's error message. Only the first quoted name in a message is matched, because later ones may be part of
+ * arbitrary text from another webhook or policy.
  */
 const [entry, causeEntry] = [canaryLeaseWebhookName, callFailureCauseWebhookName].map((name) =>
   name.replaceAll('.', String.raw`\.`),

@@ -89,7 +89,10 @@ const foundMark = 'found:';
 export type ParsedLockFactsLine =
   { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
 
-/** Keeps those of a lock's shared records that fit the size limits of the stored line, and counts the others. */
+/**
+ * Keeps those records of a lock's holder pods and last deletion that fit the size limits of its line in the ConfigMap that replicas share.
+ * `dropped` counts the records that are too large.
+ */
 export function lockFactsThatFitLineFormat({ asserted, deleted }: SharedLockFacts): {
   readonly facts: SharedLockFacts;
   readonly dropped: number;
@@ -168,7 +171,8 @@ function entryOfDeletion(
 ): z.input<typeof deletionEntry> | null {
   if (deleted === null) return null;
   const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
-  // A holder's pod that was only looked up by name is left out of a deletion, because the record about the holder names it.
+  // The stored deletion omits the holder's pod if that pod was only looked up by name, because the separate record of the holder's pod
+  // already names it.
   const pod = entryOfPod(podIfSeenWritingLock(deleted.holderPod), namespace);
   const promise = [deleted.holder, leaseDurationMs, renewTime.raw, stampedAt, spentBy] as const;
   return [entryOfVersion(version), deleted.uid, attribution, pod, ...promise];

@@ -15,8 +15,8 @@ import { replicasConfigMapName } from './presence.ts';
 import { summaryConfigMapName } from './summary.ts';
 
 /**
- * LIMIT: the locks' shared records are spread over this many ConfigMaps, because each change rewrites a whole ConfigMap. 10,000 locks make
- * 160 lines in each, some 50 KiB.
+ * LIMIT: the records of which pod holds each lock, and who deleted it, are spread over this many ConfigMaps, because each change rewrites a
+ * whole ConfigMap. 10,000 locks make 160 lines in each, some 50 KiB.
  */
 const shardsMax = 64;
 /**

@@ -88,8 +88,8 @@ export function requestOutcomeOf(
   // A rejection by lockwarden's own webhook, or a failed call of it, does not count as a failure of the task. The dry runs that test the
   // webhook report those separately.
   if (error === null || byOwnWebhook.test(error.message)) return 'worked';
-  // This rejection is expected: a replica asks in a dry run which version of lockwarden's heartbeat Lease the stand-in sees, and the
-  // stand-in answers in a rejection message.
+  // The stand-in's rejection of a dry run is no failure if it quotes a renew time. That is how a replica asks which renew time the stand-in
+  // sees on the Lease that keeps it inactive (the heartbeat Lease).
   if (heartbeatRenewTimeInRejection(error.message) !== null) return 'worked';
   if (error.kind === 'not-found' && method !== 'POST') return method === 'GET' ? 'worked' : null;
   // Replicas deliberately lack the permission to create webhook configurations and admission policies, so that an administrator can turn

@@ -95,7 +95,10 @@ export interface OwnReportTimes {
   readonly gap: { readonly fromMs: number; readonly toMs: number } | null;
 }
 
-/** LIMIT: a replica counts as unable to report if this much time passes between its reports. Two in a row are then missing. */
+/**
+ * LIMIT: if this much time passes between two of a replica's status reports, the replica counts as having been unable to report, as in an
+ * outage. Two reports in a row are then missing.
+ */
 const gapMs = 11_000;
 
 export function nextOwnReportTimes(before: OwnReportTimes | null, nowMs: number): OwnReportTimes {

@@ -35,21 +35,36 @@ const tally = z.array(z.tuple([ms, ms, z.int().min(1)])).min(1);
 
 /** One process of a webhook replica, from its start to its exit, and the period for which the summary ConfigMap has its data. */
 const run = z.looseObject({
-  /** Empty if only other replicas have recorded the process, because it is of an older release or could not write the summary. */
+  /**
+   * The id of the replica process. Empty if only other replicas have recorded the process, because it runs an older lockwarden release or
+   * could not write the ConfigMap `lockwarden-summary`.
+   */
   id: z.string(),
   replica: z.string(),
-  /** The summary has the results of all admission requests that this replica process handled between `fromMs` and `savedMs`. */
+  /**
+   * The ConfigMap `lockwarden-summary` has the results of all admission requests that this replica process handled between `fromMs` and
+   * `savedMs`.
+   */
   fromMs: ms,
   savedMs: ms,
-  /** The sequence number of the last batch that this replica process saved, so that a retried write does not count it twice. */
+  /**
+   * The sequence number of the last batch of records that this replica process added to the ConfigMap `lockwarden-summary`, so that a
+   * retried write does not add the batch twice.
+   */
   batch: z.int(),
   /** The last time at which this replica process is known to have been running. */
   aliveMs: ms,
   /** Whether this replica process has shut down cleanly, and saved all its records to the summary ConfigMap. */
   hasEnded: z.boolean(),
-  /** Whether the process checked writes at its last save: it was ready, the API server called it, and lockwarden was not suspended. */
+  /**
+   * Whether this replica process was checking writes when it last updated the ConfigMap `lockwarden-summary`: it was ready, the API server
+   * called it, and lockwarden was not suspended.
+   */
   isWatching: z.boolean(),
-  /** Whether this replica process logs all violations, so that its log covers the time after its last save to the summary. */
+  /**
+   * Whether this replica process logs all violations, so that its log covers the time since it last updated the ConfigMap
+   * `lockwarden-summary`.
+   */
   isLogging: z.boolean(),
 });
 
@@ -114,7 +129,10 @@ export function parseSummary(configMap: ConfigMap): ReplicaActivitySummary | nul
   return summarySchema.safeParse(parseJson(configMap.data?.[summaryConfigMapDataKey] ?? '')).data ?? null;
 }
 
-/** The key of a violation's row in the summary: the same writer broke the same rules on the same lock, with the same outcome. */
+/**
+ * The key of a violation's row in the ConfigMap `lockwarden-summary`. Violations share a row if the same writer broke the same rules on the
+ * same lock, with the same outcome.
+ */
 export function violationKey(record: JsonObject): string {
   const keys = [...Object.keys(violationIdentity.shape), 'neverRefusedFor'];
   return JSON.stringify(keys.map((key) => record[key] ?? null));

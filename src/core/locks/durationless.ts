@@ -26,7 +26,7 @@ export interface DurationlessLockHolder {
 
 export interface DurationlessLockRecord {
   readonly program: DurationlessLockProgram;
-  /** Empty if the lock is free. */
+  /** The lock's holders. The list is empty if the lock is free. */
   readonly holders: readonly DurationlessLockHolder[];
 }
 
@@ -189,7 +189,10 @@ function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<
   };
 }
 
-/** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names */
+/**
+ * Matches a valid Kubernetes object name (a DNS subdomain).
+ * SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names
+ */
 const objectName = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
 
 function podHolder(identity: string, role: string | null): DurationlessLockHolder {
