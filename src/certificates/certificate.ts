@@ -6,7 +6,10 @@ import { certificateDetailsOf, type CertificateDetails } from './details.ts';
 
 /** LIMIT: a PEM block longer than this is not parsed. Even a certificate with an RSA key of 8192 bits takes only 3 KB. */
 const pemMax = 16 * 1024;
-/** LIMIT: this many cached parse and signature results take a few megabytes at most. Only a few certificates are in use. */
+/**
+ * LIMIT: at most this many results of parsing a certificate or checking a signature are cached. They take a few megabytes at most, and only
+ * a few certificates are in use.
+ */
 const cacheMax = 1024;
 /** LIMIT: this many parsed PEM chains and bundles are cached. A replica reads only a handful of them, again and again. */
 const recentMax = 32;

@@ -34,8 +34,8 @@ interface Candidate extends LeafTrustStatus {
 }
 
 /**
- * LIMIT: a replica stops serving a certificate this long before its expiry. One second each allows for the error in the estimate of the API
- * server's time, the interval between checks, and a busy process.
+ * LIMIT: a replica stops serving a certificate this long before its expiry. The margin has one second for each of three things: the error
+ * in the estimate of the API server's time, the interval between checks of the certificate, and a busy process.
  */
 const expiryMarginMs = 3_000;
 

@@ -1,4 +1,7 @@
-/** How long certificates are valid, and how long a CA rotation waits. Seconds are allowed, so that tests see many rotations. */
+/**
+ * How long certificates are valid, and how long a CA rotation waits. These durations may be as short as seconds, so that tests can run many
+ * rotations.
+ */
 import { formatTimeSpan } from '../core/span.ts';
 import type { ValidityPeriod } from './authority.ts';
 
@@ -21,10 +24,12 @@ export const defaultLifetimes: Lifetimes = {
   caValidityMs: 365 * dayMs,
   // LIMIT: a short life limits the use of a stolen key. Renewal is due ten days before the expiry, which outlasts a holiday.
   leafValidityMs: 30 * dayMs,
-  // LIMIT: API servers get a new `caBundle` through a watch, within a second unless the watch is reconnecting.
+  // LIMIT: replicas wait this long for API servers to load a new `caBundle`. API servers get it through a watch, within a second unless the
+  // watch is reconnecting.
   publishDwellMs: 30_000,
   retireAfterMs: dayMs,
-  // LIMIT: when replicas issue their own certificates, renewal has failed for nine days, and a day is left to investigate.
+  // LIMIT: replicas issue their own serving certificates a day before the shared one expires. By then the leader has failed to renew it for
+  // nine days, and a day is left to investigate.
   breakGlassMs: dayMs,
 };
 
@@ -36,7 +41,10 @@ const renewFraction = 1 / 3;
  */
 const backdateMs = hourMs;
 
-/** The timing settings for an externally issued certificate. Without the CA's key, replicas cannot issue an emergency one. */
+/**
+ * The timing settings for an externally issued certificate. Replicas lack its CA's key, so they cannot issue a replacement when it is about
+ * to expire.
+ */
 export function lifetimesForExternalCertificate(publishDwellMs: number): Lifetimes {
   return { ...defaultLifetimes, publishDwellMs, breakGlassMs: 0 };
 }
@@ -47,7 +55,8 @@ export function whyLifetimesAreInvalid(lifetimes: Lifetimes): string | null {
   // LIMIT: fifty years keep every date within the four-digit year of X.509.
   if (Math.max(caValidityMs, retireAfterMs) > 50 * 365 * dayMs)
     return '--ca-validity and --retire-after must be at most 50 years';
-  // LIMIT: X.509 times are whole seconds, so rounding would distort a shorter lifetime.
+  // LIMIT: a serving certificate must be valid for at least ten seconds. X.509 times are whole seconds, so rounding would distort a shorter
+  // lifetime.
   if (leafValidityMs < 10_000) return '--certificate-validity must be at least 10 seconds';
   if (caValidityMs < leafValidityMs) return '--ca-validity must not be shorter than --certificate-validity';
   if (caValidityMs * renewFraction <= 2 * publishDwellMs)

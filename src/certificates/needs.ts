@@ -22,7 +22,7 @@ export function authoritiesRequiredBySource(
 }
 
 /**
- * The fingerprints of the CAs that a replica needs in the `caBundle`: for the latest certificate of its source, and for an older
+ * The fingerprints of the CAs that a replica needs in the `caBundle`: for the latest certificate in its Secret or folder, and for an older
  * certificate that it still serves.
  */
 export function caFingerprintsNeededByReplica(

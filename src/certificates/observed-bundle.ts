@@ -59,7 +59,8 @@ export class TrustStateObserver {
     const { clock, replicas, unheard, hosts, lifetimes } = this.#options;
     const nowMs = this.#options.nowMs();
     if (nowMs === null || this.#observed === null) return null;
-    // The age of the `caBundle` is monotonic, so that setting a clock back does not extend a rotation's wait.
+    // The age of the `caBundle` is measured with the monotonic clock, so that setting a clock back does not extend a CA rotation's wait for
+    // API servers.
     const bundleSinceMs = nowMs - (clock.monotonicMs() - this.#observed.at);
     const roster = { replicas: replicas(), unheard: unheard?.() ?? [] };
     return { nowMs, bundles: this.bundles, bundleSinceMs, ...roster, hosts, lifetimes };

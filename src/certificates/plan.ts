@@ -60,7 +60,9 @@ export interface CaSecretWriteAction {
   readonly why: string;
   /** The token of the manual rotation request that this step fulfils, if any. The same write stores it, to mark it as done. */
   readonly token?: string | null;
-  /** For `create` and `replaceBroken`: whether to use the new CA at once, without first publishing it in the `caBundle`. */
+  /**
+   * For the rotation steps `create` and `replaceBroken`: whether to use the new CA at once, without first publishing it in the `caBundle`.
+   */
   readonly serveAtOnce?: boolean;
   /** For `retire`: the replaced CAs that stay in the Secret. By default, all are removed. */
   readonly keep?: CaSecretState['retired'];
@@ -176,7 +178,7 @@ function switchStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
   )
     return waiting('switch', atMs, 'API servers are given time to hear of the next authority');
   const why = skipReason ?? 'every webhook entry has trusted the next authority for long enough';
-  // Switching to the next CA also issues a new serving certificate, so it fulfils a pending request for one.
+  // Switching to the next CA also issues a new serving certificate, so it fulfils a user's pending request to rotate that certificate.
   return due('switch', why, pendingToken('leaf', state, facts));
 }
 

@@ -18,13 +18,19 @@ import {
   type LeafCertificate,
 } from './certificate.ts';
 
-/** LIMIT: the longest real value in the CA Secret, a chain with a cross-signature for each retired CA, takes 8 KB. */
+/**
+ * LIMIT: the maximum length of a value in the CA Secret. The longest real value, a chain with a cross-signature for each retired CA, takes
+ * 8 KB.
+ */
 const valueMax = 64 * 1024;
 /** LIMIT: the cluster ID and the rotation token in the CA Secret may be as long as a Kubernetes object name. */
 const nameMax = 253;
 /** LIMIT: a timestamp in the CA Secret may be this far in the future. API servers of one cluster differ only by seconds. */
 const aheadMaxMs = 5 * 60_000;
-/** The most retired CAs or intermediates in a valid CA Secret: the limit for manual rotations, plus two scheduled ones. */
+/**
+ * The most retired CAs or intermediate certificates in a valid CA Secret: the number at which manual CA rotations must wait, plus two for
+ * scheduled rotations.
+ */
 const listMax = retiredAuthoritiesMax + 2;
 const keyPattern = /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]+-----END [A-Z ]*PRIVATE KEY-----/;
 

@@ -12,7 +12,9 @@ export const externalCertificateFileNames = ['tls.crt', 'tls.key', 'ca.crt'] as 
 /** The contents of an external certificate's files, in PEM or DER. A missing file has no property. */
 export type ExternalCertificateFiles = Partial<Record<(typeof externalCertificateFileNames)[number], Buffer>>;
 
-/** LIMIT: certificate chains and CA bundles take a few kilobytes, even those of public CAs. */
+/**
+ * LIMIT: the maximum size of each file of an external certificate. Chains and CA bundles take a few kilobytes, even those of public CAs.
+ */
 const certificateFileLengthMax = 256 * 1024;
 
 /** Parses an external certificate, and checks that its files belong together, cover the webhook's hosts and are valid now. */

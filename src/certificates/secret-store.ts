@@ -89,7 +89,8 @@ export class CaSecretStore implements ServingCertificateSource {
   authority(nowMs: number): CaSecretReadResult {
     const { secret, cluster } = this;
     const last = this.#lastValid;
-    // The passing of time cannot make a valid CA Secret invalid, because an expired CA is not a parse error.
+    // Reuse the last parse result of an unchanged CA Secret. Time alone cannot make a valid Secret invalid, because an expired CA is not a
+    // parse error.
     if (last !== null && last.secret === secret && last.cluster === cluster && last.nowMs <= nowMs)
       return last.reading;
     const reading = parseCaSecret(secret?.data ?? {}, nowMs, cluster);

@@ -41,7 +41,10 @@ interface ServingCertificateOptions {
   readonly sleep: Sleep;
 }
 
-/** LIMIT: checks must be more frequent than the margin before expiry at which a replica stops serving a certificate. */
+/**
+ * LIMIT: a replica checks this often which certificate to serve. The interval must be shorter than the margin before expiry at which the
+ * replica stops serving a certificate.
+ */
 const tickMs = 1_000;
 
 /** The loop that loads the best certificate into this replica's TLS servers. When it stops, they keep the last one. */
@@ -74,7 +77,8 @@ export class ServingCertificate extends Loop {
     const facts = view.facts();
     const offer = facts && source.read(facts);
     const bundle = facts && offer && bundleToPublish(offer, facts);
-    // A standalone lockwarden keeps its CA in memory, so it never reuses a published `caBundle`, which another process left.
+    // A lockwarden that runs standalone (one process, without leader election) keeps its CA in memory. It never reuses a published
+    // `caBundle`, which would be left over from another process.
     if (bundle !== null || isStandalone) return bundle;
     // A leader without a usable CA must still update the webhook configuration for policies, so it reuses the published `caBundle`. If the
     // webhooks have different bundles, it reuses none, because any of them could be a manual edit.

@@ -187,7 +187,8 @@ function flawAsIssuer({ details }: Certificate, intermediatesBelow: number, isAn
 }
 
 export function describeCertificate(certificate: Certificate, leaf: Certificate): string {
-  // LIMIT: a common name has at most 64 characters, but a CA without one is shown by its subject, which may be very long.
+  // LIMIT: a CA's name is cut at 64 characters, the maximum for a common name. A CA without a common name is shown by its subject, which
+  // may be very long.
   return certificate === leaf
     ? 'the certificate'
     : `the authority \`${commonNameOf(certificate).slice(0, 64)}\``;

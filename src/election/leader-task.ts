@@ -9,7 +9,7 @@ export interface LeaderTask {
   wake(): void;
 }
 
-/** Options for the leader's API writes: a write is sent only while leadership is guaranteed, and times out when that ends. */
+/** Options for the leader's API writes: a write is sent only while leadership is guaranteed, and times out when that guarantee expires. */
 export function leaderOnlyWriteOptions(term: Term): {
   readonly signal: AbortSignal;
   readonly writeTimeoutMs: () => number;

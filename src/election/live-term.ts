@@ -30,8 +30,8 @@ export function createLeadershipTermHandle(
     guard: (needMs = rules.requestTimeoutMs) => {
       if (!isCertain(needMs)) throw new NotLeading(name, signal.aborted ? 'over' : 'uncertain');
     },
-    // By default, wait until leadership is guaranteed for one request timeout. The default is capped at half of the time that a renewal
-    // guarantees, or the wait would never end with a very short lease.
+    // By default, wait until this process is guaranteed to remain the leader for the timeout of one Lease request. The default is capped at
+    // half of the time for which a renewal guarantees leadership, or the wait would never end with a very short lease.
     whenCertain: async (needMs = Math.min(rules.requestTimeoutMs, rules.certainMs / 2)) => {
       requireValidUsage(
         needMs < rules.certainMs,

@@ -102,8 +102,8 @@ function renewEarly(
 ): NextStateAndEffects {
   const { phase, request } = state;
   const mayAct = phase.name === 'leading' && !phase.closing;
-  // After one early renewal, allow no other until a renewal has restored the guarantee of leadership. Otherwise a wall clock that keeps
-  // jumping would cause a flood of requests.
+  // After one renewal ahead of schedule, allow no other until leadership is guaranteed again. Otherwise a wall clock that keeps jumping
+  // would cause a flood of requests.
   if (!mayAct || phase.hurried || request !== null || guaranteedLeadershipLeftMs(rules, state, at) > 0) {
     return { state, effects: [] };
   }

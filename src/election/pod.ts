@@ -10,7 +10,7 @@ import { join } from 'node:path';
  */
 const accountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/** The namespace of this process's pod, and a unique holder identity `<hostname>_<uuid>`. Empty outside a pod. */
+/** Reads the namespace of this process's pod, and generates a unique holder identity `<hostname>_<uuid>`. Returns neither outside a pod. */
 export function inPodNamespaceAndIdentity(folder = accountFolder): {
   readonly namespace?: string;
   readonly identity?: string;

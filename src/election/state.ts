@@ -32,9 +32,15 @@ export type StateMachineEvent = { readonly at: MonotonicAndWallTime; readonly ra
   | { readonly type: 'failed'; readonly id: number; readonly conflict: boolean }
   /** The elector was asked to stop gracefully, because its signal aborted or a callback threw. */
   | { readonly type: 'stopped' }
-  /** The leader's work checked its leadership while that was not guaranteed. The state machine may renew early in response. */
+  /**
+   * The leader's work asked whether this process still leads, at a moment when that was not guaranteed. The state machine may then renew
+   * the Lease ahead of schedule.
+   */
   | { readonly type: 'doubted' }
-  /** The leader's work and `onStoppedLeading` have finished after an `end` effect, so the Lease may be released. */
+  /**
+   * The leader's work, which the state machine asked the elector to stop, and `onStoppedLeading` have finished, so the Lease may be
+   * released.
+   */
   | { readonly type: 'concluded' }
 );
 

@@ -13,7 +13,10 @@ export const possibleViolationReasons = [
 
 /** The expected or actual result of a test step's write. */
 export interface StepVerdict {
-  /** `failed` means that the action was impossible, or was rejected for an unrelated reason. No test step can expect that. */
+  /**
+   * `failed` means that the test step's action was impossible, or was rejected without a reason code of lockwarden or a fence. No test step
+   * can expect that.
+   */
   readonly kind: 'allow' | 'audit' | 'warn' | 'deny' | 'failed';
   readonly reasons: readonly (typeof possibleViolationReasons)[number][];
 }

@@ -33,7 +33,10 @@ export function testResultOf(run: TestRun, suite: Suite): TestResult {
   return { ...checked, passed: hasTestPassed(checked), coveredBy: coverageOf(run.test, suite) };
 }
 
-/** The result for a suite file that cannot be parsed: one failed test, so that the report does not look green without it. */
+/**
+ * The result for a suite file that cannot be parsed: one failed test, so that the report does not show success although the suite never
+ * ran.
+ */
 export function invalidSuiteResult(path: string, why: string): SuiteResult {
   const lock = { kind: 'Lease', namespace: defaultTestNamespace, name: 'lock' } as const;
   const test = { name: 'the suite is valid', line: 1, lock, start: null, steps: [] };

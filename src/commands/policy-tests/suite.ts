@@ -29,7 +29,10 @@ import { defaultTestNamespace, resolveTestDefaults, type Test } from './test-cas
 
 export interface SuitePolicy {
   readonly ref: PolicyRef;
-  /** Whether this is a LockPolicy whose manifest names a namespace. One without applies to tests in the default namespace. */
+  /**
+   * Whether the policy is a LockPolicy whose manifest names a namespace. A LockPolicy without a namespace applies to the tests that name
+   * none either.
+   */
   readonly hasNamespace: boolean;
   readonly spec: unknown;
 }
@@ -41,7 +44,7 @@ export interface Suite {
   readonly fences: readonly LockFence[];
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly tests: readonly Test[];
-  /** The suite's policies and namespace labels, in the kind of store in which a replica looks up a lock's settings. */
+  /** The suite's policies and namespace labels, held as a real replica holds them to look up which settings apply to a lock. */
   readonly store: PolicyStore;
   /** The admission webhooks that lockwarden would register for the suite's policies and namespaces. */
   readonly webhooks: readonly Webhook[];
@@ -85,8 +88,8 @@ export function readSuite(path: string, text: string): SuiteParseResult {
     ...unknownFieldErrors(value, suiteJsonSchema),
     ...describeSchemaIssues(parsed.error?.issues ?? [], value),
   ];
-  // A step's `expect` can fail validation although each of its fields is valid, for example with both `deny` and `warn`. The checks above
-  // give no message for that case, so add one.
+  // A test step's `expect` can fail schema validation although each of its fields is valid, for example with both `deny` and `warn`.
+  // Neither the check for unknown fields nor `describeSchemaIssues` gives a message for that case, so add one.
   if (!parsed.success && faults.length === 0)
     for (const { path } of parsed.error.issues)
       faults.push({ path, message: 'these fields cannot be used together' });
@@ -161,8 +164,8 @@ class SuiteReader {
   }
 
   #addFolder(folder: string, path: YamlFieldPath): void {
-    // `--watch` watches the parent folder of each recorded file. Record a made-up file name, so that this policy folder is watched even if
-    // it is empty.
+    // `--watch` watches the parent folder of each file that the suite lists as an input. List a made-up file name, so that this policy
+    // folder is watched even if it is empty.
     this.#files.push(join(folder, '*'));
     const count = (): number => this.#policies.length + this.#fences.length + this.#faults.length;
     const before = count();
@@ -177,7 +180,10 @@ class SuiteReader {
       this.#report(path, `there is no policy in the folder \`${this.#relative(folder)}\``);
   }
 
-  /** Runs `read` for a policy file or folder, and reports an error of it at the item of `policies` that refers to that path. */
+  /**
+   * Runs `read` for a policy file or folder. If that throws, reports an error at the entry of the suite's `policies` list that refers to
+   * the file or folder.
+   */
   #reading(name: string, path: YamlFieldPath, read: () => void): void {
     this.#files.push(name);
     try {

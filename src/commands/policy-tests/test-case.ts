@@ -50,7 +50,7 @@ interface Start {
 export interface Test extends Pick<SuiteFileTest, 'name' | 'coveredBy'> {
   readonly line: number;
   readonly lock: LockRef;
-  /** Null if the test starts without a lock. */
+  /** The state in which the test creates its lock before the first step; null if the test starts without a lock. */
   readonly start: Start | null;
   readonly steps: readonly TestStep[];
 }
@@ -81,7 +81,8 @@ export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lin
   }
 
   function resolveStart(start: NonNullable<typeof lock.start>): Start {
-    // If the starting state is inherited from the suite, its errors are reported at the test, which has no `lock.start` field.
+    // If the lock's starting state is inherited from the suite, the test has no `lock.start` field, so errors in that state are reported at
+    // the test itself.
     const path = test.lock?.start === undefined ? [] : ['lock', 'start', 'holder'];
     const bystander = actorOf('bystander', { pod: null }, namespace, leaseDuration);
     return {

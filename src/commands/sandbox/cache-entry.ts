@@ -19,7 +19,10 @@ export interface BinaryCacheEntry {
   readonly name: string;
   /** The names of the files that the cache entry's folder must contain to be complete. */
   readonly files: readonly string[];
-  /** Downloads or builds the entry's files into an empty folder. Resolves to their origin for the manifest, such as `download`. */
+  /**
+   * Downloads or builds the cache entry's files into an empty folder. Resolves to their origin, such as `download`, which is recorded in
+   * the entry's `manifest.json`.
+   */
   readonly make: (folder: string) => Promise<string>;
 }
 

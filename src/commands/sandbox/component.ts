@@ -23,7 +23,10 @@ export interface ControlPlaneComponentOptions {
 
 /** LIMIT: etcd and kube-apiserver are each ready within 10 s on two idle cores. A busy machine takes several times that. */
 const readyTimeoutMs = 90_000;
-/** LIMIT: kube-apiserver drains connections for some seconds after SIGTERM. A throwaway control plane is worth no longer wait. */
+/**
+ * LIMIT: etcd or kube-apiserver is killed this long after SIGTERM. kube-apiserver drains connections for some seconds, and a throwaway
+ * control plane is not worth a longer wait.
+ */
 const stopTimeoutMs = 5_000;
 const pollMs = 50;
 

@@ -28,7 +28,7 @@ export interface ControlPlaneBinaries {
 }
 
 interface Options extends BuildOptions, Pick<DownloadOptions, 'source'> {
-  /** Never use conda-forge, which has an older Kubernetes, even if the binaries must then be built from source. */
+  /** Whether to skip conda-forge, which has an older Kubernetes, even if kube-apiserver and etcd must then be built from source. */
   readonly needsNewest?: boolean;
 }
 
@@ -95,7 +95,10 @@ async function fromCache(root: string, options: Options): Promise<ControlPlaneBi
   });
 }
 
-/** The cache entries for the binaries. The older ones from conda-forge have their own, so they never pass for the newest. */
+/**
+ * The cache entries for kube-apiserver and etcd. The older versions from conda-forge have a separate entry, so that they are never mistaken
+ * for the newest versions.
+ */
 function entries(): Record<'newest' | 'conda', Omit<BinaryCacheEntry, 'make'>> {
   const entry = (versions: string) => ({
     name: `control-plane-${versions}-${process.platform}-${process.arch}`,

@@ -22,7 +22,7 @@ function runAfterExit(script: string, argument: string): () => void {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
-  // If the helper shell cannot start, only the cleanup after an exit is lost, which is no reason to fail.
+  // If the shell that cleans up after this process exits cannot start, only that cleanup is lost, which is no reason to fail.
   shell.on('error', () => undefined);
   shell.stdin.on('error', () => undefined);
   shell.unref();

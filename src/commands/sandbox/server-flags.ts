@@ -32,7 +32,8 @@ export function apiserverFlags(folder: string, url: string, etcdUrl: string): st
     `--bind-address=${loopback}`,
     `--advertise-address=${loopback}`,
     `--secure-port=${new URL(url).port}`,
-    // Endpoints may not hold a loopback address, and nothing in the embedded control plane uses the Service `kubernetes`.
+    // Do not maintain the Endpoints of the Service `kubernetes`: they may not hold a loopback address, and nothing in the embedded control
+    // plane uses that Service.
     '--endpoint-reconciler-type=none',
     '--service-cluster-ip-range=10.0.0.0/24',
     `--tls-cert-file=${folder}/server.crt`,
@@ -50,7 +51,8 @@ export function apiserverFlags(folder: string, url: string, etcdUrl: string): st
     `--api-audiences=${url}`,
     `--service-account-signing-key-file=${folder}/service-account.key`,
     `--service-account-key-file=${folder}/service-account.pub`,
-    // Without a controller manager, no namespace gets its ServiceAccount `default`, so this plugin would reject every Pod.
+    // Without a controller manager, no namespace gets its ServiceAccount `default`, so the ServiceAccount admission plugin would reject
+    // every Pod.
     '--disable-admission-plugins=ServiceAccount',
     '--enable-admission-plugins=ValidatingAdmissionWebhook',
   ];

@@ -37,8 +37,8 @@ export function narrowPoliciesToTestLocks(
 
 /**
  * Whether creating a policy would change how a lock is treated. Webhooks select whole namespaces, so `failurePolicy: Fail` and
- * `inspectRenewals` also affect locks that the policy does not cover. A policy's floor has the same reach if it overrides a LockPolicy that
- * turned those settings off.
+ * `inspectRenewals` also affect locks that the policy does not cover. A policy's floor also affects a whole namespace if it overrides a
+ * LockPolicy there that turned those settings off.
  */
 export function policyAffectsLock(
   policy: Policy,
@@ -125,7 +125,10 @@ function withoutOtherNamespaces(policy: Policy, surroundings: TestLocksAndCluste
   return { excludeNamespaces: [...new Set([...(policy.spec.match?.excludeNamespaces ?? []), ...patterns])] };
 }
 
-/** The shortest prefix pattern, such as `ku*`, that matches `name` and none of `spared`; `name` itself if there is none. */
+/**
+ * The shortest prefix pattern, such as `ku*`, that matches the namespace `name` but none of the namespaces in `spared`; `name` itself if
+ * there is no such pattern.
+ */
 function widestPattern(name: string, spared: readonly string[]): string {
   for (let length = 1; length <= name.length; length += 1) {
     const prefix = name.slice(0, length);

@@ -18,7 +18,10 @@ import { testSetupError, type TestClusterConnection } from './session.ts';
 
 /** The annotation on namespaces that policy tests create, by which a later test run recognises them. */
 const ownAnnotation = 'lockwarden.dev/test';
-/** LIMIT: the namespace controller takes some seconds to remove a namespace, and the previous test run may have left dozens. */
+/**
+ * LIMIT: the longest wait for a terminating namespace to disappear. The namespace controller takes some seconds to remove one, and the
+ * previous test run may have left dozens.
+ */
 const terminationMs = 120_000;
 /**
  * LIMIT: if a deleted namespace still has no status conditions after this time, the cluster is assumed to have no namespace controller.
@@ -38,10 +41,11 @@ export class TestNamespaces {
   }
 
   /**
-   * The labels that a namespace will have while a test suite runs: the wanted labels, or the actual labels of a namespace that existed
-   * before.
+   * The labels that a namespace will have while a test suite runs: those that the suite asks for, or the actual labels if the namespace
+   * existed before the test run.
    *
-   * @throws LockwardenError if such a namespace lacks a wanted label, or if relabelling would affect locks that the tests did not create
+   * @throws LockwardenError if an existing namespace lacks a label in `wanted`, or if relabelling would affect locks that the tests did not
+   * create
    */
   async labelsDuringSuite(name: string, wanted: Labels): Promise<Labels> {
     if (this.#own.has(name)) {

@@ -29,7 +29,10 @@ export interface ObjectsNeededBySuite {
   readonly locks: readonly LockRef[];
 }
 
-/** LIMIT: an error lists at most this many real locks, because the test report cuts messages at about a thousand characters. */
+/**
+ * LIMIT: the error about locks in real use that a suite's policies would affect lists at most this many of them, because the test report
+ * cuts messages at about a thousand characters.
+ */
 const namedMax = 10;
 
 /**

@@ -12,7 +12,10 @@ export interface LiveTestResult extends TestResult {
   readonly delayMs: number;
 }
 
-/** LIMIT: a test that fails on a slow cluster runs at most this often in total. A brief slowdown does not last that long. */
+/**
+ * LIMIT: a test that fails on a slow cluster runs at most this many times in total. A brief slowdown of the cluster does not last for that
+ * many runs.
+ */
 const runsMax = 3;
 const slowdown = 1.5;
 

@@ -260,15 +260,16 @@ export class LiveSuiteRunner {
       }
     } finally {
       try {
-        // Delete the lock explicitly, even if its generated namespace is deleted later: the lock must be gone while it is still marked as
-        // under test.
+        // Delete the test's lock explicitly, even if its generated namespace is deleted later. The lock must be gone before the label that
+        // marks it as under test is removed.
         await cluster.removeLock(moved.lock.namespace !== id);
       } finally {
         this.#leftovers.push(...(await actors.remove()));
       }
     }
     const result = testResultOf({ ...played, test, scale, tookMs: clock.monotonicMs() - startedMs }, suite);
-    // A test whose lock lacks the expected policies fails at any speed. Report no delay for it, so that it is not retried.
+    // A test whose lock is not covered by the expected policies fails however fast the cluster is. Report a request delay of 0 for it,
+    // because a long delay would cause a retry.
     return { ...result, delayMs: policyCoverageError(test, suite) === null ? cluster.delayMs : 0 };
   }
 }

@@ -64,7 +64,7 @@ export class TestClusterConnection {
     if (ms > 0) await sleep(ms, undefined, { signal: this.signal });
   }
 
-  /** Resolves to null if the object does not exist. */
+  /** Reads an object from the cluster. Resolves to null if it does not exist. */
   get<T>(place: ObjectApiLocation<T>, signal = this.signal): Promise<T | null> {
     return get(this.admin, place, { signal });
   }

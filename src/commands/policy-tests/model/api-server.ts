@@ -143,7 +143,8 @@ export class ApiServerModel {
   }
 
   #commit(object: JsonObject | null, old: JsonObject | null): void {
-    // AlreadyExists comes only now, because a real API server also calls webhooks before it checks whether the name is taken.
+    // Reject a create with AlreadyExists only after admission, because a real API server also calls webhooks before it checks whether the
+    // name is taken.
     if (old === null && this.#stored !== null) throw new ApiRejection(409, `${this.#name} already exists`);
     const next = object ?? this.#existing();
     const isTerminating = readLock(this.#lock.kind, next).terminating;

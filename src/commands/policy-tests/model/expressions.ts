@@ -8,7 +8,10 @@ import type { Webhook } from '../../../api-server/objects.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import { mapScalars } from './json.ts';
 
-/** LIMIT: these size limits should never apply. Only lockwarden's own expressions run here, and API servers limit by cost. */
+/**
+ * LIMIT: the CEL library's limits on the size of an expression are set so high that they should never apply. Only lockwarden's own
+ * expressions run here, and API servers limit expressions by cost instead.
+ */
 const limits = { maxAstNodes: 100_000, maxDepth: 1_000, maxListElements: 1_000, maxCallArguments: 32 };
 
 interface Optional {

@@ -17,7 +17,7 @@ interface Writer {
   readonly nowMs: number;
 }
 
-/** Joins the keys of a field path into one string. No key of a stored object contains this character. */
+/** The separator with which the keys of a field path are joined into one string. No key of a stored object contains this character. */
 const separator = '\0';
 
 interface ManagedFieldsEntry {
@@ -25,7 +25,7 @@ interface ManagedFieldsEntry {
   readonly operation: string;
   readonly apiVersion: string;
   readonly subresource: string;
-  /** The time of the entry's last change, in whole seconds; empty if it has none. */
+  /** The time of this managedFields entry's last change, in whole seconds; empty if it has none. */
   readonly time: string;
   readonly fields: readonly string[];
 }
@@ -101,7 +101,8 @@ function valuesByPath(object: JsonObject, prefix = '', values = new Map<string, 
 function capped(entries: readonly ManagedFieldsEntry[]): readonly ManagedFieldsEntry[] {
   const updaters = entries.filter(({ operation }) => operation !== 'Apply').sort(inStoredOrder);
   const surplus = updaters.length - updateManagersMax;
-  // The merged managedFields entry itself counts towards the limit, so one entry more than the surplus must be merged.
+  // The oldest managedFields entries are merged into one. That entry also counts towards the API server's limit on entries, so merge one
+  // more than the number by which the limit is exceeded.
   const merged = updaters.slice(0, surplus + 1);
   const newest = merged.at(-1);
   if (surplus <= 0 || newest === undefined) return entries;

@@ -23,7 +23,9 @@ export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): r
   }).webhooks;
 }
 
-/** The `request` of an AdmissionReview in an offline test. Only CEL match conditions read the fields that are not typed. */
+/**
+ * The `request` of an AdmissionReview in an offline test. The fields that this type does not declare are read only by CEL match conditions.
+ */
 export type SimulatedAdmissionRequest = JsonObject & {
   readonly operation: string;
   readonly resource: JsonObject & { readonly group: string; readonly resource: string };

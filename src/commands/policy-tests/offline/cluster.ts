@@ -30,7 +30,9 @@ import type { Suite } from '../suite.ts';
 import type { Actor, UserOrServiceAccount } from '../test-case.ts';
 import { podStatusAfterCrash, earlyReleaseAfterCrash, type ScheduledEarlyRelease } from './early-release.ts';
 
-/** The timing and number of replicas for one offline run of a test. A sound test has the same result in every variation. */
+/**
+ * The timing and number of replicas for one offline run of a test. A test that is not flaky has the same result with every such variation.
+ */
 export interface TimingVariation {
   /** How long after a whole second the test starts. This matters because managedFields timestamps are rounded down to seconds. */
   readonly phaseMs: number;
@@ -65,7 +67,10 @@ export class OfflineCluster implements TestCluster {
   #nowMs: number;
   #nextSampleMs: number;
   #requests = 0;
-  /** Whether the watch last showed the object as a lock, so that replicas also get the event in which it stops being one. */
+  /**
+   * Whether the object counted as a lock in the last simulated watch event. If so, replicas also get the next event, even if the object is
+   * then no longer a lock.
+   */
   #isWatched = false;
   /** lockwarden's scheduled early release of a crashed leader's lock; null if there is none. */
   #release: ScheduledEarlyRelease | null = null;
@@ -106,7 +111,8 @@ export class OfflineCluster implements TestCluster {
       const { atMs, patch } = this.#release;
       this.#release = null;
       this.#advanceTo(atMs);
-      // The early release is conditional on the resourceVersion, so it fails if the lock was written since the crash.
+      // lockwarden's patch that releases a crashed holder's lock is conditional on the resourceVersion, so it fails if the lock was written
+      // since the crash.
       const caller = { userInfo: releaser, fieldManager: 'lockwarden' };
       await this.#apiServer.handle({ method: 'PATCH', body: patch }, caller);
     }
@@ -164,7 +170,9 @@ export class OfflineCluster implements TestCluster {
     return { status: 403, message: rejection };
   }
 
-  /** Advances the virtual clock, and gives the replicas the readings of it that they would have taken meanwhile. */
+  /**
+   * Advances the virtual clock, and gives the simulated replicas the samples of the API server's time that they would have taken meanwhile.
+   */
   #advanceTo(ms: number): void {
     this.#nowMs = ms;
     for (; this.#nextSampleMs <= ms; this.#nextSampleMs += sampleIntervalMs) {

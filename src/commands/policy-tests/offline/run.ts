@@ -10,7 +10,7 @@ import type { Suite } from '../suite.ts';
 import type { Test } from '../test-case.ts';
 import { OfflineCluster, type TimingVariation } from './cluster.ts';
 
-/** LIMIT: offline tests simulate request latencies up to that of a busy cluster, including retries. */
+/** LIMIT: the longest request latency that offline tests simulate. It is that of a busy cluster, including retries. */
 const latencyMs = 250;
 /**
  * LIMIT: a test may run faster than real time only if it still passes when requests are delayed by this much. A real cluster with longer
@@ -23,14 +23,17 @@ const scaleStep = 1.25;
 const punctual: TimingVariation = { phaseMs: 500, delaysMs: [0] };
 
 /**
- * The two extreme timing variations start just before a whole second, and delay every other request into the next second. managedFields
- * timestamps have whole seconds, so a renewal then looks as old, or as young, as it possibly can. lockwarden's decisions are monotonic in
- * that age, so a result that holds at both extremes also holds between them.
+ * Offline tests run with two extreme timings. Both start just before a whole second, and delay every other request into the next second.
+ * managedFields timestamps have whole seconds, so a renewal then looks as old, or as young, as it possibly can. lockwarden's decisions are
+ * monotonic in that age, so a result that holds at both extremes also holds between them.
  */
 const oddDelayed: TimingVariation = { phaseMs: 990, delaysMs: [0, latencyMs] };
 const evenDelayed: TimingVariation = { phaseMs: 990, delaysMs: [latencyMs, 0] };
 
-/** The steps of a sped-up test do not fall on whole seconds, so it is simulated with more start offsets and latencies. */
+/**
+ * The steps of a test that runs faster than real time do not fall on whole seconds. Such a test is therefore simulated with each of these
+ * start times within a second, and with several patterns of request latency.
+ */
 const scaledPhasesMs = [0, 200, 400, 600, 800, 990];
 const scaledDelaysMs = [
   [toleratedRequestDelayMs, 0],
@@ -50,8 +53,8 @@ export async function runSuiteOffline(suite: Suite, clock: Pick<Clock, 'monotoni
 }
 
 /**
- * Runs a test offline with both extreme timing variations. If either run fails, runs the test again without latency and reports that run,
- * which is easier to understand. A test that passes only without latency fails as flaky.
+ * Runs a test offline with the two timings that make renewals look oldest and youngest. If either run fails, runs the test again without
+ * request latency and reports that run, which is easier to understand. A test that passes only without latency fails as flaky.
  */
 async function playExtremes(test: Test, suite: Suite): Promise<ExecutedTestSteps> {
   const first = await playOnce(test, suite, oddDelayed);

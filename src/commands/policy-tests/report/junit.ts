@@ -25,8 +25,8 @@ function* suiteLines(suite: SuiteResult): Generator<string> {
     yield `    <testcase${attributes(values)}${passed ? '/' : ''}>`;
     if (passed) continue;
     const [message = '', ...details] = failureOf(result, file);
-    // Only the last failure detail, the file position, starts a real new line. The other details may begin with text from the test file,
-    // which a CI system could execute as a log command at the start of a line.
+    // In a JUnit failure text, only the last detail, the position in the test file, gets an unescaped line break before it. The other
+    // details may begin with text from the test file, which a CI system could execute as a log command at the start of a line.
     const lines = [details.slice(0, -1).join('\n'), ...details.slice(-1)].filter((line) => line !== '');
     yield `      <failure${attributes({ message })}>${lines.map(escaped).join('\n')}</failure>`;
     yield '    </testcase>';
@@ -35,7 +35,7 @@ function* suiteLines(suite: SuiteResult): Generator<string> {
 }
 
 function* failureOf({ why, cause, steps, test }: TestResult, file: string): Generator<string> {
-  // If no step of the test ran, omit the `cause` of the failure, because `why` has the same text.
+  // If no step of the test ran, omit how the cluster made it fail (`cause`), because the test's error message (`why`) has the same text.
   if (cause !== undefined && steps.length > 0) yield cause;
   const step = steps.find(({ passed }) => !passed);
   if (step !== undefined) {

@@ -36,7 +36,8 @@ const policyTimeoutMs = 30_000;
 export async function createDemoObjects(admin: KubeClient): Promise<void> {
   await create(admin, namespaces, { metadata: { name: namespace } });
 
-  // Like many real controllers, the rogue client and the candidates have RBAC permission to write all Leases in their namespace.
+  // Like many real controllers, the demo's candidates and the client that tries to steal their lock have RBAC permission to write all
+  // Leases in their namespace.
   const leases = { apiGroups: ['coordination.k8s.io'], resources: ['leases'] };
   await createAccount(admin, rogueClientName, [
     { ...leases, verbs: ['get', 'create', 'update', 'patch', 'delete'] },

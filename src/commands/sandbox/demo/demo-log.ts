@@ -29,7 +29,10 @@ export class DemoLog {
     this.#print = print;
   }
 
-  /** Starts printing the log lines about rejected writes. They are hidden at first, because the demo's script quotes them. */
+  /**
+   * Starts printing lockwarden's log lines about rejected writes. They are hidden at first, because the demo's own steps print the
+   * rejection messages.
+   */
   showRejections(): void {
     this.#showsRejections = true;
   }

@@ -9,7 +9,7 @@ export interface CandidateOutputEvent {
   readonly leader?: string;
   readonly message?: string;
   readonly error?: string;
-  /** For the event `number`: the counter value that the leader has just written to its ConfigMap. */
+  /** The counter value that the demo's leader has just written to its ConfigMap. Set only if `event` is `number`. */
   readonly number?: number;
 }
 
@@ -38,7 +38,10 @@ export interface CandidateProcessOptions {
   readonly numbers?: string;
 }
 
-/** LIMIT: the wait for a candidate's event is several times the longest lease duration in the demo and the tests. */
+/**
+ * LIMIT: the longest wait for a candidate process to print an election event. It is several times the longest lease duration in the demo
+ * and the tests.
+ */
 const eventTimeoutMs = 30_000;
 
 /**
@@ -88,7 +91,10 @@ export class CandidateProcess extends Subprocess {
     return this.until('new-leader', (event) => event.leader === leader);
   }
 
-  /** Resolves to the API server's error once a fence rejects a write of the candidate. Ignores the first `skipped` events. */
+  /**
+   * Resolves to the API server's error once a fence rejects a write of the candidate. Ignores the first `skipped` events that the candidate
+   * process has printed.
+   */
   async untilRejected(skipped = 0): Promise<string> {
     const isRejection = (event: CandidateOutputEvent): boolean =>
       event.error?.includes('NotTheHolder') === true && this.events.indexOf(event) >= skipped;

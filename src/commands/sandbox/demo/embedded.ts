@@ -38,7 +38,10 @@ export interface DemoOptions {
 }
 
 const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
-/** LIMIT: the demo looks for candidates to restart this often. Users do not notice the pause, even if it delays the shutdown. */
+/**
+ * LIMIT: the demo looks this often for exited candidate processes to restart. Users do not notice so short a wait, even if it delays the
+ * shutdown.
+ */
 const restartPauseMs = 500;
 
 /**
@@ -161,7 +164,8 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
       await scenario.run(leader, electors);
       demoLog.showRejections();
       const restarts = [(until: AbortSignal) => restartLosers(electors, candidates, admin, until)];
-      // The restarts get their own AbortController, because aborting `stopping` this early would count as a failure of the demo.
+      // The task that restarts exited candidates gets its own AbortController. Aborting `stopping` this early would also stop lockwarden's
+      // replica, and count as a failure of the demo.
       const restarting = new AbortController();
       const ended = AbortSignal.any([signal, restarting.signal]);
       await beside(restarts, restarting, () => options.afterwards(plane.kubeconfig, demoLog.file, ended));

@@ -106,7 +106,7 @@ function configOf({ name }: TokenBoundPod, kubeconfig: string): ServeConfig {
     bindAddress: loopback,
     webhookUrl: `https://${loopback}`,
     inspectRenewals: false,
-    // A longer grace period only helps API servers move to another replica, and the demo has just one.
+    // A longer shutdown grace period only helps API servers move to another lockwarden replica, and the demo has just one.
     shutdownGracePeriod: '200ms',
     logLevel: 'info',
   });
@@ -125,13 +125,15 @@ async function createNode(admin: KubeClient, port: number): Promise<void> {
   });
 }
 
-/** Creates the replica's Pod from lockwarden's Deployment. Null if that is missing, or its namespace is being deleted. */
+/**
+ * Creates the Pod of the demo's replica from lockwarden's Deployment. Null if the Deployment is missing, or its namespace is being deleted.
+ */
 async function createPod(admin: KubeClient, name: string): Promise<TokenBoundPod | null> {
   const deployment = await find(admin, ownDeployment);
   if (deployment === null) return null;
   const template = deployment.spec?.template;
-  // Remove the pod's priority class. Its ResourceQuota admits no pod until the quota controller has filled in the quota's status, and the
-  // embedded control plane has no such controller.
+  // Remove the pod's priority class. lockwarden's ResourceQuota for that class admits no pod until the quota controller has filled in the
+  // quota's status, and the embedded control plane has no such controller.
   const spec = { ...template?.spec, nodeName, priorityClassName: '' };
   const metadata = { ...template?.metadata, namespace, name };
   const pod = await create(admin, { ...pods, namespace }, { metadata, spec }).catch(
