@@ -91,8 +91,8 @@ export function hasWorkloadMovedToOtherLock(
   { lock, pod, atMs, vacantMs }: Pick<LockLoss, 'lock' | 'pod' | 'atMs' | 'vacantMs'>,
 ): boolean {
   const { workload, holderPod, earlierPods, seenMs = Infinity } = holding;
-  // An old sighting of the workload's other lock proves nothing: the workload may have given that lock up since, as when a renaming is
-  // rolled back.
+  // Evidence that the workload held another lock before the lost lock was last seen without a leader proves nothing: the workload may have
+  // given the other lock up since, as when a rollout that renamed the lock is rolled back.
   if (seenMs < (vacantMs ?? atMs)) return false;
   if (pod === null || holding.lock === lock || workload !== workloadKeyFromPodName(pod)) return false;
   const laterMs = holding.atMs + kubernetesTimestampResolutionMs - atMs;

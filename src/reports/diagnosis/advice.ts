@@ -224,7 +224,8 @@ function missing(around: LockLossCircumstances): string {
   return wouldTell(around, holderLog, 'the status of its pod', auditLog);
 }
 
-// The advice names `diagnose` with its flag, because it also appears in Events and in the output of `replay` and `review`.
+// These phrases name the command `diagnose` and not only its flag, because the advice also appears in Events and in the output of
+// `lockwarden replay` and `lockwarden review`.
 const holderLog = 'the holder’s log (diagnose --log)';
 const auditLog = 'the audit log (diagnose --audit-log)';
 

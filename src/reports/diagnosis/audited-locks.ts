@@ -46,7 +46,7 @@ type Failure = DiagnosisFactOfKind<'failed'>;
 export interface AuditedRequestTimes {
   readonly arrivedMs: number;
   readonly doneMs: number;
-  /** Where the API server spent the request's time. The audit log has these figures only for slow requests. */
+  /** How long the request spent in the API server's queue, in webhooks and in etcd. Audit logs have this only for slow requests. */
   readonly spentMs: Readonly<Record<'queue' | 'webhooks' | 'etcd', number>>;
 }
 
@@ -135,8 +135,8 @@ export class AuditLogEvidenceCollector {
   readonly #contact = new ApiServerAvailability({ isAudited: true, periodsMax: 100_000 });
   readonly #ownNamespace: string;
   /**
-   * When admission last rejected or failed a request for a lock. A webhook can stop all lock writes while the API server works, so the
-   * silence around that time is not taken for an outage.
+   * When admission last rejected or failed a request for a lock. A webhook can stop all lock writes while the API server works, so a period
+   * without lock writes around that time is not taken for an API server outage.
    */
   #admissionMs = 0;
   #slowEtcdMs = 0;
@@ -166,11 +166,12 @@ export class AuditLogEvidenceCollector {
 
   /**
    * Records that the API server stored a write to any lock or liveness Lease, as evidence that the API server worked at that time. Call
-   * this before `wrote`.
+   * this method before passing the same write to the method `wrote`.
    */
   stored(times: AuditedRequestTimes): void {
     this.#timed(times);
-    // A write that took seconds does not show that a leader could have renewed in time, so only fast writes count.
+    // Only fast writes count as evidence that the API server worked: a write that took seconds does not show that a leader could have
+    // renewed in time.
     if (times.doneMs - times.arrivedMs < slowMs) this.#served(times.doneMs);
   }
 

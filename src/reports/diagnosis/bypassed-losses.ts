@@ -19,8 +19,8 @@ type Bypass = DiagnosisFactOfKind<'bypass'>;
  */
 const endsOfTerms: readonly Bypass['change'][] = ['delete', 'create', 'takeover'];
 /**
- * LIMIT: unchecked writes against the same holder count as steps of one theft if they lie within a minute. A theft happens within one
- * lease, and few leases are longer.
+ * LIMIT: writes that bypassed the webhook and ended the same holder's lease count as one theft of the lock if they lie within a minute. A
+ * theft happens within one lease, and few leases are longer.
  */
 const sameTermMs = 60_000;
 

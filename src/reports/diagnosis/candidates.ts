@@ -172,7 +172,8 @@ function signsIn(evidence: LockEvidence): readonly ElectionCandidatePod[] {
     ...taken.map(({ pod, atMs, untilMs }) => signOf(pod ?? '', 'held', untilMs ?? atMs)),
     ...losses.map(({ pod, ending, atMs, next }) => {
       const did = ending === 'blocked' ? 'failed' : ending === 'waiting' ? 'waited' : 'held';
-      // A former holder is dated before its successor's takeover, because a frozen holder notices its loss only afterwards.
+      // A former holder is taken to have held the lock at most until just before its successor's takeover, even if its log says otherwise,
+      // because a frozen holder notices its loss only afterwards.
       return signOf(pod ?? '', did, Math.min(atMs, (next?.atMs ?? Infinity) - 1));
     }),
   ];

@@ -55,8 +55,8 @@ export function lockNameInLogRecord({ lockKind, namespace, name }: Omit<Judged, 
 }
 
 /**
- * Converts a logged rejection into evidence of failed requests, dated at the first and the last occurrence. Empty unless the rejection may
- * have kept a legitimate client from renewing or taking the lock.
+ * Converts a logged rejection into evidence of failed requests, dated at the rejection's first and last occurrence. Returns an empty list
+ * unless the rejection may have kept a legitimate client from renewing or taking the lock.
  */
 export function failedRequestsFromRejection(
   record: LoggedViolatingWrite,
@@ -134,8 +134,8 @@ export function addEvidenceFromViolation(
 }
 
 /**
- * LIMIT: the time of the last renewal counts as known if its logged bounds are at most 2.5 s apart. The managedFields timestamp and the API
- * server's current time are each known only to a second.
+ * LIMIT: the time of the last renewal counts as known if the minimum and maximum that lockwarden logged for the lease's age are at most 2.5
+ * s apart. The managedFields timestamp and the API server's current time are each known only to a second.
  */
 const exactMs = 2_500;
 

@@ -109,7 +109,7 @@ const afterGraceMs = 15_000;
  * renewals and deletions.
  */
 const nodeSkewMs = 4_000;
-/** LIMIT: the longest CrashLoopBackOff. */
+/** LIMIT: the longest time that the kubelet waits before it restarts a container in CrashLoopBackOff. */
 const backOffMs = 300_000;
 
 /**
@@ -175,7 +175,8 @@ export class DiagnosisFactIndex {
   circumstancesOf(loss: LockLoss): LockLossCircumstances {
     const leaseMs = loss.leaseMs ?? usualLeaseMs;
     const everyMs = loss.everyMs ?? leaseMs / 5;
-    // The allowance for jitter in the renewal interval must stay below the renew deadline, at which a leader exits by itself.
+    // A healthy holder may take a little longer than its usual interval to renew. That wait must stay below the renew deadline, at which a
+    // leader exits by itself.
     const waitMs = Math.min(1.2 * everyMs + latencyMs, Math.max(leaseMs / 2, everyMs + latencyMs));
     const ofPod = <Kind extends DiagnosisFact['kind']>(kind: Kind): readonly DiagnosisFactOfKind<Kind>[] =>
       loss.pod === null ? [] : this.#of(kind, loss.pod).near(loss.atMs, neighboursMax);
@@ -239,8 +240,8 @@ export class DiagnosisFactIndex {
     const sinceMs = Math.max(loss.atMs, loss.vacantMs - backOffMs);
     const workload = workloadKeyFromPodName(loss.pod) ?? '';
     const gone = this.#of('gone', workload).all.at(-1);
-    // When a workload is removed, its pods keep running and failing for a while, so their requests show demand for the lock only after that
-    // time. Requests from the pods of another workload always count.
+    // The pods of a removed workload keep running and failing for a while, so only their later requests show that the lock is still needed.
+    // Requests from the pods of another workload show that at any time.
     const endedMs = Math.max(
       loss.atMs + leaseMs + defaultTerminationGracePeriodMs,
       (gone?.atMs ?? 0) + defaultTerminationGracePeriodMs + afterGraceMs,
@@ -290,7 +291,7 @@ export class DiagnosisFactIndex {
       !isOfHolder(each, loss) &&
       !wasRejectedForDuplicateIdentity(each) &&
       (!isPlaceholderLogTimestamp(toMs) || each.process === loss.process);
-    // A fault in the log of an unrelated pod is ignored, because that pod may run an etcd of its own.
+    // A control-plane fault that an unrelated pod logs is ignored, because that pod may run an etcd of its own.
     const isOfCluster = ({ pod }: DiagnosisFactOfKind<'sign'>): boolean =>
       pod === null || pod === loss.pod || pod.startsWith('kube-system/');
     const seen = this.#of('meanwhile', loss.lock).between(fromMs, fromMs + (loss.leaseMs ?? usualLeaseMs));
@@ -311,8 +312,9 @@ export class DiagnosisFactIndex {
           10 * nearMax,
         )
         .filter(isOfCluster),
-      // A measurement that includes the API server's debug data is preferred. Otherwise the fastest is used: each replica asks one API
-      // server, and one fast answer shows that the control plane as a whole was not slow.
+      // Of the replicas' measurements of the control plane, one that includes data from the API server's /debug endpoints is preferred.
+      // Otherwise the one with the fastest reads is used: each replica asks one API server, and one fast answer shows that the control
+      // plane as a whole was not slow.
       meanwhile:
         seen.find(({ server }) => server !== null && wasRequestDelayedInApiServer(server)) ??
         seen.find(({ server }) => server !== null) ??
@@ -323,7 +325,8 @@ export class DiagnosisFactIndex {
 
   #outageOf(loss: LockLoss, fromMs: number, stoppedMs: number): LockLossCircumstances['outage'] {
     const near = this.#of('outage').near(stoppedMs, nearMax);
-    // An outage counts only if it began before the takeover, which may precede the time at which the next renewal was due.
+    // An API server outage can explain the lost lock only if the outage began before the next holder's takeover, which may precede the time
+    // at which the next renewal was due.
     const endedMs = Math.min(stoppedMs, loss.next?.atMs ?? Infinity);
     const outages = near.filter((each) => each.fromMs <= endedMs && each.toMs > fromMs);
     // Of several reports of one API server outage, only the one that ends last has seen the outage's end.
@@ -372,8 +375,8 @@ function ofKind<Kind extends DiagnosisFact['kind']>(
 }
 
 /**
- * Returns the time at which the leader's container was killed, if its renewal interval is unknown and it may not have missed a renewal by
- * then; otherwise 0. Some programs, such as Camel, renew only after two thirds of the lease.
+ * If the leader's container was killed within two thirds of a lease after the last renewal, and the renewal interval is unknown, returns
+ * the time of the kill; otherwise 0. Such a leader may not have missed a renewal, because some programs, such as Camel, renew that seldom.
  */
 function killedInTimeMs(
   { atMs, everyMs }: LockLoss,
@@ -381,8 +384,8 @@ function killedInTimeMs(
   end: LockLossCircumstances['end'],
 ): number {
   const isKilled = end !== null && end.isOnly && wasContainerKilledBySignal(end);
-  // A second is added because the node's clock dates the container's kill and the API server's clock dates the pod's deletion, so the
-  // deletion may seem to come a second after the kill that it caused.
+  // A second is added to the time of the container's kill, because the node's clock dates the kill and the API server's clock dates the
+  // pod's deletion, so the deletion may seem to come a second after the kill that it caused.
   return everyMs === null && isKilled && end.atMs <= atMs + (2 / 3) * leaseMs
     ? end.atMs + kubernetesTimestampResolutionMs
     : 0;
@@ -405,7 +408,8 @@ function troubleOf(
     ];
   }
   const endMs = end === null ? null : end.atMs + kubernetesTimestampResolutionMs;
-  // A second is added after the holder gave up, because the API server logs a hung request only after the client abandons it.
+  // The period in which failed requests may explain the loss ends a second after the holder gave up, because the API server logs a hung
+  // request only after the client abandons it.
   const limits = [
     gaveUpMs && gaveUpMs + kubernetesTimestampResolutionMs,
     next?.atMs,
@@ -417,8 +421,8 @@ function troubleOf(
 
 function isOfHolder(failure: Failure, { lock, pod, process, ending }: LockLoss): boolean {
   const isOtherPod = process !== null && pod !== null && failure.pod !== null && failure.pod !== pod;
-  // Failures from another log file are excluded only for a blocked candidate. Otherwise they may be the holder's, because a log file that
-  // does not name its pod may be one of several files of the same process.
+  // Failed requests from another log file may be the holder's, because a log file that does not name its pod may be one of several files of
+  // the same process. They are ignored only when diagnosing a candidate whose requests kept failing.
   const isOtherLog =
     ending === 'blocked' && process !== null && failure.process !== null && failure.process !== process;
   return failure.lock === lock && !isOtherPod && !isOtherLog && (failure.isHolder || ending === 'blocked');
@@ -517,8 +521,8 @@ function ranUntil(
   ends: readonly DiagnosisFactOfKind<'ended'>[],
   runs: readonly DiagnosisFactOfKind<'running'>[],
 ): number | null {
-  // Container terminations shortly before the last renewal count too: on a node whose clock is behind, the restart that ended the holder's
-  // term seems to lie before that renewal.
+  // If a container terminated shortly before the last renewal, it is unknown how long the holder ran: on a node whose clock is behind, the
+  // restart that ended the holder's term seems to lie before that renewal.
   const sinceMs = atMs - (isClockOff ? backOffMs : nodeSkewMs);
   if (ends.some((each) => each.atMs > sinceMs && each.atMs <= atMs)) return null;
   return runs.findLast(({ fromMs }) => fromMs <= atMs)?.toMs ?? null;

@@ -62,7 +62,7 @@ export function causesOfLockLoss(around: LockLossCircumstances): readonly LockLo
   // After a late renewal, the same identity still holds the lock. The lock counts as lost only if the process logged that it gave up, or if
   // its container was restarted.
   if (loss.ending === 'paused' && loss.gaveUpMs === null && end?.isOnly !== true) return [];
-  // A second pod with the holder's identity, which a policy keeps from taking the lock, is a healthy standby.
+  // A pod that lockwarden rejects because another pod already leads under the same identity is a healthy standby, and no incident.
   if (loss.ending === 'blocked' && isSecondPod(around)) return [];
   const cause = rootCauseOfLockLoss(around);
   const isFinished = cause === 'Crashed' && end?.exitCode === 0;
@@ -141,8 +141,8 @@ function wasEmptiedAndTaken({ loss, leaseMs, dueMs, deletion }: LockLossCircumst
 }
 
 /**
- * Returns the cause for a release that got past the webhook unchecked, so that its author is unknown. If the holder kept leading until it
- * found the lock taken, somebody else released the lock, and the cause is a theft.
+ * Returns the cause of a lost lock whose release bypassed the webhook, so that it is unknown who released it. If the holder kept leading
+ * until it found the lock taken, somebody else released the lock, and the cause is `TakenEarly`.
  */
 function bypassedRelease({ bypass, loss, deletion }: LockLossCircumstances): LockLossCause | null {
   if (bypass === null || loss.ending !== 'released' || deletion !== null) return null;
@@ -150,8 +150,8 @@ function bypassedRelease({ bypass, loss, deletion }: LockLossCircumstances): Loc
 }
 
 /**
- * Counts it as an orderly handover if coordinated leader election asked the holder to step down. Such a holder stops renewing and logs a
- * failed renewal, and not every program then releases its lock.
+ * Returns the cause `Released` (an orderly handover) if coordinated leader election asked the holder to step down. Such a holder stops
+ * renewing and logs a failed renewal, and not every program then releases its lock.
  */
 function request({ loss }: LockLossCircumstances): LockLossCause | null {
   return loss.wasAskedToLeave === true ? 'Released' : null;
@@ -178,7 +178,8 @@ function deletion(around: LockLossCircumstances): LockLossCause | null {
     end.atMs + kubernetesTimestampResolutionMs < deletion.fromMs
   )
     return null;
-  // The end of the holder's term was not seen. But a successor that did not wait for a whole lease found the lock released.
+  // No evidence shows whether the deleted pod released its lock. But a successor that took the lock without waiting for a whole lease must
+  // have found it released.
   const nextMs = loss.next?.atMs ?? Infinity;
   if (loss.isLastRenewal) {
     if (nextMs - loss.atMs >= (2 / 3) * leaseMs) return 'PodDeleted';
@@ -249,8 +250,8 @@ function heldUp({ meanwhile, failures, loss, end }: LockLossCircumstances): Lock
     failures.some(isUnansweredRequest) ||
     (!loss.isLogged && end !== null && !wasContainerKilledBySignal(end));
   if (answerMs >= slowEtcdReadThresholdMs) {
-    // A lockwarden replica's slow reads may be that replica's own trouble. They prove a slow control plane only if the holder timed out
-    // too, or if the API server still answered the replica's debug requests while other requests were delayed.
+    // A lockwarden replica's slow reads may be a problem of that replica alone. They prove a slow control plane only if the holder timed
+    // out too, or if the replica could still read the API server's /debug endpoints while other clients' requests were delayed.
     const isShared =
       hasTimedOut || (server !== null && (wasRequestDelayedInApiServer(server) || peers.late > peers.onTime));
     return isShared ? 'ControlPlaneUnavailable' : null;
@@ -266,8 +267,8 @@ function heldUp({ meanwhile, failures, loss, end }: LockLossCircumstances): Lock
 }
 
 /**
- * Finds the cause of the holder's timeouts, which say nothing themselves, in the error of a later request or in a log line about etcd, a
- * webhook or the API server.
+ * Returns the cause of a lock that was lost through timeouts. A timeout does not tell its cause, so the cause is taken from the error of a
+ * later request, or from a log line about etcd, a webhook or the API server.
  */
 function explainedByOthers(around: LockLossCircumstances): LockLossCause | null {
   const [later, sign] = [laterRequestExplainingTimeout(around), logLineShowingControlPlaneFault(around)];
@@ -287,7 +288,8 @@ function containerEnd(around: LockLossCircumstances): LockLossCause | null {
     return end.isOnly && isAbrupt && loss.ending === 'replaced' ? cause : null;
   }
   if (loss.isClockOff && !isOom && !wasContainerKilledBySignal(end)) return null;
-  // An OOM kill counts for a whole lease after the last renewal, because a process stalls for a while before it is killed.
+  // An OOM kill up to a whole lease after the last renewal counts as the cause of the lost lock, because a process stalls for a while
+  // before it is killed.
   return end.atMs <= (isOom ? loss.atMs + leaseMs : dueMs) ? cause : null;
 }
 
@@ -393,11 +395,15 @@ function whyVacant(around: LockLossCircumstances): LockLossCause | null {
   const openMs = loss.releasedMs ?? loss.atMs + leaseMs;
   if (lastFailure !== null && lastFailure.atMs > Math.max(openMs, loss.vacantMs - retryMaxMs))
     return lossCauseProvenByFailedRequest(lastFailure);
-  // "No candidate" needs a former holder that has run all along: a restarted one may be trying to take the lock and failing.
+  // The cause `NoCandidate` is reported only if the former holder has run without a restart, because a restarted process may be trying to
+  // take the lock and failing.
   return ranAt(around, latestExpectedTakeoverTimeMs(around)) ? 'NoCandidate' : null;
 }
 
-/** LIMIT: shorter rejections do not explain a late takeover: a starting API server rejects requests for a few seconds. */
+/**
+ * LIMIT: rejections of candidates explain a late takeover only if they went on for this long, because a starting API server rejects
+ * requests for a few seconds.
+ */
 const lockoutMinMs = 10_000;
 
 /** Returns why a free lock was taken late, if RBAC or admission rejected its candidates until shortly before; otherwise null. */

@@ -39,8 +39,8 @@ export interface LockBeforeAndAfterWrite {
   readonly before: ObservedStoredLock | null;
   readonly after: LockState | null;
   /**
-   * The remembered last lease and who ended it early, if an earlier write, such as a deletion or a release, has already removed that lease
-   * from the lock object.
+   * The lock's last lease and who ended that lease before its expiry, as the replica remembers them. Set if an earlier write, such as a
+   * deletion or a release, has already removed that lease from the lock object.
    */
   readonly ending: EndedLeaseWithSharedFacts | null;
 }
@@ -85,8 +85,8 @@ export function detectEarlyLeaseEnd(
  * that lease intact, or if the lock had no lease.
  */
 function changeOf({ before, after }: LockBeforeAndAfterWrite): LeaseEndingWriteKind | null {
-  // The final removal of a terminating lock is ignored: with a finalizer, the DELETE request was checked when the deletion began, perhaps
-  // by a replica that has gone since.
+  // The final removal of a terminating lock does not count as ending its lease: with a finalizer, the DELETE request was checked when the
+  // deletion began, perhaps by a lockwarden replica that no longer runs.
   if (before === null || (after === null && before.state.terminating)) return null;
   if (lockRecordOf(after) === null) return 'delete';
   const transition = lockWriteKindOf({ operation: 'UPDATE', before: before.state, after });
@@ -102,9 +102,9 @@ function changeOf({ before, after }: LockBeforeAndAfterWrite): LeaseEndingWriteK
 }
 
 /**
- * Detects the second step of a theft: a write that takes a lock whose unexpired lease was ended earlier, as by a deletion. Null if the
- * holder itself ended the lease, or takes the lock back. A deletion that replicas attribute to Kubernetes itself (`system`) still counts,
- * because a faster replica publishes that attribution as soon as it has seen this very write.
+ * Detects a write that takes a lock after an earlier write, such as a deletion, ended the holder's unexpired lease. Null if the holder
+ * itself ended the lease, or takes the lock back. The write is detected even if replicas attribute the deletion to Kubernetes itself
+ * (`system`), because a faster replica publishes that attribution as soon as it has seen this very write.
  */
 function secondStepOf(
   { before, after }: LockBeforeAndAfterWrite,

@@ -39,7 +39,10 @@ export const lockLossCauses = [
 
 export type LockLossCause = (typeof lockLossCauses)[number];
 
-/** LIMIT: enough for a namespace and a name, or for an error message of the API server. Longer text is truncated. */
+/**
+ * LIMIT: each text in the evidence is truncated to this length, which is enough for a namespace and a name, or for an error message of the
+ * API server.
+ */
 export const evidenceTextMaxLength = 400;
 
 const text = z.string().transform((each) => printable(each, evidenceTextMaxLength));
@@ -202,7 +205,10 @@ export function truncatedIdentity(holder: string | null): string | null {
 }
 
 export const diagnosisFactSchema = z.discriminatedUnion('kind', [
-  /** A request for a lock failed. failure.ts explains `error`. `isAfterRead` marks a write right after a successful read. */
+  /**
+   * Evidence that a request for a lock failed. failure.ts explains the values of `error`. `isAfterRead` marks a write that came right after
+   * a successful read.
+   */
   z.object({
     kind: z.literal('failed'),
     atMs: ms,
@@ -226,14 +232,14 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
       'noNamespace',
       'noLock',
       'brokenRecord',
-      // Only the CLI produces `invalid`, so an older CLI, which does not know the value, never meets it in a replica's log.
+      // Replicas never log the error kind `invalid`; only the CLI produces it. So an older CLI, which could not parse it, never meets it.
       'invalid',
       'conflict',
       'other',
     ]),
     message: text,
   }),
-  /** A pod's log shows that the pod waits for the lock, and perhaps for which holder. Only the CLI produces this kind. */
+  /** Evidence from a pod's log that the pod waits for the lock, and perhaps for which holder. Only the CLI produces this evidence. */
   z.object({
     kind: z.literal('stands'),
     atMs: ms,
@@ -251,8 +257,8 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     message: text,
   }),
   /**
-   * A write ended an unexpired lease although no lockwarden replica had allowed the write. Only the CLI produces this kind, because an
-   * older CLI could not parse it in a replica's report.
+   * Evidence that a write ended an unexpired lease although no lockwarden replica had allowed the write. Only the CLI produces this
+   * evidence, because an older CLI could not parse it in a replica's log line or Event.
    */
   webhookBypassSchema.extend({ kind: z.literal('bypass') }),
   /** The kubelet began to kill a container, because its liveness or startup probe had failed. */
@@ -336,8 +342,8 @@ export interface LockAcquisition {
 }
 
 /**
- * Looks up in a cluster the pod that held `lock` under the identity `holder` at `heldMs`. In the result, `told` says whether the pod is
- * known from its token in an admission request (`judged`), or only from the identity.
+ * Looks up in a cluster the pod that held `lock` under the identity `holder` at `heldMs`. In the result, `told` is `judged` if the webhook
+ * saw the pod's ServiceAccount token in an admission request, and `identity` if only the holder identity points to the pod.
  */
 export type HolderPodFinder = (
   lock: string,

@@ -56,7 +56,10 @@ export function mostInformativeFailedRequest({
   return [...kinds, ...rest].flatMap((error) => byError.get(error)?.[0] ?? [])[0] ?? null;
 }
 
-/** LIMIT: a process that exits because of a failed request does so within its retry period. A later exit is not blamed on it. */
+/**
+ * LIMIT: a process's exit is blamed on a failed request only if it follows within this time, because a process that exits over a failed
+ * request does so within its retry period.
+ */
 const reactionMs = 3_000;
 
 /**

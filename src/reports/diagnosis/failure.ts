@@ -34,11 +34,15 @@ const protectsHolder = new RegExp(holderProtectingRejectionReasons.join('|'));
 export const connectFailureMessagePattern =
   /dial tcp|no route to host|network is unreachable|no such host|UnknownHost|connect timed out|ConnectTimeout|NewConnectionError|dns error/i;
 
-/** The first match wins. Errors of webhooks and etcd come first, because they quote connection errors of their own. */
+/**
+ * The patterns that classify a failed request by its error message. The first match wins. Errors of webhooks and etcd come first, because
+ * they quote connection errors of their own.
+ */
 const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
   [null, protectsHolder],
   ['admission', admitter],
-  // This is a timeout, not throttling: client-go reports it when an earlier request hung and used up the deadline.
+  // The rate limiter's "context deadline" error is a timeout, not throttling: client-go reports it when an earlier request hung and used up
+  // the deadline.
   ['noAnswer', /rate limiter Wait returned an error: context deadline/],
   ['limiter', /rate: Wait\(n=\d+\) would exceed|client-side throttling/],
   [
@@ -71,7 +75,8 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
     'brokenRecord',
     /invalid character '[^<]{1,6}' |cannot unmarshal \w+ into Go .{0,20}(?:LeaderElectionRecord|resourcelock)|parsing time .{0,80} as /,
   ],
-  // An empty name in a release or an update is no misconfiguration: client-go forgets the lock's name after a failed read.
+  // The error "resource name may not be empty" shows no misconfiguration if it comes from a release or an update, because client-go forgets
+  // the lock's name after a failed read.
   ['invalid', /^(?!.*(?:release|update) l(?:ock|ease)).*resource name may not be empty/i],
   ['admission', /exceeded quota/],
   ['other', /is forbidden: (?!User)/],

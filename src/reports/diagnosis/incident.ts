@@ -290,8 +290,8 @@ function wordsOf(
   const { lastFailure, rejections } = whole;
   const isAbout = (failure: LockLossCircumstances['lastFailure']): boolean =>
     failure !== null && lossCauseProvenByFailedRequest(failure) === cause;
-  // If the cause concerns the candidates that failed after the holder was gone, their failed requests are described instead of the
-  // holder's.
+  // If the incident's cause is shown only by the candidates' requests that failed after the holder was gone, the incident describes those
+  // requests instead of the holder's.
   const later = (whole.loss.vacantMs !== null && lastFailure !== null ? [lastFailure] : rejections).filter(
     isAbout,
   );
@@ -307,7 +307,7 @@ function wordsOf(
   return {
     group: groupOf(cause, around),
     evidence: [...describeLockLossEvidence(cause, around), ...(hasWorkedOn ? [workedOn] : [])],
-    // The advice repeats the summary of the `remedy` field, because Events and log lines show only the advice.
+    // The incident's `advice` text ends with a copy of `remedy.summary`, because Events and log lines show only the advice.
     advice: [ofCause, remedy?.summary].filter((each) => each != null).join(' '),
     remedy,
   };
@@ -342,7 +342,10 @@ function groupOf(cause: LockLossCause, around: LockLossCircumstances): string {
   return admitter ?? around.loss.lock;
 }
 
-/** LIMIT: locks lost this close together share one API server outage: leaders give up within a lease, and few leases are longer. */
+/**
+ * LIMIT: locks that were lost at most this far apart are attributed to the same API server outage. Leaders give up within a lease, and few
+ * leases are longer.
+ */
 const sameOutageMs = 60_000;
 
 function withOutagesGrouped(incidents: readonly LockLossIncident[]): readonly LockLossIncident[] {

@@ -78,8 +78,8 @@ export class GuessedPodNameVerifier {
   }
 
   /**
-   * Finds a known pod of this name in a namespace other than the lock's. Tenants often run StatefulSets of the same name, so a match
-   * normally counts only for a name with a random suffix.
+   * Finds a known pod of this name in a namespace other than the lock's. Tenants often run StatefulSets of the same name, so such a pod is
+   * normally accepted as the holder only if its name has a random suffix.
    */
   #elsewhere(lock: string, name: string): string | null {
     const [only = null, ...others] = this.#byName.get(name) ?? [];
@@ -113,7 +113,10 @@ export function evidenceWithPodNamesCorrected(evidence: DiagnosisEvidence): Diag
   };
 }
 
-/** Whether the pod was only guessed from the holder's identity. The guess is repeated, because older replicas do not mark guesses. */
+/**
+ * Whether the evidence names a pod that was only guessed from the holder's identity. Older replicas do not mark their guesses, so this
+ * function makes the same guess and compares the names.
+ */
 function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Mention): boolean {
   return (
     isPodKnown !== true &&

@@ -50,7 +50,8 @@ function merged(accounts: readonly ObservedCandidateLockout[]): readonly Observe
       continue;
     }
     const latest = each.refusedAtMs > last.refusedAtMs ? each : last;
-    // A reported end of the rejections counts only if no other source has seen a rejection after that time.
+    // When two reports of the same period of rejected candidates are merged, the period stays ended only if neither report has a rejection
+    // after that end.
     const endMs = Math.max(last.endedAtMs ?? 0, each.endedAtMs ?? 0);
     const endedAtMs = endMs >= latest.refusedAtMs ? endMs : null;
     all[all.length - 1] = {
@@ -76,7 +77,8 @@ function withEnd(
   const nextMs = takenMs.reduce((min, ms) => (ms >= refusedAtMs ? Math.min(min, ms) : min), Infinity);
   const endMs = Math.min(nextMs, endedAtMs ?? Infinity);
   if (endMs < Infinity) return { ...lockout, endedAtMs: endMs };
-  // A second is added, because the renewal's time comes from managedFields, whose timestamps are rounded down to seconds.
+  // A renewal after the last rejection shows that the lock has a leader again. A second is added to the renewal's time, because it comes
+  // from managedFields, whose timestamps are rounded down to seconds.
   return (renewedMs ?? 0) + 1_000 > refusedAtMs ? { ...lockout, endedAtMs: refusedAtMs } : lockout;
 }
 

@@ -21,12 +21,16 @@ export interface ControlPlaneLatencySample {
   readonly latePods: readonly { readonly lock: string; readonly pod: string | null }[];
 }
 
-/** LIMIT: a healthy etcd answers in milliseconds, and the Kubernetes SLO is one second for 99 of 100 requests. */
+/**
+ * LIMIT: a read from etcd counts as slow from this latency on. A healthy etcd answers in milliseconds, and the Kubernetes SLO is one second
+ * for 99 of 100 requests.
+ */
 export const slowEtcdReadThresholdMs = 1_000;
 
 /**
- * Summarises a replica's control-plane samples in a period as medians: the latency of reads, and the numbers of other leaders that were on
- * time or late. Null if the period has no samples. The caller must fill in whether the late leaders run on the holder's node.
+ * Summarises what a replica measured about the control plane in a period, as medians: the latency of reads, and the numbers of other
+ * leaders that renewed on time or late. Null if the period has no measurements. The caller must fill in whether the late leaders run on the
+ * holder's node.
  */
 export function controlPlaneHealthDuringPeriod(
   all: readonly ControlPlaneLatencySample[],
@@ -44,7 +48,7 @@ export function controlPlaneHealthDuringPeriod(
     fromMs: first.atMs,
     toMs: last.atMs,
     answerMs: median(({ answerMs }) => answerMs),
-    // One is subtracted, because the late leaders include the holder that is being diagnosed.
+    // The count of leaders that renewed late is reduced by one, because it includes the holder that is being diagnosed.
     peers: {
       onTime: median(({ onTime }) => onTime),
       late: Math.max(0, median(({ late }) => late) - 1),

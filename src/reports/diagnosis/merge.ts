@@ -25,7 +25,10 @@ const sameMs = 2_000;
  */
 const slowMs = 10_000;
 
-/** The ways in which a term can end. If two sources disagree, the earlier value in this list wins: its source saw more. */
+/**
+ * The ways in which a leadership term can end. If two sources of evidence disagree on how a term ended, the value that comes first in this
+ * list wins, because its source observed more.
+ */
 const endingsByRank: readonly LockLoss['ending'][] = [
   'taken',
   'freed',
@@ -40,7 +43,10 @@ const endingsByRank: readonly LockLoss['ending'][] = [
   'waiting',
   'shared',
 ];
-/** These are recorded like a lost lock although no holder's term ends: they concern a candidate, or two holders. */
+/**
+ * The values of `ending` that are recorded like a lost lock although no holder's term ends: a candidate keeps failing or waiting, or two
+ * pods renew under one identity.
+ */
 const lastingEndings: readonly LockLoss['ending'][] = ['blocked', 'waiting', 'shared'];
 /** LIMIT: at most this many other losses of a lock lie between two reports of the same loss, so no more are searched. */
 const neighbours = 8;
@@ -108,7 +114,10 @@ function withAll(merged: TimeSortedList<LockLoss>, losses: readonly LockLoss[]):
   return merged;
 }
 
-/** Merges duplicate reports of one acquisition. A holder that recreates its deleted lock acquires it twice, however soon. */
+/**
+ * Merges duplicate reports of one acquisition of a lock. If a holder recreates its deleted lock, that is a second acquisition, however soon
+ * it follows the first.
+ */
 function distinct(
   acquisitions: readonly LockAcquisition[],
   deletions: TimeSortedList<LockLoss>,
@@ -118,7 +127,8 @@ function distinct(
   for (const each of acquisitions.toSorted((a, b) => a.atMs - b.atMs)) {
     const last = result.at(-1);
     const windowMs = last?.isLogged === true && each.isLogged ? 0 : slowMs;
-    // A process that logs an acquisition in the middle of the term that the lock object shows must use that holder's identity.
+    // If a process logs that it acquired the lock in the middle of the term that the lock object shows, the process is inferred to use the
+    // same identity as that term's holder.
     const isInStored = stored !== undefined && each.atMs > stored.atMs && each.atMs < (stored.untilMs ?? 0);
     const holder = each.holder ?? (isInStored ? stored.holder : null);
     const isRecreation = (deletions.lastUntil(each.atMs)?.atMs ?? -Infinity) > (last?.atMs ?? Infinity);
@@ -158,7 +168,8 @@ function replacements(
       isElection,
       next: { holder: successor, atMs, process: by },
     } as const;
-    // If the previous known holder's term ended earlier, it is not named as replaced: somebody else may have led in between.
+    // If the last known holder's term had ended before this acquisition, the inferred loss names no former holder, because somebody else
+    // may have led in between.
     const hasEnded = (losses.firstAfter(before.atMs - sameMs - 1)?.atMs ?? Infinity) < atMs;
     return lockLossWithDefaults(
       hasEnded ? known : { ...known, holder, pod, process, isLogged, heldMs: before.atMs },
@@ -176,8 +187,8 @@ function isSame(known: LockLoss, loss: LockLoss): boolean {
   const isNear = (a: number | null = null, b: number | null = null): boolean =>
     a !== null && b !== null && Math.abs(a - b) <= sameMs;
   if (loss.ending === 'replaced') {
-    // A restart under the same identity is matched to a known loss within two leases, because only the container's start time is known, and
-    // not when the process led again.
+    // A loss that was inferred from a restart under the same identity is merged with a known loss up to two leases away, because only the
+    // container's start time is known, and not when the process led again.
     const isRestart = loss.holder !== null && loss.holder === loss.next?.holder;
     if (isRestart && Math.abs(known.atMs - loss.atMs) < 2 * (loss.leaseMs ?? usualLeaseMs)) return true;
     if (known.next === null || loss.next === null || known.ending === 'replaced')
@@ -194,7 +205,7 @@ function isSame(known: LockLoss, loss: LockLoss): boolean {
   if (haveOwnTerms && !isNear(known.heldMs, loss.heldMs)) return false;
   if (isNear(known.releasedMs, loss.releasedMs) || isNear(known.gaveUpMs, loss.gaveUpMs)) return true;
   if (loss.isLastRenewal) return isNear(known.atMs, loss.atMs);
-  // For a client that never logs that it gives up, the time of its last failed request is used instead.
+  // If a client never logs that it gives up the lock, its last failed request is taken as the time at which it noticed the loss.
   const noticedMs = loss.gaveUpMs ?? loss.failing?.toMs;
   if (noticedMs === undefined) return isNear(known.next?.atMs, loss.next?.atMs) || isReleaseOf(known, loss);
   return agree(known.pod, loss.pod) && known.gaveUpMs === null && isNoticedAt(known, loss, noticedMs);
@@ -206,7 +217,10 @@ function isReleaseOf({ gaveUpMs, leaseMs }: LockLoss, { releasedMs }: LockLoss):
   return releasedMs > gaveUpMs - sameMs && releasedMs < gaveUpMs + (leaseMs ?? usualLeaseMs);
 }
 
-/** Whether `known` is the loss that a process logged at `gaveUpMs`. A frozen process may notice its loss much later. */
+/**
+ * Whether a process that logged giving up the lock at `gaveUpMs` was reporting the already recorded loss `known`. A frozen process may
+ * notice its loss much later.
+ */
 function isNoticedAt(known: LockLoss, { heldMs }: LockLoss, gaveUpMs: number): boolean {
   const leaseMs = known.leaseMs ?? usualLeaseMs;
   if (known.atMs > gaveUpMs + sameMs || known.atMs < (heldMs ?? 0) - sameMs) return false;
@@ -217,14 +231,15 @@ function isNoticedAt(known: LockLoss, { heldMs }: LockLoss, gaveUpMs: number): b
 }
 
 function join(a: LockLoss, b: LockLoss): LockLoss {
-  // Of two reports with the same ending, the one that knows the renewal interval wins: its source followed every renewal.
+  // If two reports of a lost lock agree on how the term ended, the report that has the renewal interval wins, because its source observed
+  // every renewal.
   const rank = (loss: LockLoss): number =>
     endingsByRank.indexOf(loss.ending) + (loss.everyMs === null ? 0.5 : 0);
   const [best, other] = rank(b) < rank(a) ? [b, a] : [a, b];
   const timed = best.isLastRenewal || !other.isLastRenewal ? best : other;
   const next = best.next ?? other.next;
   return {
-    // Both reports are spread, because an optional key may be present in only one of them.
+    // The fields of both reports of the lost lock are copied, because an optional key may be present in only one of them.
     ...other,
     ...best,
     atMs: timed.atMs,
@@ -238,7 +253,8 @@ function join(a: LockLoss, b: LockLoss): LockLoss {
         ? periodSpanningAll([best.failing, other.failing])
         : (best.failing ?? other.failing),
     releaserPod: best.releaserPod ?? other.releaserPod,
-    // A report that lockwarden released the lock wins, because lockwarden's releases are also logged as those of a stranger.
+    // If either report says that lockwarden released the lock, that wins, because lockwarden's releases are also logged as releases by a
+    // client other than the holder.
     releaser: other.releaser === 'lockwarden' ? other.releaser : (best.releaser ?? other.releaser),
     leaseMs: best.leaseMs ?? other.leaseMs,
     everyMs: best.everyMs ?? other.everyMs,

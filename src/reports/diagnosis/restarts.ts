@@ -59,7 +59,10 @@ function isOnlyReplica(pod: Pod, pods: ReadonlyMap<string, Pod>): boolean {
   return [...pods.values()].every((each) => each === pod || accountOf(each) !== accountOf(pod));
 }
 
-/** LIMIT: the least number and average rate of restarts that are reported. Two may be chance, as may a few in a long life. */
+/**
+ * LIMIT: a holder's container is reported as restarting repeatedly from three restarts on, and only if it restarts at least every six hours
+ * on average. Two restarts may be chance, as may a few in a long-lived pod.
+ */
 const [restartsMin, restartEveryMs] = [3, 6 * 3_600_000];
 
 /** Describes a holder whose container keeps restarting; null if it does not. `incidents` are its lock's recent losses. */
@@ -72,7 +75,8 @@ export function describeRepeatedHolderRestarts(
   if (pod === null || last === undefined) return null;
   const lostMs = Date.parse(last.time);
   const ageMs = nowMs - (parseOptionalTimestampMs(pod.metadata?.creationTimestamp) ?? 0);
-  // A container counts only if it last ended near the last loss of the lock: another container may restart without harm.
+  // A container's restarts are reported only if it last ended near the last loss of the lock, because other containers of the pod may
+  // restart without harm.
   const end = lifecycleFactsOfPod(pod, nowMs)
     .filter((fact) => fact.kind === 'ended')
     .find(

@@ -123,7 +123,7 @@ function candidateOf({ pod }: LockLoss): string {
 
 function freedOf(loss: LockLoss): string {
   const when = at(loss.releasedMs ?? loss.atMs);
-  // The sentence does not blame somebody else, because a deletion is also recorded when the holder may have made it.
+  // The sentence about a deleted lock does not say that somebody else deleted it, because the holder itself may have done so.
   if (loss.releaser === 'deleter') return `It was deleted${when}.`;
   // The evidence does not tell a manual `lockwarden release` from a replica's automatic release, so the sentence names both.
   if (loss.releaser === 'lockwarden')

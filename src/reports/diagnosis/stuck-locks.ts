@@ -18,7 +18,10 @@ import type { LockLossIncident } from './incident.ts';
 
 /** LIMIT: a lock with an ambiguous leader annotation is stuck after this long without a write. Slow leaders renew once a minute. */
 const quietMs = 75_000;
-/** LIMIT: Camel's and Spring's candidates learn of a free lock at once, and take it within this time. */
+/**
+ * LIMIT: a free lock in a ConfigMap or Endpoints is reported only after this long, because the candidates of Apache Camel and Spring learn
+ * of a free lock at once, and take it within this time.
+ */
 const handoverMs = 10_000;
 
 /**

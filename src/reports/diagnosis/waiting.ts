@@ -4,7 +4,7 @@ import { GuessedPodNameVerifier, evidenceWithPodNamesCorrected } from './known-p
 import { evidenceWithLockNamesCompleted } from './lock-names.ts';
 import { isPlaceholderLogTimestamp } from './timing.ts';
 
-/** A candidate that waits for a lock. `waitsFor` is the holder, and `last` is the latest time at which its log showed that. */
+/** A candidate that waits for a lock. `waitsFor` is the holder, and `last` is the last time that the candidate's log shows it waiting. */
 export interface WaitingCandidate {
   readonly lock: string;
   readonly pod: string | null;

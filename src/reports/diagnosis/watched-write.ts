@@ -25,7 +25,10 @@ import {
 } from '../history/event.ts';
 import { isLeaseLiveAtAge } from '../history/term.ts';
 
-/** LIMIT: two clocks agree on a write within this much: managedFields are up to a second early, and a request may take another. */
+/**
+ * LIMIT: two clocks count as agreeing on the time of a write if they differ by at most this much. A managedFields timestamp is up to a
+ * second early, and a request may take another second.
+ */
 const agreeMs = 2_000;
 
 /** When a replica read a watch event, by its own monotonic clock (`at`) and by the API server's clock (`serverMs`). */

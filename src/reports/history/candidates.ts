@@ -25,7 +25,7 @@ export interface ElectionCandidatePod {
   readonly mayShare?: boolean;
 }
 
-/** LIMIT: more candidate pods per lock than a few rollouts of a few workloads create. */
+/** LIMIT: at most this many candidate pods are kept per lock, which is more than a few rollouts of a few workloads create. */
 const candidatesMax = 32;
 
 /**

@@ -38,7 +38,7 @@ export interface LeadershipTermChange {
   readonly atMs: number;
 }
 
-/** Every punctual renewal returns this list instead of allocating one, because a replica sees very many renewals. */
+/** The shared empty list that is returned for every punctual renewal. It saves an allocation, because a replica sees very many renewals. */
 export const noLeadershipTermChanges: readonly LeadershipTermChange[] = [];
 
 export function changeEndingLeadershipTerm(
@@ -73,7 +73,8 @@ export function classifyLateRenewal(
   // The interval is first compared with a third of the lease, because that cheap test settles nearly all renewals, whereas `lateRenewalThresholdMs`
   // has to sort the recent intervals.
   if (gapMs <= term.leaseMs / 3 || gapMs <= lateRenewalThresholdMs(term)) return null;
-  // Without request bodies, the lease duration is unknown, so a renewal can be late only once the usual interval is known.
+  // In an audit log without request bodies, the lease duration is unknown, so a renewal counts as late only once the holder's usual
+  // interval is known.
   if (term.record === null && steadyRenewalIntervalMs(term) === null) return null;
   if (!isNext || !hasLeaseOfTermExpiredAt(term, atMs)) return 'paused';
   return term.record === null ? 'silent' : 'expired';
@@ -103,7 +104,7 @@ function mayBeReleased({ fromMs, writes, leaseMs }: LeadershipTerm): boolean {
 
 /**
  * Classifies the end of a term whose lock was released or deleted before the next holder took it. If another client cleared or deleted the
- * lock and the lock was taken before the lease would have expired, that is a theft in two steps.
+ * lock, and the lock was taken before the lease would have expired, the term ended by an early takeover (`taken`).
  */
 function endingAfterRelease(term: LeadershipTerm, event: LockWriteEvent): LeadershipTermEndKind {
   const by = term.release?.by;

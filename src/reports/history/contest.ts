@@ -39,7 +39,10 @@ interface Return {
  * label takes one write, and using a mutex takes two.
  */
 export const minWritesToCountAsLeader = 3;
-/** LIMIT: caps the clients tracked besides the holder. If more pods take turns, some still write again before being forgotten. */
+/**
+ * LIMIT: besides the holder, at most this many clients that write a lock are tracked. If more pods take turns in renewing it, some of them
+ * still write again before they are forgotten.
+ */
 const rivalsMax = 7;
 /** LIMIT: a holder has missed a renewal after this multiple of its usual renewal interval. */
 const missedGaps = 1.5;

@@ -50,7 +50,10 @@ export const emptyLeadershipHistory: LockLeadershipHistory = {
   changes: noLeadershipTermChanges,
 };
 
-/** LIMIT: a write with an older renewTime is no renewal, because a client reads its clock just before it sends a renewal. */
+/**
+ * LIMIT: a write whose renewTime is more than this much older than the write itself is no renewal, because a client reads its clock just
+ * before it sends a renewal.
+ */
 const sendingMs = 500;
 
 export function applyWriteToLeadershipHistory(
@@ -182,7 +185,7 @@ function edited(
 
 /**
  * Records that the lock was released or deleted. The end of the term is not reported yet, because only the next holder's write shows
- * whether the release was the first step of a theft.
+ * whether somebody cleared the lock in order to take it before the lease expired.
  */
 function released(
   history: LockLeadershipHistory,
@@ -190,8 +193,8 @@ function released(
   event: LockWriteEvent,
 ): LockLeadershipHistory {
   if (last.release !== null) return alone(last);
-  // The releasing client is also searched for among the other candidates, because a candidate may have taken the lock with a write that was
-  // audited without its request body.
+  // The term that a release ends may belong to another candidate than the known holder, because that candidate may have taken the lock with
+  // a write that was audited without its request body.
   const candidates = history.contest?.rivals.filter((each) => isSameUser(each.client, last.client)) ?? [];
   const terms = [...termsOfPossibleLeaders(history), ...candidates];
   const term = terms.find((each) => isSameClient(each.client, event.client)) ?? last;

@@ -22,7 +22,10 @@ const changes = {
 
 export type LeaseEndingWriteKind = keyof typeof changes;
 
-/** LIMIT: enough for a namespace and a name. Holder identities need a limit, because any tenant can choose them. */
+/**
+ * LIMIT: text fields are truncated to 400 characters, enough for a namespace and a name. Holder identities need a limit, because any tenant
+ * can choose them.
+ */
 const text = z.string().transform((each) => printable(each, 400));
 
 export const webhookBypassSchema = z.object({
@@ -46,7 +49,7 @@ export function parseWebhookBypass(value: unknown): WriteThatBypassedWebhook | n
 
 /**
  * Returns the period before a write that bypassed the webhook, which reports must mark as not observed. LIMIT: the period is ten seconds,
- * because other writes may have gone unchecked since a replica's dry run last proved that the API server calls the webhook.
+ * because other writes may have bypassed the webhook too since a replica last tested, with a dry-run write, that the API server calls it.
  */
 export function unverifiedPeriodBeforeBypass(atMs: number): TimePeriod {
   return { fromMs: Math.max(0, atMs - 10_000), toMs: atMs };

@@ -117,7 +117,7 @@ export class DecisionReporter {
     // finds that the name is taken.
     if (change === null || (write.operation === 'CREATE' && memories.exists(write.lock, now))) return;
     summary?.changed(change.namespace, judged.atMs);
-    // The key uses the log record's truncated names, because an AdmissionReview may contain names of any length.
+    // The key of the lock's rate limit uses the log record's truncated names, because an AdmissionReview may contain names of any length.
     const lock = JSON.stringify([change.lockKind, change.namespace, change.name]);
     const bucket = this.#changesByLock.get(lock) ?? new TokenBucket(changesPerLock);
     setInLruMap(this.#changesByLock, lock, bucket, changingLocksMax);

@@ -9,15 +9,21 @@ import { mergeRecordCountsAndTimes } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 import { TokenBucket } from '../../runtime/token-bucket.ts';
 
-/** LIMIT: a group's record has at most 6 KiB, so this many groups of repeated violations take 6 MiB. */
+/** LIMIT: at most this many groups of identical violations are tracked. A group's record has at most 6 KiB, so they take 6 MiB. */
 const groupsMaxDefault = 1_000;
 /** LIMIT: a normal client uses few identities for a lock. Its violations beyond this many groups share one overflow group. */
 const groupsPerWriterMax = 16;
-/** LIMIT: this rate gives 36 MB of log an hour at the very worst, and half the Events that an API server handles easily. */
+/**
+ * LIMIT: the highest rate at which violations are reported. It gives 36 MB of log an hour at the very worst, and half the Events that an
+ * API server handles easily.
+ */
 const reportRate = { burst: 500, perSecond: 10 };
 /** LIMIT: a violation's second report comes this soon, so that a retry loop is noticed while it lasts. The interval then doubles. */
 const firstIntervalMs = 10_000;
-/** LIMIT: must stay below six minutes, within which a repeated violation is added to the count of the existing Event. */
+/**
+ * LIMIT: the longest interval between two reports of a repeated violation. It must stay below six minutes, because only within that time is
+ * a repetition added to the count of the existing Event.
+ */
 const intervalMaxMs = 300_000;
 /** LIMIT: a group of violations is forgotten after this long without a repetition. The next violation starts a new count. */
 const forgetMs = 2 * intervalMaxMs;
@@ -100,7 +106,8 @@ export class ViolationDeduplicator {
         if (!this.#reports.take(now)) break;
         reports.push({ group: group.number, record: group.unreported });
         group.unreported = null;
-        // An overflow group collects differing violations, so each of its reports describes a fresh one instead of the first.
+        // Once a client has too many groups, its further violations share one group although they differ. So each report of that group
+        // describes a recent violation, and not the group's first.
         if (key === group.writer) group.first = null;
         group.dueAt = now + group.intervalMs;
         group.intervalMs = Math.min(intervalMaxMs, group.intervalMs * 2);

@@ -34,7 +34,10 @@ export interface RecentRejectionsPage {
 /** Called for each group of violations that is new or has grown. Must be quick and not throw: it runs between admission requests. */
 type RecentListener = (rejection: RecentRejection, kind: 'added' | 'modified') => void;
 
-/** LIMIT: a group takes about 2 KiB. This many are as many as a person could look through, and ten times what a bad night produces. */
+/**
+ * LIMIT: at most this many groups of identical violations are stored, at about 2 KiB each. That is as many as a person could look through,
+ * and ten times what a bad night produces.
+ */
 const groupsMaxDefault = 1_000;
 
 export class RecentRejectionsStore {

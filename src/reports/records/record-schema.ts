@@ -12,7 +12,7 @@ export const rejectionRecordSchemaVersion = 1;
 
 /** LIMIT: names of Kubernetes objects have at most 253 characters, and holder identities are built from such names. */
 export const recordTextFieldMaxLength = 256;
-/** LIMIT: `detail` may be as long as the rejection message that the client receives. */
+/** LIMIT: the field `detail` of a violation's record may be as long as the rejection message that the client receives. */
 export const rejectionDetailMaxLength = 1024;
 
 const text = z.string().max(recordTextFieldMaxLength);

@@ -15,19 +15,34 @@ export interface InterleavedRenewingProcesses {
   readonly periodMs: number;
 }
 
-/** LIMIT: this many intervals are eight periods of two processes, which is 40 s for the sidecars of CSI drivers. */
+/**
+ * LIMIT: this many renewal intervals are examined for a pattern of several processes. They span eight renewals by each of two processes,
+ * which is 40 s for the sidecars of CSI drivers.
+ */
 export const renewalIntervalsPerAnalysis = 16;
-/** LIMIT: noise fakes a faint pattern of several processes more easily than a clear one, so a faint one must last twice as long. */
+/**
+ * LIMIT: the number of renewal intervals that are stored, and that a faint pattern of several processes must last. It is twice the number
+ * for a clear pattern, because random latency produces a faint pattern more easily.
+ */
 const gapsMax = 2 * renewalIntervalsPerAnalysis;
-/** LIMIT: more processes with one identity are not detected, because the stored intervals must hold four periods of them. */
+/** LIMIT: two to eight processes with one identity can be detected, because the stored intervals must cover four renewals by each. */
 const processCounts = [2, 3, 4, 5, 6, 7, 8];
-/** LIMIT: periods within this share count as equal. A renewal loop keeps its period that well, unless the API server is in trouble. */
+/**
+ * LIMIT: two renewal periods count as equal if they differ by less than this fraction. A renewal loop keeps its period that well, unless
+ * the API server is in trouble.
+ */
 const steadyShare = 0.1;
 /** LIMIT: renewal intervals that differ by less than this share of the period show only the normal variation of latency. */
 const noiseShare = 0.02;
-/** LIMIT: fewer equal intervals in a row do not show a holder's usual interval: they may be chance, or several processes. */
+/**
+ * LIMIT: a holder's usual renewal interval is learned only from this many equal intervals in a row. Fewer may be chance, or come from
+ * several processes.
+ */
 const usualGapsMin = 4;
-/** LIMIT: shorter intervals are never learned as usual, because processes that start together write in quick succession. */
+/**
+ * LIMIT: an interval shorter than this is never taken for a holder's usual renewal interval, because processes that start together write in
+ * quick succession.
+ */
 const usualMsMin = 100;
 
 export class InterleavedRenewalDetector {
@@ -94,7 +109,7 @@ export class InterleavedRenewalDetector {
       this.#series;
   }
 
-  /** Once the latest intervals look like those of a single process, learns its usual interval and discards the stored ones. */
+  /** If the latest renewal intervals look like those of a single process, records its usual interval and discards the stored intervals. */
   #learnUsualGap(gapsMs: readonly number[]): void {
     if (gapsMs.length < usualGapsMin) return;
     const last = gapsMs.slice(-usualGapsMin);
@@ -114,7 +129,7 @@ export class InterleavedRenewalDetector {
 function interleaved(gapsMs: readonly number[], unevenShare: number): InterleavedRenewingProcesses | null {
   const unevenMs = spread(gapsMs);
   for (const count of processCounts) {
-    // A number of processes is considered only if the stored intervals cover four renewals by each process.
+    // The hypothesis that `count` processes renew the lock is tested only if the stored intervals cover four renewals by each process.
     if (4 * count > gapsMs.length) break;
     const periodMs = (count * sum(gapsMs)) / gapsMs.length;
     if (unevenMs <= unevenShare * periodMs) break;

@@ -76,7 +76,8 @@ export class SharedIdentityDetector {
     this.#lastAtMs = atMs;
     // A renewTime in whole seconds makes the steady renewals of a single process look uneven, so its pattern is ignored.
     if (series === null || !hasSubsecondPrecision(to)) return null;
-    // Every leader renews within its lease. A longer period comes from a single process that restarts again and again.
+    // Every leader renews within its lease. So a pattern of renewals whose period is longer shows no second process, but a single process
+    // that restarts again and again.
     if (series.periodMs >= (record.leaseDurationMs ?? 0)) return null;
     const last = this.#series.gapsMs.slice(-2 * series.count).map(formatDurationInSeconds);
     const claim = `${series.count} processes seem to renew it as ${identityOf(record.holder ?? '')}, so ${series.count === 2 ? 'both' : 'all'} lead`;

@@ -8,7 +8,10 @@
 import { fstatSync, writeSync } from 'node:fs';
 import { systemErrorCodeOf } from '../../runtime/errors.ts';
 
-/** LIMIT: a rejection's log line takes about 1 KiB, so the reader may stall for four thousand of them before any is dropped. */
+/**
+ * LIMIT: the size of the buffer for unwritten log lines. A rejection's line takes about 1 KiB, so four thousand can wait for a stalled
+ * reader before any is dropped.
+ */
 const waitingLengthMax = 4 * 1024 * 1024;
 /** LIMIT: a write to a full pipe (EAGAIN) is retried this soon, because its reader is normally busy only for milliseconds. */
 const retryMs = 10;

@@ -37,7 +37,7 @@ export interface LogFileOrPodOrigin {
 }
 
 export interface CandidateLogStatistics {
-  /** The numbers of lines about a leader election, and (`signs`) about faults of etcd, webhooks and the API server. */
+  /** `election` counts the log lines about a leader election, and `signs` those about faults of etcd, webhooks and the API server. */
   readonly election: number;
   readonly signs: number;
   /** The number of relevant log lines that were ignored, because the log had more of them than are kept in memory. */

@@ -27,7 +27,7 @@ interface Rejection {
   readonly atMs: number;
   /** When the holder's lease expires, according to the message of this rejection; null if the message does not say. */
   readonly freeAtMs: number | null;
-  /** Whether the rejection comes from an API server's log, which quotes those of all clients, and not from the candidate's. */
+  /** Whether the rejection was read from an API server's log, which has the rejections of all clients, and not from a candidate's log. */
   readonly isQuoted: boolean;
 }
 
@@ -87,8 +87,8 @@ export class CandidateLockoutLogReader {
     const inferred = [...Map.groupBy(sorted, ({ lock }) => lock).values()].flatMap((ofLock) =>
       lockoutsIn(ofLock, this.#origin.pod),
     );
-    // While candidates stay locked out, a replica logs that again every third of `lockoutReportExpiryMs`. So a report that is older than that
-    // timeout at the log's end means that the rejections have stopped.
+    // While lockwarden rejects a lock's candidates and nobody leads, a replica logs that state every third of `lockoutReportExpiryMs`. So
+    // if the last such line is older than that timeout at the log's end, the rejections have stopped.
     return [...this.#stated, ...inferred].map((each) =>
       each.endedAtMs === null && endMs - each.refusedAtMs > lockoutReportExpiryMs
         ? { ...each, endedAtMs: each.refusedAtMs }
@@ -111,14 +111,18 @@ function rejectionsIn(line: string, nowMs: number): readonly Rejection[] {
   // Only rejections that protect the last holder's lease are kept here. A rejection by any other rule shows by itself that the lock was
   // available, so process-log.ts reports that candidate as blocked.
   if (lock === undefined || atMs === undefined || !ruleProtectsOnlyLastHolder(reason)) return [];
-  // Nobody leads with the canary Lease, which replicas try to steal in dry runs to prove that the webhook is called.
+  // Rejections for lockwarden's own test Lease are ignored. Nobody leads with it: replicas try to take it over in dry runs, to prove that
+  // the API server calls the webhook.
   if (lock.endsWith(`/${canaryLeaseName}`)) return [];
   const [, seconds] = /\b(?:free|expires) in (?:at most )?(\d{1,9}) s\b/.exec(text) ?? [];
   const freeAtMs = seconds === undefined ? null : atMs + 1_000 * Number(seconds);
   return [{ lock, reason, atMs, freeAtMs, isQuoted: quotedPattern.test(line) }];
 }
 
-/** Finds the runs of rejections for one lock during which its holder missed a renewal, so that nobody led. */
+/**
+ * Returns the periods in which lockwarden kept rejecting one lock's candidates although the holder had missed a renewal, so that nobody
+ * led.
+ */
 function lockoutsIn(
   rejections: readonly Rejection[],
   pod: string | null,

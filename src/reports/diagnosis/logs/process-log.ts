@@ -150,14 +150,20 @@ function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly Parti
 
 /** LIMIT: after this long without a logged failure, a request has succeeded: the slowest common candidates retry once a minute. */
 const retryMaxMs = 75_000;
-/** LIMIT: the longest gap within a run of failed renewals. A leader retries more often than a candidate, as it has a deadline. */
+/**
+ * LIMIT: a leader's failed renewals count as consecutive if they are at most this far apart. A leader retries more often than a candidate,
+ * because it has a renew deadline.
+ */
 const renewRetryMaxMs = 30_000;
 /**
  * LIMIT: a candidate whose requests succeed in the end counts as blocked only if they failed for a minute. Shorter failures are normal
  * while a cluster or a pod starts.
  */
 const blockedMinMs = 60_000;
-/** LIMIT: lines this soon after a shutdown signal, or after giving up, belong to that exit. It is twice the default grace period. */
+/**
+ * LIMIT: log lines this soon after a shutdown signal, or after the leader gave up, count as part of the same exit of the process. The limit
+ * is twice the default termination grace period.
+ */
 const exitMs = 60_000;
 /**
  * LIMIT: an error logged up to a second after the leader gave up still counts as a failed renewal, because old versions of client-go log
@@ -371,7 +377,8 @@ class Candidacy {
     if (all.length === 0) return;
     this.#streak = [];
     this.#record(all, heldMs !== null);
-    // Rate limiter delays, and conflicts that client-go resolves at once, do not count: neither keeps a client from its lock.
+    // Rate limiter delays, and conflicts that client-go resolves at once, do not count as failed requests, because neither keeps a client
+    // from its lock.
     const streak = all.filter(
       ({ step, error }) => step !== 'waited' && (step !== 'fastPathFailed' || error !== 'conflict'),
     );
@@ -421,7 +428,9 @@ class Candidacy {
     }
   }
 
-  /** Returns the index of the new entry in `evidence.losses`, or -1 for a node's or an API server's Lease, which gets none. */
+  /**
+   * Records a lost lock, and returns its index in `evidence.losses`. For a node's or an API server's Lease, records nothing and returns -1.
+   */
   #lost(known: Pick<LockLoss, 'ending' | 'atMs'> & Partial<LockLoss>): number {
     if (this.#isHeartbeat) return -1;
     const { id: process, pod, client, container } = this.#process;

@@ -100,7 +100,8 @@ export function controlPlaneFaultInLogLine(text: string): ControlPlaneFaultKind 
 }
 
 function errorOf(step: ElectionLogLineKind, text: string, isVague: boolean): LockRequestErrorKind | null {
-  // In old versions of client-go, this text in the "failed to renew lease" line is the only sign that a request hung.
+  // In old versions of client-go, "tryAcquireOrRenew context deadline" in the log line "failed to renew lease" is the only sign that a
+  // request hung.
   if (step === 'gaveUp') return text.includes('tryAcquireOrRenew context deadline') ? 'noAnswer' : null;
   if (!failingSteps.includes(step)) return null;
   const kind = classifyLockRequestError(text);

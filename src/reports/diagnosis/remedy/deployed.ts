@@ -29,7 +29,10 @@ export interface CandidateWorkloadAndContainer extends CandidatePodWithWorkload 
   readonly owner: ToolManagingWorkload | null;
 }
 
-/** Finds the election's container and the tool that manages the workload. `electing` names that container, if it is known. */
+/**
+ * Finds the container that runs the leader election, and the tool, such as Helm, that manages the workload. `electing` is the name of that
+ * container, if it is known.
+ */
 export function findElectingContainerInWorkload(
   candidate: CandidatePodWithWorkload,
   electing: string | undefined,

@@ -25,9 +25,15 @@ export interface FaultDurationEstimate {
  * SOURCE: https://github.com/openshift/enhancements/blob/master/CONVENTIONS.md#handling-kube-apiserver-disruption
  */
 const assumedFaultMs = 60_000;
-/** LIMIT: with a lease that outlasts a longer fault, the failover from a frozen leader or a lost node would take over five minutes. */
+/**
+ * LIMIT: the advised election durations outlast a fault of at most this length. With a lease that outlasts a longer fault, the failover
+ * from a frozen leader or a lost node would take over five minutes.
+ */
 export const longestFaultToOutlastMs = 120_000;
-/** LIMIT: this renew deadline outlasts a fault of the assumed length, so a program that has it is never advised a longer one. */
+/**
+ * LIMIT: a program with this renew deadline is never advised a longer one, because it outlasts a fault of one minute, the length that is
+ * assumed when none was measured.
+ */
 export const sufficientRenewDeadlineMs = 1.5 * assumedFaultMs;
 
 export function estimateFaultDuration(
@@ -72,7 +78,10 @@ export function electionDurationsToOutlastFault(
   };
 }
 
-/** The warning for Events and log lines, which show the advised election durations without the detailed steps and caveats. */
+/**
+ * The warning that longer election durations slow a failover down. It is added to Events and log lines, which show the advised durations
+ * without the detailed steps and caveats.
+ */
 export const slowFailoverWarning =
   'These durations also slow a failover down, which harms some programs, so run `lockwarden diagnose LOCK` before you set them.';
 

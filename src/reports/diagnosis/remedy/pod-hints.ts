@@ -42,7 +42,10 @@ export function disableElectionForOneReplicaHint(
   return { text, command: null };
 }
 
-/** LIMIT: kubebuilder's template gives half a core. With a lower CPU limit, a burst of work can delay a renewal for seconds. */
+/**
+ * LIMIT: a CPU limit below this many cores gets a warning, because a burst of work can then delay a renewal for seconds. kubebuilder's
+ * template gives half a core.
+ */
 const smallCores = 0.5;
 
 export function lowCpuLimitHint({ container }: CandidateWorkloadAndContainer): RemedyStep | null {
@@ -53,7 +56,10 @@ export function lowCpuLimitHint({ container }: CandidateWorkloadAndContainer): R
   return { text, command: null };
 }
 
-/** LIMIT: an advised probe allows this much beyond the lease: a new process needs time to start, and to retry after the expiry. */
+/**
+ * LIMIT: the advised settings let a startup or liveness probe fail for a whole lease plus this margin, because a new process needs time to
+ * start, and to retry after the lease has expired.
+ */
 const startMarginMs = 30_000;
 
 interface Probe {

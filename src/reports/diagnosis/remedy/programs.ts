@@ -344,5 +344,5 @@ export function durationOptionNamesOfLibrary(client: string | undefined): string
   return durationOptionNamesByLibrary[client ?? ''] ?? `${inGo} in client-go, and similar in other libraries`;
 }
 
-/** This library has no election durations: its leader is the pod that the lock names, for as long as that pod is ready. */
+/** The one election library without election durations: its leader is the pod that the lock names, for as long as that pod is ready. */
 export const electionLibraryWithoutDurations = 'Spring Cloud Kubernetes';

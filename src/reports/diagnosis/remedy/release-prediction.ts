@@ -96,7 +96,8 @@ export interface ProposedEarlyReleasePolicy {
 /** Builds a policy that matches only the diagnosed lock, and makes lockwarden release that lock early when its holder dies. */
 export function proposeEarlyReleasePolicy({ around, deployed }: RemedyInputs): ProposedEarlyReleasePolicy {
   const lock = parseLockRef(around.loss.lock);
-  // The API server rejects these placeholders in capitals, so the policy cannot be applied before the user fills them in.
+  // Unknown names are replaced by placeholders in capitals. The API server rejects those, so the proposed policy cannot be applied before
+  // the user fills them in.
   const namespace = isLockNameIncomplete(lock.namespace) ? 'NAMESPACE' : lock.namespace;
   const name = isLockNameIncomplete(lock.name) ? 'NAME' : lock.name;
   const isAmbiguous = deployed !== null && deployed.container === null;

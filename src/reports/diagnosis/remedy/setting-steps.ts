@@ -14,7 +14,10 @@ import {
 import { buildRemedyStep, type RemedyStep } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
-/** Returns the advice to set the election durations, without a command if the user must decide something first (`mayPatch`). */
+/**
+ * Returns the advice to set the election durations. The advice has no kubectl command if `mayPatch` is false, which means that the user
+ * must decide something first.
+ */
 export function stepToSetElectionDurations(
   subject: RemedyInputs,
   durations: LeaderElectionDurations,

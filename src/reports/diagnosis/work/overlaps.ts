@@ -91,16 +91,25 @@ interface WrittenObject extends WrittenBy {
 
 /** LIMIT: two pods' writes are concurrent only if they are this close. Most controllers reconcile at least this often. */
 const pauseMaxMs = 600_000;
-/** LIMIT: pods that start or stop together may write in turn once or twice, so fewer turns are not reported. */
+/**
+ * LIMIT: pods are reported as working at once only after this many turns in writing the same objects, because pods that start or stop
+ * together may take turns once or twice.
+ */
 const turnsMin = 3;
-/** LIMIT: this many objects, users and periods of concurrent writes take about 50 MiB in all. */
+/** LIMIT: at most this many objects, users and periods of concurrent writes are tracked, which take about 50 MiB in all. */
 const [objectsMax, writersMax, overlapsMax] = [50_000, 10_000, 2_000];
-/** LIMIT: more pods than an election has replicas, and more API resources per user than most operators write. */
+/**
+ * LIMIT: caps the pods remembered per object, and the API resources remembered per user. An election has fewer replicas, and most operators
+ * write fewer resources.
+ */
 const [podsMax, resourcesMax] = [16, 64];
 /** LIMIT: a report of concurrent writes names this many of the written objects, enough to recognise the work. */
 const objectsNamed = 3;
 
-/** Matches what is not a leader's work: every candidate writes Leases and Events, and TokenReviews or exec store nothing. */
+/**
+ * Matches the API resources whose writes do not show that a pod acts as the leader: every candidate writes Leases and Events, and requests
+ * such as TokenReviews or exec store nothing.
+ */
 const noWork =
   /^(coordination|events|authentication|authorization)\.k8s\.io\/|^\/events\/|\/(token|exec|attach|portforward|proxy)$/;
 
@@ -230,7 +239,8 @@ export class ConcurrentPodWritesDetector {
       terms.map(({ writer }) => writer),
       work.atMs,
     );
-    // Objects whose changes a fence rejected are named only as long as the former holder has not changed any object.
+    // The report names the objects that the former holder changed. Only if it changed none does the report name the objects that a fence
+    // kept it from changing.
     if (fate === 'stored' && overlap.late.stored + overlap.turns === 0) overlap.objects = [];
     if (fate === 'stored' || overlap.late.stored === 0) nameObject(overlap, work);
     overlap.late[fate] += 1;
@@ -253,7 +263,8 @@ export class ConcurrentPodWritesDetector {
     const subjects = subjectsOf(sign);
     const key = [work.writer.user, sign.cause, ...subjects].join(' ');
     const last = this.#latest.get(key);
-    // Concurrent writes that may be intended go on for ever, so they are reported only once, however long their pauses.
+    // Concurrent writes that do not prove two leaders may be intended and go on for ever, so they are reported only once, however long the
+    // gaps between them.
     const goesOn =
       last !== undefined && (atMs - last.toMs < pauseMaxMs || (last.isReported && subjects.length === 0));
     const overlap = goesOn ? last : overlapOf(work, sign, atMs);
