@@ -41,8 +41,8 @@ export interface NonLockObjectRef {
 }
 
 /**
- * The name of a match condition, which says which writes a webhook receives. Where a policy fails closed, the writes are split between a
- * fail-closed and a fail-open webhook.
+ * The name of a match condition, which says which writes a webhook receives. Where a lock policy asks to fail closed, the writes are split
+ * between a fail-closed and a fail-open webhook.
  */
 export type LockMatchConditionName =
   'a-lock' | 'not-a-plain-renewal' | 'fails-closed' | 'fails-open' | 'fails-open-or-a-plain-renewal';

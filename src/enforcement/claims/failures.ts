@@ -9,7 +9,10 @@ interface TaskTraits {
   readonly opens?: readonly LockKind[];
   /** Whether a replica at which this task fails may check writes against outdated policies. */
   readonly outdatesSettings?: true;
-  /** What a failure of this task may prevent: the API servers' `calls` of the webhook, or lockwarden's `proof` that those calls work. */
+  /**
+   * What a failure of this task may prevent. `calls`: that API servers call the webhook. `proof`: that lockwarden's dry-run test can show
+   * that they do.
+   */
   readonly blocks?: 'calls' | 'proof';
 }
 
@@ -81,7 +84,9 @@ export function whySettingsMayBeStale(failures: readonly ReplicaTaskFailure[] = 
   return failure === undefined ? null : `a replica ${describeFailure(failure)}`;
 }
 
-/** Replaces the replica's name in a failure that a CLI command found by trying the replica's write as a dry run. */
+/**
+ * The text that is shown instead of a replica's name if a CLI command found the failure itself, by trying a replica's write as a dry run.
+ */
 export const replicaNameForCommandDryRun = 'a dry run by this command';
 
 /** Describes a replica's failed task without its error message, such as `a replica cannot look up pods`. */

@@ -142,8 +142,8 @@ export function whyProtectionIsUncertain({
 }
 
 /**
- * The thefts in two steps that a replica rejects only if it knows which pod holds the lock, that this pod runs, and who released, shortened
- * or deleted the lock.
+ * The thefts that first release, shorten or delete a lock, and then take it. A replica rejects them only if it knows which pod holds the
+ * lock, that this pod runs, and who made the first write.
  */
 const waysThatNeedFacts: readonly TheftMethod[] = ['EmptyAndTake', 'ShortenAndTake', 'DeleteAndCreate'];
 
@@ -167,8 +167,8 @@ function withFailures(
   );
   if (failure === undefined || (protection.state !== 'Enforcing' && protection.state !== 'Partial'))
     return protection;
-  // The replica's failure may be why the holder's pod is not known. So `HolderUnknown` is not reported, because its advice to change the
-  // holder's identity would be wrong.
+  // The failed task may be why the replica does not know the holder's pod. So the cause `HolderUnknown` is not reported: its advice to
+  // change the holder's identity would be wrong.
   const others = protection.gaps.filter(({ cause }) => cause !== 'HolderUnknown');
   const unknown = protection.gaps.find(({ cause }) => cause === 'HolderUnknown')?.ways ?? [];
   const ways = [...new Set([...waysThatNeedFacts, ...unknown])];
@@ -207,7 +207,7 @@ const enforcing: Protection = { state: 'Enforcing', gaps: [] };
 
 export function protectionWhileWebhookIsCalled(target: TheftTarget, settings: Settings): Protection {
   const { stored, known } = target.memory;
-  // A missing lock is not cached, nor a held lock without a renew time, whose protection may change as time passes.
+  // The result is not cached for a missing lock, nor for a held lock without a renew time, whose protection may change as time passes.
   if (
     stored === null ||
     (stored.holder !== null &&

@@ -74,7 +74,10 @@ export type TheftMethod = keyof typeof steps;
  */
 export const managedFieldsStrippingTheft: TheftMethod = 'StripStampsAndTake';
 
-/** The ways to steal a lock of this kind, except for removing its managedFields. A Lease has no leader annotation to remove. */
+/**
+ * The ways to steal a lock of this kind, without the one that removes its managedFields. Removing the leader annotation is listed only for
+ * ConfigMap and Endpoints locks.
+ */
 export function theftMethodsFor({ kind }: LockRef): readonly TheftMethod[] {
   const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== managedFieldsStrippingTheft);
   return ways.filter((way) => way !== 'StripRecordAndTake' || hasRecordInAnnotation(kind));
@@ -168,8 +171,8 @@ export function simulateTheft(
     const waits = way === 'ShortenAndTake' && settings.toleranceMs < 1_000;
     const memory = afterWrite(moment, write, decision.effect);
     moment = { memory, atMs: moment.atMs + (waits ? shortenedLeaseWaitMs : 0) };
-    // After managedFields is removed, the holder's next renewal leaves no timestamp there, and may be checked by another replica than the
-    // thief's write.
+    // In this theft, the holder renews between the thief's writes. With managedFields removed, that renewal leaves no timestamp, and
+    // another replica may check it than the one that saw the removal.
     if (way === 'StripStampsAndTake') moment = afterRenewal({ ...target, memory, now });
   }
   return { isRejected: false, decisions, bindings: bindings ?? emptyDecisionFacts.bindings };

@@ -22,7 +22,9 @@ const cacheMs = 60_000;
 export class EarlyReleaseBlockers {
   readonly #options: EarlyReleaseBlockersOptions;
   readonly #limit = new EarlyReleaseRateLimiter();
-  /** The reasons for emergency stops of early releases, by namespace, until they are written to their ConfigMaps. */
+  /**
+   * The reason why early releases of locks were stopped in a namespace, by namespace. It is kept here until it is stored in a ConfigMap.
+   */
   readonly #unwrittenStops = new Map<string, string>();
   /** The last check of each namespace for an emergency stop or a missing permission that blocks early releases. */
   readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();

@@ -38,7 +38,7 @@ export interface EarlyReleaseControllerOptions extends DeadHolderLockReleaserOpt
 
 /** LIMIT: the shortest pause between scans for late renewals. Scanning 10,000 locks takes a fraction of a millisecond. */
 const sweepMs = 100;
-/** LIMIT: the longest pause between scans, which bounds how long a late renewal goes unnoticed after an idle period. */
+/** LIMIT: the longest pause between two scans for late renewals, and so the longest time for which one goes unnoticed. */
 const idleMs = 1_000;
 
 /**
@@ -112,7 +112,10 @@ export class EarlyReleaseController implements LeaderTask {
     });
   }
 
-  /** Whether lockwarden is known to lack the RBAC permission to release a lock. `outlook` starts the check in the background. */
+  /**
+   * Whether lockwarden is known to lack the RBAC permission to release a lock. The check runs in the background once the lock's failover
+   * forecast (`outlook`) has been requested.
+   */
   lacksPermission({ namespace }: LockRef): boolean {
     return this.#obstacles.lacksPermission(namespace);
   }
@@ -169,7 +172,7 @@ export class EarlyReleaseController implements LeaderTask {
       holding.isExamined ||= step.why !== null;
       this.#inquiries.keep(holding, this.#options.holderPodOf(holding.lock), step.inquiries);
     } else {
-      // A due time of 0 makes every scan check this lock, until the release is done or no longer wanted.
+      // With a due time of 0, every scan for late renewals checks this lock, until it is released or no longer needs to be.
       holding.dueAt = 0;
       if (holding.isRunning('release') || (holding.outdated ?? 0) === holding.state.version) return;
       holding.why = null;
@@ -185,8 +188,8 @@ export class EarlyReleaseController implements LeaderTask {
   }
 
   /**
-   * Marks fenced locks whose renewals stopped at about the same time, so that none of them is released for missed renewals alone. The mark
-   * stays until the lock is renewed, or the last of them would be released when the others recover.
+   * Marks fenced locks whose renewals stopped at about the same time. That suggests an outage, so a marked lock is not released for missed
+   * renewals alone. The mark stays until the lock is renewed; otherwise the slowest holder to recover would lose its lock.
    */
   #findCrowd(holding: LateHolderInvestigation): void {
     const { rhythm, leaseMs } = holding;

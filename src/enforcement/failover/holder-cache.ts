@@ -32,11 +32,14 @@ export interface HolderPodAndFenceCacheOptions {
   readonly fences: HolderFenceChecker;
 }
 
-/** LIMIT: a changed fence shows in a policy's status within this time. A pod is read once, as its containers never change. */
+/**
+ * LIMIT: how often a holder's fences are read again, and so how soon a changed fence shows in a policy's status. The holder's pod is read
+ * only once, as its containers never change.
+ */
 const refreshMs = 60_000;
 /**
- * LIMIT: how soon a holder's fences are read again if none would stop it. A fence that was applied together with the lock's policy is in
- * force within this time.
+ * LIMIT: how soon fences are read again if none would reject the holder's writes. That is long enough for a fence that was applied together
+ * with the lock's policy to come into force.
  */
 const unfencedMs = 10_000;
 
@@ -74,7 +77,7 @@ export class HolderPodAndFenceCache {
     this.#entries.clear();
   }
 
-  /** Never throws. */
+  /** Reads the holder's pod, and its fences if needed, into the cache entry. Never throws. */
   async #read(entry: CachedSurvey, needsFence: boolean): Promise<void> {
     const { client, clock, logger, fences } = this.#options;
     const { question } = entry;

@@ -24,7 +24,7 @@ export interface LocksTrackedForEarlyRelease {
 
 export interface LockTrackedForEarlyRelease {
   readonly lock: LockRef;
-  /** Null once the lock is gone. */
+  /** The lock's latest stored state; null once the lock is deleted. */
   readonly latest: ObservedStoredLock | null;
   /** How often the holder renews. Null unless the lock is held, and has a policy for releasing it early. */
   pace: HolderRenewalTiming | null;

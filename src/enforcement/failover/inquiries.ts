@@ -50,7 +50,7 @@ const fenceChecksMax = 8;
  * API server that is making all renewals late.
  */
 const podWatchStarts: RateLimit = { burst: podWatchesMax / 2, perSecond: 20 };
-/** LIMIT: how long the start of a pod watch waits before it asks the rate limiter again. */
+/** LIMIT: if the rate limit does not yet allow another watch of a holder's pod, the watch waits this long before it tries again. */
 const turnMs = 250;
 /** LIMIT: the pause before a failed request about a late holder is repeated. Several attempts fit into a usual lease. */
 const retryMs = 2_000;
@@ -64,7 +64,10 @@ export class DeadHolderEvidenceCollector {
     this.#options = options;
   }
 
-  /** Starts collecting the wanted kinds of evidence about a late holder, within the concurrency limits, and stops the others. */
+  /**
+   * Starts collecting the `wanted` kinds of evidence that a late holder is dead, within the concurrency limits, and stops collecting other
+   * kinds.
+   */
   keep(
     holding: LateHolderInvestigation,
     pod: PodRef | null,
@@ -105,7 +108,8 @@ export class DeadHolderEvidenceCollector {
       // Ordinary API errors are not reported: in an outage they occur for every lock, and other components report the outage.
       if (isKubeErrorOfKind(error, 'forbidden') || !(error instanceof KubeError)) onError(holding, error);
     }
-    // The task keeps its slot during this pause, which delays a retry. Afterwards it is started again if its evidence is still wanted.
+    // During this pause before a retry, the task still counts against the concurrency limit. Afterwards it is started again if its evidence
+    // is still wanted.
     await sleep(waitMs, signal);
     this.#running[inquiry] -= 1;
   }

@@ -39,7 +39,7 @@ export interface FailoverForecast {
  */
 const clockOffMs = 5_000;
 
-/** Null if nobody holds the lock. */
+/** Predicts whether the lock would be released early if its holder died now, and says why. Null if nobody holds the lock. */
 export function forecastFailoverIfHolderDies(held: FailoverForecastInput): FailoverForecast | null {
   const { kind, state, deadHolder, obstacle, olderKind = null, fencing = null } = held;
   const { action, container } = deadHolder;
@@ -70,7 +70,10 @@ export function forecastFailoverIfHolderDies(held: FailoverForecastInput): Failo
 
 export type TerminationNeededForRelease = 'container' | 'pod';
 
-/** What must terminate before this lock is released early. Null if the holder's wrong clock may prevent a proof of its death. */
+/**
+ * Whether the holder's container or its whole pod must terminate before the lock is released early. Null if the holder's clock is wrong,
+ * which may prevent a proof of its death.
+ */
 export function terminationNeededForRelease(
   pod: PodProcessStatus,
   state: LockState,

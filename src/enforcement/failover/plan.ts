@@ -48,8 +48,8 @@ export interface EarlyReleasePlanInput extends DeadHolderEvidence {
 
 export type EarlyReleaseReason = ProcessEndProof | 'Silent';
 /**
- * A kind of evidence about a late holder. `pod`: watch the holder's pod. `fence`: look for a fence that would stop it. `lock`: read the
- * lock repeatedly, to prove that it is not renewed.
+ * A kind of evidence for releasing the lock of a holder whose renewal is late. `pod`: watch the holder's pod. `fence`: look for a fence
+ * that would reject its writes. `lock`: read the lock repeatedly, to prove that it is not renewed.
  */
 export type DeadHolderEvidenceKind = 'pod' | 'fence' | 'lock';
 
@@ -160,7 +160,8 @@ function bySilence(
   if (isInCrowd) return wait(Infinity, [], 'several locks fell silent together');
   if (fencing === null) return wait(Infinity, ['fence'], 'its fences are not known');
   if (!fencing.rejects) return wait(Infinity, [], fencing.why);
-  // The reads must prove one whole renewal period without a renewal. To leave a margin, they start two periods before the earliest release.
+  // Repeated reads of the lock must prove that it was not renewed for one whole renewal period. To leave a margin, they start two periods
+  // before the earliest release.
   const readFrom = silentAt - 2 * periodMs;
   if (now < readFrom) return wait(readFrom);
   if (provenTimeWithoutRenewalMs(reads, now) < periodMs)

@@ -28,8 +28,8 @@ export interface LockReadWithoutRenewal {
 }
 
 /**
- * LIMIT: the pause between two reads of a lock whose renewal is late. Only a few locks are read at a time (`lateLocksToSuspectOutageMin`),
- * so this costs the API server a few requests a second.
+ * LIMIT: the pause between two reads of a lock whose renewal is late. This costs the API server a few requests a second: only a few locks
+ * are read at a time, because more late ones count as an outage (`lateLocksToSuspectOutageMin`).
  */
 export const lateLockReadIntervalMs = 400;
 /**

@@ -114,8 +114,8 @@ export class DeadHolderLockReleaser {
       this.notReleased(holding, 'prevented', obstacle ?? 'the lock has no resource version');
       return;
     }
-    // The watch may show the release before the API server's answer arrives, which aborts `signal` and forgets the holder's pod. So the
-    // request does not use `signal`, and the pod was read beforehand.
+    // The watch may show the release before the API server's answer arrives. `signal` is then aborted, and the replica forgets the holder's
+    // pod. So the release request does not use `signal`, and the pod was noted beforehand.
     await releaseLease(client, lock, version, nowMs()).catch((error: unknown) => {
       if (isOutcomeUnknownError(error))
         logger.warn(

@@ -65,7 +65,7 @@ export function watchedRenewalOf({ state, since }: ObservedStoredLock): WatchedR
   };
 }
 
-/** `before` is null for a new holder. */
+/** Adds the interval before the renewal `last` to the holder's recent renewal intervals. `before` is null for a new holder. */
 export function intervalsAfterRenewal(
   before: RecentRenewalIntervals | null,
   last: WatchedRenewal,
@@ -76,8 +76,8 @@ export function intervalsAfterRenewal(
 }
 
 /**
- * The time between two stored renewals. Watch events arrive in bursts after a pause, so their arrival times are not used. The holder's own
- * renew times are exact, whatever its time zone, but count only if the API server's managedFields timestamps confirm them.
+ * The time between two stored renewals. The arrival times of watch events are not used, because delayed events arrive in bursts. The
+ * holder's own renew times are exact, whatever its time zone, but are used only if the API server's managedFields timestamps confirm them.
  */
 function gapBetween(first: WatchedRenewal, second: WatchedRenewal): number | null {
   const [stampedMs, writtenMs] = (['stampedAt', 'writtenAt'] as const).map((key) =>
@@ -95,7 +95,10 @@ function recentMs({ gapsMs }: RecentRenewalIntervals): number | null {
   return longestMs > atOnceMs ? longestMs : null;
 }
 
-/** Whether the holder renews so rarely that its pod is always watched. Until it has renewed, its lease duration decides. */
+/**
+ * Whether the holder renews so rarely that its pod is always watched. Until an interval between its renewals is measured, it is estimated
+ * from the lease duration.
+ */
 export function renewsRarely(rhythm: RecentRenewalIntervals, leaseMs: number): boolean {
   return expectedGapMs(rhythm, leaseMs) > rareMs;
 }
@@ -124,7 +127,7 @@ export interface MissedRenewalDeadlines {
   readonly silentAt: number;
 }
 
-/** Null until enough of the holder's renewal intervals are measured. */
+/** The times at which the holder's next renewals count as missed. Null until enough of its renewal intervals are measured. */
 export function missedRenewalDeadlinesOf(
   { last, gapsMs }: RecentRenewalIntervals,
   leaseMs: number,

@@ -8,13 +8,13 @@ import {
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
 
-/** The holder, its times and the resource version of a held lock, as one write stored them. */
+/** A held lock as one write stored it: the holder, its acquire and renew times, and the resource version. */
 interface Held {
   readonly tenancy: HolderAcquireAndRenewTimes;
   readonly version: ResourceVersion | null;
   /**
-   * How far the holder's renew time is behind the API server's managedFields timestamp, which differs with each renewal. The times in
-   * `tenancy` were moved forward by this amount.
+   * How far the holder's renew time is behind the API server's managedFields timestamp; this differs with each renewal. The acquire and
+   * renew times in `tenancy` are already moved forward by this amount.
    */
   readonly behindMs?: number | null;
 }
@@ -46,8 +46,8 @@ export function wasHolderWronglyDeclaredDead(
   );
   const isReacquired = acquireTimeOf(later) !== acquireTimeOf(declaration) && later.podUid === report.uid;
   if (!isUniqueIdentity && !isReacquired) return false;
-  // A renewal from before the holder's process ended may be seen only later, and proves nothing. It is compared with the time at which the
-  // end was reported, because the node's clock may date the end itself too early.
+  // A renewal from before the holder's process ended may be seen late, and does not show that the holder lives. So the renew time is
+  // compared with the time at which the end of the process was reported; the node's clock may date the end itself too early.
   if ((later.tenancy.renewedAt ?? Infinity) < (report.reportedAt ?? -Infinity) + serverTimestampResolutionMs)
     return false;
   return proveHolderProcessEnded(report, { ...later.tenancy, container }).proof === null;

@@ -80,8 +80,8 @@ export async function checkImpersonationPermission(
 /** LIMIT: how long an impersonation check is cached. Roles change rarely, and a check usually costs six requests or more. */
 const answersMs = 300_000;
 /**
- * LIMIT: the timeout of a SubjectAccessReview, and the pause after one has failed. An authorizer that hangs thus delays the writing of
- * fences by only two seconds in a minute.
+ * LIMIT: the timeout of a SubjectAccessReview, and how long no more are sent after one has failed. An authorizer that hangs thus delays the
+ * reconciliation of fences by only two seconds in a minute.
  */
 const [timeoutMs, pauseMs] = [2_000, 60_000];
 

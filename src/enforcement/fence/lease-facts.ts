@@ -86,7 +86,7 @@ export function podServiceAccountInfoOf(pod: Pod | null): PodServiceAccountInfo 
   };
 }
 
-/** Null if nobody holds the lock. */
+/** What the check for a fence's weaknesses needs to know about the holder of its lock. Null if nobody holds the lock. */
 export function fenceLockHolderOf(
   memory: LockMemory,
   account: PodServiceAccountInfo,
@@ -102,8 +102,8 @@ export function fenceLockHolderOf(
   const renewsItself = state.stamps.entries.some(
     ({ ownsHolder, ownsRenewTime }) => ownsHolder && ownsRenewTime,
   );
-  // The credentials that the webhook has seen in the holder's write count more than the pod's volumes, because a program can load other
-  // credentials than the mounted ones.
+  // If the webhook has seen the holder's write, the credentials in that write decide whether the holder has a pod-bound token. The pod's
+  // volumes are weaker evidence, because a program can load other credentials than the mounted ones.
   const isSeen = author === null ? renewsItself : author !== undefined && author.isFound !== true;
   return {
     identity,

@@ -109,7 +109,8 @@ function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator
         'protect each resource by one lock, or do not fence pods that share work under several locks',
     };
 
-  // An overlap with a label selector is not costly, because the API server skips that binding for objects without the labels.
+  // An overlap of two fences does not count as slowing down writes if either has a label selector there, because the API server skips that
+  // fence's binding for objects without the labels.
   const slowing = others.filter((other) =>
     fencesOverlap(fence, other, (a, b) => (a.objects ?? b.objects) === undefined),
   );

@@ -52,7 +52,8 @@ export async function listFences(
       isLimited && position >= policyBindingsPerNamespaceMax ? tooMany : contentOf(watched, isLimited);
     const generation = object.metadata?.generation;
     fences.splice(position, 0, { namespace, name, generation, createdAt, status: object.status, content });
-    // Each fence needs at least one admission policy binding, so one that an older fence has pushed past the quota cannot get any.
+    // Each fence needs at least one admission policy binding. So if this older fence pushes a newer one past the namespace's quota of
+    // bindings, the newer one is over the quota whatever its spec is.
     const displaced = fences[policyBindingsPerNamespaceMax];
     if (isLimited && displaced !== undefined) displaced.content = tooMany;
   };
@@ -60,7 +61,10 @@ export async function listFences(
   return byNamespace;
 }
 
-/** LIMIT: a fence whose spec has more names than this is far over the quota, and validating it would take too long. */
+/**
+ * LIMIT: a fence that names more API groups, resources, namespaces and labels than this is not validated. It is far over its namespace's
+ * quota, and validating it would take too long.
+ */
 const checkedNamesMax = 4 * fenceSpecNamesPerNamespaceMax;
 
 function contentOf(

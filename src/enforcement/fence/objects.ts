@@ -49,7 +49,7 @@ export function isFencePolicy(policy: AdmissionPolicy): boolean {
   return (policy.spec?.matchConditions ?? []).some((each) => each.name === conditionName);
 }
 
-/** The admission policy comes first. Equal fences give equal objects. */
+/** Builds the admission policy of a fence, followed by its bindings. Equal fences give equal objects. */
 export function fencePolicyAndBindings(fence: LockFence): readonly AdmissionObject[] {
   return fenceObjectsWithExpiredRenewTime(fence, undefined);
 }

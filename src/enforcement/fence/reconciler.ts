@@ -78,8 +78,8 @@ const tickMs = 10_000;
 /** The label on the admission policies and bindings that lockwarden has generated from a LockFence, and deletes with it. */
 const keptBy = 'lockwarden.dev/kept-by';
 /**
- * LIMIT: the pause between two reconciliations is at least this many times as long as listing the LockFences takes. A tenant can make that
- * list slow, and the leader then spends only a fifth of its time on it.
+ * LIMIT: the pause between two reconciliations is at least this many times as long as listing the LockFences takes. So even if a tenant
+ * makes that list slow, lockwarden's leader spends only a fifth of its time on it.
  */
 const restFactor = 4;
 
@@ -121,7 +121,8 @@ export class FenceReconciler implements LeaderTask {
       check: () => this.#check(term),
       onError: (error, retryInMs) =>
         logger.warn({ reason: messageOf(error), retryInMs }, 'fences not written'),
-      // A reconciliation lists three kinds in the whole cluster, so an API server in trouble gets no retry sooner than usual.
+      // After a transient error, the retry waits at least the usual interval between reconciliations. Each one lists three kinds in the
+      // whole cluster, which would burden an API server in trouble.
       retryAfterMs: (error) => (isTransientError(error) ? Math.max(tickMs, error.retryAfterMs) : 0),
       sleep,
     });

@@ -1,7 +1,7 @@
 /**
  * Wraps the pure decision on a write with state and I/O: gathers what is known about the lock, decides, looks up the holder's process if
- * needed, and remembers an allowed write. An admission request waits only for that lookup, for the read that confirms which pod used an
- * identity first, and in `update-waiter.ts`.
+ * needed, and remembers an allowed write. An admission request waits only for that lookup, for a read that confirms which of two pods with
+ * the same identity is the holder, or for news from a watch or another replica (`update-waiter.ts`).
  */
 import type { HolderProcessLookupResult } from '../../api-server/holder-processes.ts';
 import { canaryLeasePolicySettings, isDryRunTakeoverOfCanary } from '../../core/canary.ts';
@@ -113,8 +113,8 @@ export class Judge {
       decision.question.needsConfirmation === true
         ? this.#confirmed(review, soon)
         : soon.then((state) => {
-            // During the pod lookup, the watch may have shown whether the remembered lease of a deleted or released lock (its tombstone)
-            // still applies. So a tombstone that was in doubt is read again.
+            // A deleted or released lock's remembered lease (its tombstone) can still keep candidates out. If it was unclear whether it
+            // does, it is read again, because the watch may have settled that during the pod lookup.
             const { tombstone } = facts.tombstone?.mayBeOver === true ? memories.factsFor(write, at) : facts;
             return withProcess({ ...facts, tombstone }, state);
           });
@@ -177,8 +177,8 @@ export class Judge {
   }
 
   /**
-   * Uses a pod lookup that finished only after the write was allowed, to record who released, shortened or deleted the lock. The second
-   * step of a theft can then still be rejected.
+   * Uses a pod lookup that finished only after the write was allowed, to record who released, shortened or deleted the lock. If that was a
+   * thief, its next write, which takes the lock, can then still be rejected.
    */
   #attribute(write: LockWrite, facts: DecisionFacts, settings: Settings): void {
     const { memories, monotonicNow } = this.#ports;

@@ -26,7 +26,10 @@ import { PauseDetector } from './pauses.ts';
  * that, the lock that has been unchanged for longest is forgotten, which makes decisions on it less certain, but never wrong.
  */
 const locksMax = 120_000;
-/** LIMIT: the heap for one lock, with its renewal history and what other replicas report about it (`bench/renewals.ts`). */
+/**
+ * LIMIT: the bytes of heap that one remembered lock takes, with its renewal history and what other replicas report about it
+ * (`bench/renewals.ts`).
+ */
 const lockBytes = 5_120;
 /**
  * LIMIT: the share of the heap that remembered locks may take. The rest is for policies, admission requests and the names of forgotten
@@ -34,12 +37,16 @@ const lockBytes = 5_120;
  */
 const heapShare = 0.6;
 /**
- * LIMIT: how long a replica keeps what it has heard about a lock that its watch has not shown. Locks and the news from other replicas
- * arrive through different watches, which may be seconds apart, and a watch restarts only after a minute of silence.
+ * LIMIT: how long a replica remembers a lock that it knows only from an allowed write or from another replica, and has not seen in its
+ * watch. Locks and the news from other replicas arrive through different watches, which may be seconds apart, and a watch restarts only
+ * after a minute of silence.
  */
 const unknownLockGraceMs = 60_000;
 
-/** A replica must not run out of memory: that would crash all replicas at once, and again after each restart. */
+/**
+ * How many locks a replica may remember with a heap of this size. Running out of memory would crash all replicas at once, and again after
+ * each restart.
+ */
 export function lockCountThatFitsInHeap(heapBytesMax: number): number {
   return Math.min(locksMax, Math.floor((heapShare * heapBytesMax) / lockBytes));
 }
@@ -85,7 +92,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     this.#onFacts = listener;
   }
 
-  /** Passes all that is known about a lock's holder pods and deletion, also from other replicas, to the publishing listener. */
+  /** Sends the other replicas all that is known about which pods held a lock and who deleted it, including what came from them. */
   publishAgain(lock: LockRef): void {
     this.#onFacts(lock, this.memoryOf(lock).known);
   }
@@ -155,7 +162,10 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     this.#change(lock, { kind: 'admitted', effect, at: this.pauses.earliestArrival(at) });
   }
 
-  /** Records who deleted, released or shortened the lock in `state`, if that became known only after the write was allowed. */
+  /**
+   * Records who deleted, released or shortened the lock, if that became known only after the write was allowed. `state` is the lock before
+   * that write.
+   */
   attributed(lock: LockRef, state: LockState, attribution: LeaseEndedBy, at: MonotonicMs): void {
     this.#change(lock, { kind: 'attributed', state, by: attribution, serverNow: this.serverTimeAt(at) });
   }
@@ -238,7 +248,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
       const { lock, memory } = entry;
       if (memory.stored !== null) this.#absent.delete(entry);
       if (memory.stored !== null || !isUnguarded(memory, at, this.serverTimeAt(at))) continue;
-      // The lock is kept while the watch may still show a recently allowed write, such as its creation.
+      // A lock that does not exist stays in memory while the watch may still show a recently allowed write to it, such as its creation.
       if (memory.admitted.some((write) => at - write.at < unknownLockGraceMs)) continue;
       const isSettled = at - (memory.learntAt ?? at) >= unknownLockGraceMs && this.isGone(lock);
       if (memory.learntAt === null || isSettled) this.#drop(entry);

@@ -57,8 +57,8 @@ export class LockEntry<Notes = unknown> {
   }
 
   /**
-   * What is remembered about the lock. Two reads give equal values, but not the same objects: only the fields `term`, `own` and `known` can
-   * be compared with `===`.
+   * What is remembered about the lock. The value may be rebuilt on each read of this property, so only its fields `term`, `own` and `known`
+   * can be compared with `===`.
    */
   get memory(): LockMemory {
     return 'stored' in this.#kept ? this.#kept : unflattenLockMemory(this.#kept);
@@ -74,7 +74,10 @@ export class LockEntry<Notes = unknown> {
     return { before, after };
   }
 
-  /** A fast path of `apply` for an ordinary renewal. Returns false, and changes nothing, if it cannot handle this write. */
+  /**
+   * Updates what is remembered about the lock after an ordinary renewal, faster than `apply`. Returns false, and changes nothing, if the
+   * write needs `apply`.
+   */
   renew(state: LockState, since: Interval): boolean {
     return !('stored' in this.#kept) && applyRenewalInPlace(this.#kept, state, since);
   }

@@ -46,7 +46,7 @@ interface ViewedLock {
   readonly lock: LockRef;
   readonly state: LockState;
   readonly observation: RenewalObservation | null;
-  /** Null if the lock is excluded. */
+  /** The settings that result from the lock's policies; null if the lock is excluded. */
   readonly effective: EffectivePolicy | null;
 }
 
@@ -57,7 +57,7 @@ export function printableTruncatedName(name: string): string {
   return printable(name, nameMax);
 }
 
-/** `now` gives the earliest and latest possible value of the API server's clock. */
+/** Summarizes a lock for display. `now` gives the earliest and latest possible value of the API server's clock. */
 export function lockDisplayStateOf(
   { lock, state, observation, effective }: ViewedLock,
   now: Interval | null,

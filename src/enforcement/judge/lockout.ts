@@ -129,7 +129,8 @@ function mayBeLed(
   if (gapMs !== null) return silentMs < renewalOverdueAfterMs(gapMs);
   // A lock to which neither holder nor candidate gives a lease duration is a mutex, whose holder never renews.
   if (expiry.verdict === 'untimed' && lockRecordOf(write.after)?.leaseDurationMs == null) return true;
-  // The holder of a long lease may renew rarely, but is expected to do so before half of the lease has passed.
+  // While the holder's renewal interval is unknown, it is given at least half of its lease to renew, because holders of long leases may
+  // renew rarely.
   const halfMs = expiry.verdict === 'live' && !isHidden ? expiry.leaseDurationMs / 2 : 0;
   return silentMs < Math.max(defaultRenewalOverdueAfterMs, halfMs);
 }
@@ -201,8 +202,8 @@ export function readLockouts(configMap: ConfigMap | null, nowMs: number): readon
 }
 
 /**
- * The keys without a recent report in the ConfigMap of leaderless locks. Replicas that exit while they report such a lock leave their key
- * behind.
+ * The outdated keys of the ConfigMap in which each replica reports leaderless locks under its own key. A replica that exits while it
+ * reports such a lock leaves its key behind.
  */
 export function outdatedLockoutConfigMapKeys(configMap: ConfigMap | null, nowMs: number): readonly string[] {
   return Object.entries(configMap?.data ?? {})

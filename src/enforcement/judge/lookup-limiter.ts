@@ -14,7 +14,10 @@ const intervalMs = 3_000;
 const keysMax = 10_000;
 
 export class PodLookupRateLimiter {
-  /** By lock and holder pod: when it has its full burst of pod lookups again. The most recently used key comes last. */
+  /**
+   * For each pair of lock and holder pod, the time at which the rate limit allows a full burst of pod lookups again. The most recently used
+   * key comes last.
+   */
   readonly #fullAt = new Map<string, number>();
 
   /** Counts one pod lookup against the rate limit of `key`. Returns false if the limit allows none now. */

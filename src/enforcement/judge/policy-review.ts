@@ -40,7 +40,7 @@ export interface ClusterStateForPolicyWarnings {
   readonly monotonicMs: () => number;
   /** The locks of a namespace, or of all namespaces for the empty string. */
   readonly locksIn: (namespace: string) => Iterable<LockRef>;
-  /** Null if the lock is free. */
+  /** The lock's election record, and the user that its holder writes as; null if the lock is free. */
   readonly holdingOf: (lock: LockRef) => LockRecordWithHolderUser | null;
   /** Whether the ServiceAccount `namespace/name` exists; null: not known. */
   readonly hasAccount: (account: string) => boolean | null;
@@ -61,7 +61,10 @@ const unfinished = 'lockwarden had no time to check all of this; its status will
 
 export class PolicyAdmissionLinter {
   readonly #facts: ClusterStateForPolicyWarnings;
-  /** By namespace: when it has its whole time budget for policy checks again. The one that was checked longest ago comes first. */
+  /**
+   * For each namespace, the time at which its budget of time for checking written policies is full again. The namespace that was checked
+   * longest ago comes first.
+   */
   readonly #paidAt = new Map<string, number>();
 
   constructor(facts: ClusterStateForPolicyWarnings) {
@@ -94,7 +97,8 @@ export class PolicyAdmissionLinter {
         .filter((remark) => hasErrorSeverity(remark) || warnsOfMisleadingValue(remark))
         .map(describeLintRemark),
     ];
-    // Only so many warnings reach the client, so the worst come first: holders that could not take their locks again.
+    // Only a limited number of warnings reach the client, so the worst come first: those about current holders that this policy would keep
+    // from taking their locks again.
     const lockOuts: string[] = [];
     const deadline = monotonicMs() + reviewMsMax;
     const isFinished =

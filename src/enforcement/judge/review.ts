@@ -57,7 +57,7 @@ type SentRequest = Omit<AdmissionRequest, 'fieldManager'> & {
   readonly options: { readonly fieldManager: string };
 };
 
-/** A body that is given as bytes must be UTF-8. */
+/** Parses the body of an AdmissionReview into a request or an error. A body that is given as bytes must be UTF-8. */
 export function parseReview(body: string | Buffer): ParsedReview {
   const bytes = typeof body === 'string' ? Buffer.from(body) : body;
   const reject = (status: number, message: string, uid = findRequestUidInRawBody(bytes)): ParsedReview => {

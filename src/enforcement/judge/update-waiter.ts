@@ -17,8 +17,8 @@ import type { MonotonicMs } from '../../core/time.ts';
 import type { LockMemories } from './lock-memories.ts';
 
 /**
- * LIMIT: how long an admission request waits for a watch event or for news from another replica. Such news often leads to a lookup of the
- * holder's pod, which needs the last 100 ms of the shared deadline.
+ * LIMIT: how long an admission request waits for a watch event or for news from another replica. The wait ends 100 ms before the request's
+ * deadline, because such news often leads to a lookup of the holder's pod.
  */
 const waitMs = admissionLookupDeadlineMs - 100;
 /**
@@ -62,8 +62,8 @@ export class LockUpdateWaiter {
   }
 
   /**
-   * Delays the answer to a lock's deletion by somebody other than its new holder, until the other replicas have had time to learn of that
-   * holder (`deletionResponseDelayMs`). Null if no delay is needed.
+   * If somebody other than the holder deletes a lock that was only just taken, delays the answer until the other replicas have had time to
+   * learn of that holder (`deletionResponseDelayMs`). Null if no delay is needed.
    */
   untilSpread(review: PendingAdmissionRequest, decision: Decision): Promise<void> | null {
     const { memories, clock, sleep } = this.#ports;

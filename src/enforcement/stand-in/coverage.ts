@@ -35,7 +35,8 @@ export function groupLockNamePatternsByCoverage(
     .flatMap(({ spec: { match } }) => [match?.names ?? [], match?.excludeNames ?? []])
     .map((list) => list.filter((pattern) => !matchesEveryName(pattern)));
   const given = new Map(sortedUnion([['*'], ...lists]).map((pattern) => [pattern, settingsFor(pattern)]));
-  // Only intersections of protected patterns matter, because the stand-in excludes the other patterns as a whole.
+  // Intersections are worked out only for the lock name patterns whose early takeovers are rejected. The stand-in excludes all locks that
+  // match the other patterns.
   const guardedLists = lists.map((list) => list.filter((each) => given.get(each) !== undefined));
   const wide = policies.filter(({ spec }) => spec.match?.names?.some((name) => name.includes('*')) ?? true);
   const limits = { overlaps: Math.min(overlapsMax, mergesMax / wide.length), steps: 200_000 };
@@ -58,8 +59,8 @@ export function groupLockNamePatternsByCoverage(
 /**
  * The locks of a namespace that the stand-in covers, and its settings for them. Null if it covers none.
  *
- * @param extremes the settings without any policy, and with the mildest value of every policy. Name patterns with too many intersections to
- * work out get the mildest of these settings, or are excluded if one of them lets early takeovers pass
+ * @param extremes two fallbacks for name patterns with too many intersections to work out: the settings without any policy, and those with
+ * the mildest value of every policy. Such patterns get the mildest values of both, or are excluded if either lets early takeovers pass
  */
 export function standInCoverageOf(
   regions: LockNamePatternsByCoverage,

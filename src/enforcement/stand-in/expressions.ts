@@ -214,8 +214,8 @@ const mayBeEarly = any(
 );
 
 /**
- * A CEL test of whether the stand-in was inactive, because the webhook worked, at the timestamp of any managedFields entry that owns a
- * field. It takes one pass over managedFields.
+ * A CEL test of whether the webhook was working, and so the stand-in inactive, when a field was written. It tries the timestamp of each
+ * managedFields entry that owns the field, in one pass.
  */
 function isInactiveAtStampOf(ownsField: FieldOwnershipCelBuilder): string {
   return `${newLeaseCel.entries}.exists(m, ${all(ownsField('m'), hasManagedFieldsTimeCel('m'), isInactiveAt('timestamp(m.time)'))})`;

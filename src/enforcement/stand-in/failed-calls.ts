@@ -18,8 +18,8 @@ export interface WebhookCallFailureSeries {
 }
 
 /**
- * LIMIT: failed webhook calls keep the stand-in active only if there are more than this many, over a longer time than this. A Service still
- * sends calls to a replica that has just died for a few seconds, which must not activate the stand-in.
+ * LIMIT: failed webhook calls keep the stand-in active only if more than `toleratedCount` fail, over more than `toleratedMs`. A Service
+ * still sends calls to a replica that has just died for a few seconds, which must not activate the stand-in.
  */
 const [toleratedMs, toleratedCount] = [4_000, 2];
 /**

@@ -1,8 +1,9 @@
 /**
- * Keeps a team's LockPolicies from weakening the stand-in below a floor. A team could do so with lock name patterns that overlap, which can
- * get milder settings, or with patterns too long for the admission policy, which get its namespace excluded. In those cases the team's
- * patterns are ignored, and each of its policies counts for all of its locks, as far as the floor allows. That is less exact, but rejects
- * nothing that the webhook would allow. Pure.
+ * Keeps a team's LockPolicies from weakening the stand-in below a floor. Pure.
+ *
+ * Lock name patterns that overlap can get milder settings than their policies ask for, and patterns too long for the stand-in's admission
+ * policy get their namespace excluded. In both cases the team's patterns are ignored, and each of its policies is applied to all of its
+ * locks, as far as the floor allows. That is less exact, but rejects nothing that the webhook would allow.
  */
 import { floorEnforcementForRule } from '../../policy/floor.ts';
 import { dropSubsumedPatterns, patternsWithTheirOverlaps } from '../../policy/overlaps.ts';
@@ -57,8 +58,8 @@ export function standInCoverageAtFloor(
     return least !== undefined && !isMilder(toStandInSettings(least), toStandInSettings(settings));
   });
   if (isIntact) return standInCoverageOf({ ...inherited, rejecting: [...inherited.rejecting, ...relaxed] });
-  // The team's LockPolicies relax some locks that no floor covers, and only their name patterns, which are ignored here, could tell which.
-  // So the stand-in excludes all locks that no floor covers.
+  // The team's LockPolicies weaken the protection of some locks that no floor covers. Their name patterns are ignored here, so it is
+  // unknown which locks those are, and the stand-in excludes all locks that no floor covers.
   const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
   const lost = outside
     .map(({ pattern }) => pattern)
@@ -78,8 +79,8 @@ export function standInCoverageAtFloor(
 const namesMax = 1_024;
 
 /**
- * Whether the stand-in's settings `coverage` may protect some lock that a floor covers less well than `atFloor`, the settings that are
- * known to respect the floors.
+ * Whether the stand-in's settings `coverage` may be milder than `atFloor` for some lock that a floor covers. `atFloor` are settings that
+ * are known to respect the floors.
  */
 export function coverageFallsBelowFloor(
   coverage: StandInNamespaceCoverage | null,

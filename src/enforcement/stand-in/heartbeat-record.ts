@@ -14,7 +14,9 @@ import { parseTimestampMs, formatMicroTime } from '../../core/locks/recorded-tim
  */
 export interface HeartbeatRenewal {
   readonly by: string;
-  /** The earliest time at which the API server may have made the proven webhook call, in Unix milliseconds by its own clock. */
+  /**
+   * A lower bound on when the API server called the webhook for the successful dry-run test, in Unix milliseconds by that server's clock.
+   */
   readonly atMs: number;
 }
 

@@ -98,12 +98,15 @@ const conflictsMax = 2;
  */
 const startsMs = 20_000;
 /**
- * LIMIT: a failed test of the webhook that was sent within this time of the previous failure is not counted again. It is less than the
- * pause between two rounds of tests.
+ * LIMIT: a failed dry-run test of the webhook does not count as another failure if it was sent within this time of the previous failure.
+ * This time is shorter than the pause between two rounds of tests.
  */
 const overlapMs = 500;
 
-/** One write of the heartbeat Lease: its new spec, and the report about the API servers (null keeps the stored report). */
+/**
+ * One write of lockwarden's heartbeat Lease: its new spec, and the annotation that reports which API servers call the webhook and how far
+ * their clocks differ (null keeps the stored report).
+ */
 interface Change {
   readonly record: LeaseRecord;
   readonly report: StoredApiServerHealthReport | null;
@@ -125,7 +128,7 @@ export class HeartbeatLeaseRenewer {
   #proof: HeartbeatRenewal | null = null;
   /** The last known spec of the heartbeat Lease. It is kept after a deletion, so that the Lease can be recreated. */
   #last: LeaseRecord | null = null;
-  /** The last known heartbeat Lease, whose annotations hold the replicas' report about the API servers. */
+  /** The last known heartbeat Lease. Its annotations say which API servers call the webhook, and how far their clocks differ. */
   #lastObject: Lease | null = null;
   /** The heartbeat Lease as this replica last wrote it. The next write starts from this copy, which saves a read. */
   #written: StoredLease | null = null;
@@ -169,13 +172,19 @@ export class HeartbeatLeaseRenewer {
     return this.#last;
   }
 
-  /** The report on the API servers' webhook calls and clocks on the heartbeat Lease; null if there is no recent one. */
+  /**
+   * The heartbeat Lease's annotation that reports which API servers call the webhook, and how far their clocks differ; null if there is no
+   * recent one.
+   */
   get report(): StoredApiServerHealthReport | null {
     const { bounds } = this.#options.serverTime;
     return bounds && readApiServerReportAnnotation(this.#lastObject, bounds.min);
   }
 
-  /** The renew times at which the Lease caches of API servers are frozen, as annotated on the heartbeat Lease. */
+  /**
+   * For each API server whose cache of Leases has stopped updating, the heartbeat Lease's renew time in that cache. The list is read from
+   * an annotation on that Lease.
+   */
   get frozenViews(): readonly CachedHeartbeatRenewTime[] {
     return frozenLeaseViewsNotedIn(this.#lastObject);
   }
@@ -205,8 +214,8 @@ export class HeartbeatLeaseRenewer {
     else if (!this.#surveyed?.uncalled.length)
       this.#failedCalls = recordSuccessfulWebhookCall(this.#failedCalls);
     if (sentAt < heartbeatRenewalsResumeAt(this.#failedCalls)) return;
-    // The API server's time in the proof has whole seconds, which would cost the heartbeat Lease up to one of its ten seconds. So the
-    // replica's finer estimate of that clock is used, but only if it lies in the same second.
+    // The API server's time of the successful dry-run test is cut to whole seconds. As the heartbeat Lease's renew time, it would cost up
+    // to one of that Lease's ten seconds. So the replica's finer estimate of that clock is used, but only if it lies in the same second.
     const estimate = memories.serverTimeAt(sentAt);
     const finer = estimate?.min ?? serverAt;
     // If the clocks of the API servers differ, all replicas write the time of the slowest clock, so that the heartbeat Lease's renew time
@@ -227,15 +236,18 @@ export class HeartbeatLeaseRenewer {
     this.#loop.wake();
   }
 
-  /** Records this replica's findings on the API servers' webhook calls and clocks, for the heartbeat Lease; null for none. */
+  /**
+   * Records this replica's report on which API servers call the webhook and how far their clocks differ, to be annotated on the heartbeat
+   * Lease. Null means that it has no report.
+   */
   surveyed(report: ApiServerHealthReport | null): void {
     this.#surveyed = report;
     this.#loop.wake();
   }
 
   /**
-   * Records the renew times at which this replica, as leader, has found the Lease caches of API servers frozen. Null leaves the annotation
-   * on the heartbeat Lease as it is.
+   * Records which API servers' caches of Leases this replica, as leader, has found to have stopped updating. Each is given as the heartbeat
+   * Lease's renew time in that cache. Null leaves the list that is annotated on that Lease as it is.
    */
   foundFrozen(views: readonly CachedHeartbeatRenewTime[] | null): void {
     this.#frozen = views;
@@ -282,8 +294,8 @@ export class HeartbeatLeaseRenewer {
   }
 
   /**
-   * Decides how to write the heartbeat Lease: renew it after a proven webhook call, release it if some calls fail, or only update its
-   * annotations. Null if no write is due.
+   * Decides how to write the heartbeat Lease: renew it after a successful dry-run test of the webhook, release it if only some calls of the
+   * webhook work, or only update its annotations. Null if no write is due.
    */
   #changeOf(stored: LeaseRecord | null, proof: HeartbeatRenewal | null): Change | null {
     const { config, controls, serverTime } = this.#options;
@@ -375,7 +387,8 @@ export class HeartbeatLeaseRenewer {
     if (before === null || before.renewTime === '') logger.info({}, 'switch asleep');
     const outage = outageBeforeHeartbeatRenewal(before, proof);
     if (outage === null) return;
-    // Whoever stopped the last replica knows about the outage. A crash may have gone unnoticed, so it is a warning.
+    // An outage after a clean shutdown is logged as `info`, because whoever stopped the last replica knows of it. A crash may have gone
+    // unnoticed, so that is a warning.
     const level = outage.wasGraceful ? 'info' : 'warn';
     logger[level](outageLogFields(outage, memories, config.namespace), 'switch stood watch');
   }

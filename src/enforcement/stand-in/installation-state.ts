@@ -63,8 +63,8 @@ export function installationStateOf(facts: InstallationStateInput): Installation
   const isAsleep = isHeartbeatLive(heartbeat, nowMs);
   const stored = configuration === 'unread' ? null : configuration;
   const entries = stored?.webhooks ?? [];
-  // A renewal of the heartbeat Lease shows that the webhook is called only if it is newer than the webhook configuration, because replicas
-  // also renew that Lease while there is no configuration.
+  // A renewal of the heartbeat Lease proves that API servers call the webhook only if the renewal came after the webhook configuration was
+  // created. Replicas also renew that Lease while there is no configuration.
   const createdMs = parseTimestampMs(stored?.metadata?.creationTimestamp ?? '') ?? 0;
   const isCalled = isProven ?? (isAsleep && (parseTimestampMs(heartbeat?.renewTime ?? '') ?? 0) >= createdMs);
   const isRegistered = configuration === 'unread' || entries.length > 0;

@@ -37,7 +37,8 @@ function mildestLayer(policies: readonly Policy[]): ValuesSetByOnePolicy {
     policies.map(({ layer }) => layer[field]).filter((value) => value != null);
   const [tolerances, exempt] = [valuesOf('tolerance'), valuesOf('exempt')];
   const layer: ValuesSetByOnePolicy = {
-    // Any `profile` will do, because each one in a LockPolicy replaces the rules that ClusterLockPolicies set.
+    // The merged policy can take any of the policies' `profile` values: in a LockPolicy, each of them discards the per-rule enforcement
+    // that ClusterLockPolicies set.
     profile: valuesOf('profile')[0],
     tolerance: tolerances.length > 0 ? Math.max(...tolerances) : undefined,
     exempt: exempt.length > 0 ? mergeExemptions(exempt) : undefined,

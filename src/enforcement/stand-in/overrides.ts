@@ -17,9 +17,9 @@ interface StandInPattern {
 /**
  * The stand-in's default settings for a namespace, taken from the widest lock name pattern, and overrides for the narrower patterns.
  *
- * INVARIANT: no lock gets stricter settings than its policies give it. The stand-in goes by the narrowest pattern that a lock's name
- * matches. So each of `patterns` gets the mildest settings of all `regions` (patterns and their intersections) for which it is the
- * narrowest.
+ * INVARIANT: no lock gets stricter settings than its policies give it. The stand-in uses the narrowest pattern that a lock's name matches.
+ * `regions` has the exact settings of the patterns and their intersections, so each pattern gets the mildest settings of the regions for
+ * which the stand-in would use it.
  */
 export function defaultAndPerNameSettings(
   patterns: readonly string[],

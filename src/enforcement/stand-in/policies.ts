@@ -121,8 +121,9 @@ function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPoli
  * lock.
  *
  * INVARIANT: each equals its counterpart in `standInObjects`, minus some `spec` fields. So reapplying the manifests removes nothing that
- * lockwarden has filled in. A server-side apply replaces `matchConstraints` as a whole, so the bindings select the namespaces. The binding
- * has no parameter: if the parameter Lease is missing, Kubernetes 1.37 fetches it again on every matching write.
+ * lockwarden has filled in. A server-side apply replaces a policy's `matchConstraints` as a whole, so lockwarden puts its namespace
+ * selectors on the bindings. In this form, no binding names a parameter Lease: if that Lease is missing, Kubernetes 1.37 fetches it again
+ * on every matching write.
  */
 export const noOpStandInObjects: readonly AdmissionObject[] = objectsWith({});
 

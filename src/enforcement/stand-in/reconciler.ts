@@ -79,7 +79,10 @@ export class StandInReconciler implements LeaderTask {
   #installed: StandInScope | null = null;
   /** Whether the installed stand-in answers the dry run that asks for the API server's cached copy of the heartbeat Lease. */
   #answers = false;
-  /** Whether the stand-in's objects must be read again. It matters only if somebody else manages them. */
+  /**
+   * Whether the stand-in's objects must be read again. It matters only if somebody else manages those objects, so that lockwarden only
+   * reads them.
+   */
   #mayHaveChanged = true;
 
   constructor(options: StandInReconcilerOptions, store: PolicyStore) {
@@ -124,7 +127,7 @@ export class StandInReconciler implements LeaderTask {
    * rewrites the other admission policies to validate nothing. @throws KubeError
    */
   async remove(signal: AbortSignal): Promise<void> {
-    // A write of the reconciliation may still be under way, and would be stored after the cleanup.
+    // Waits for the reconciliation to end first: a write that is still under way would otherwise undo this cleanup.
     await Promise.race([this.#running, untilAborted(signal)]);
     // A process that was never allowed to read the stand-in's objects has created none.
     const hasKept = [...this.#kept.values()].some(({ applied }) => applied !== null);
@@ -175,8 +178,8 @@ export class StandInReconciler implements LeaderTask {
       return Math.min(waitMs, scope?.dueInMs ?? Infinity, resyncMs);
     } catch (error) {
       this.#installed = null;
-      // If the API server rejects the stand-in as invalid, the error is only logged, so that the next change of a LockPolicy, which may fix
-      // it, is tried at once.
+      // If the API server rejects the stand-in's objects as invalid, the error is logged and not thrown. There is then no backoff, so the
+      // next change of a LockPolicy, which may fix them, is written at once.
       if (!isKubeErrorOfKind(error, 'invalid')) throw error;
       this.#warn('switch not written', { reason: messageOf(error) });
       return slowRetryMs;

@@ -49,8 +49,8 @@ export interface StandInScope {
   readonly others: StandInNamespaceCoverage | null;
   readonly classes: readonly NamespacesWithSameCoverage[];
   /**
-   * The namespaces that the stand-in does not cover because their lock policies do not fit into its admission policy. The empty string,
-   * which is also the namespace of cluster-wide policies, stands for all unlisted namespaces.
+   * The namespaces that the stand-in does not cover because their lock policies do not fit into its admission policy. The empty string
+   * stands for all namespaces that this scope does not list; it is also the namespace of cluster-wide policies.
    */
   readonly leftOut: readonly string[];
   /** The namespace selector of the stand-in's policy binding, if this scope was read from the installed objects. */

@@ -91,7 +91,7 @@ export function apiServerReportToStore(
   return { report: own, isDue: order !== 0 || own.atMs - stored.atMs >= refreshMs };
 }
 
-/** Returns `a` if the two reports are equally bad. */
+/** The report about the API servers that shows the worse problems; `a` if both are equally bad. */
 export function worseApiServerReportOf(
   a: ApiServerHealthReport | null,
   b: ApiServerHealthReport | null,

@@ -148,8 +148,8 @@ const user = 'request.userInfo';
 const isNamedIn = (patterns: string): string => `request.name.matches('^(' + ${patterns} + ')$')`;
 
 /**
- * A CEL test of whether Longhorn writes one of the Leases that it manages on behalf of a node, which the webhook allows too. A holder of
- * the form `HOST_UUID` is the only sign here that the Lease belongs to a real election of Longhorn instead.
+ * A CEL test of whether the storage system Longhorn writes a Lease that it manages on behalf of a node. The webhook allows such writes too.
+ * Longhorn's real elections stay protected; here they can be recognised only by a holder of the form `HOST_UUID`.
  */
 const isLonghornShare = all(
   `${user}.?username.orValue('') == 'system:serviceaccount:' + request.namespace + ${celString(`:${longhornServiceAccountName}`)}`,
