@@ -38,7 +38,10 @@ export interface InstallationCertsInfo extends Pick<
   /** One error message for each object of the installation that RBAC did not let the user read. */
   readonly rejections: readonly string[];
   readonly entries: readonly WebhookEntry[] | null;
-  /** Where an externally issued serving certificate comes from, or null. If set, `authority`, `state` and `phase` are null. */
+  /**
+   * Where an externally issued serving certificate comes from. Null if lockwarden issues its own; only then can the fields about its own CA
+   * (`authority`, `state`, `phase`) be set.
+   */
   readonly external: string | null;
   readonly authority: CaSecretReadResult | null;
   readonly state: CaSecretState | null;
@@ -120,8 +123,8 @@ function entryOf(entry: Webhook): WebhookEntry {
 }
 
 /**
- * LIMIT: the leader counts as leading for this long after its lease has expired, because the API server's time has only whole seconds, and
- * a renewal takes a moment to be written.
+ * LIMIT: lockwarden's leading replica still counts as the leader for this long after its lease has expired, because the API server's time
+ * has only whole seconds, and a renewal takes a moment to be written.
  */
 const lateMs = 2_000;
 

@@ -19,8 +19,8 @@ import { formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/wor
  */
 const catchUpMs = 60_000;
 /**
- * LIMIT: a step of a certificate rotation is reported once it is this late. The leader retries within five seconds, so such a step is
- * failing repeatedly.
+ * LIMIT: a step of a certificate rotation is reported as overdue once it is this late. lockwarden's leading replica retries within five
+ * seconds, so such a step is failing repeatedly.
  */
 const overdueMs = 60_000;
 /**
@@ -99,8 +99,8 @@ function* aboutTrust({ entries, external, state, nowMs }: InstallationCertsInfo)
     external === null
       ? 'the leader mends this within seconds; when it does not, its log says why'
       : `put the authority of the certificate into \`ca.crt\` of ${external}`;
-  // The webhook's CA bundle need not contain the CA that is prepared for the next rotation, because the leader may not have published it
-  // yet.
+  // The webhook's CA bundle need not contain the CA that is prepared for the next rotation, because lockwarden's leading replica may not
+  // have added it yet.
   const inUse = state === null ? '' : caBundleOfSecretState({ ...state, next: null }, nowMs);
   for (const { name, bundle } of grouped(entries)) {
     const missing = authoritiesMissingFrom(bundle, inUse).map(commonNameOf);

@@ -24,7 +24,11 @@ export class RotationTracker {
     this.#request = request;
   }
 
-  /** @throws LockwardenError if another rotation request has replaced the tracked request before the leader handled it */
+  /**
+   * Returns the progress of the rotation that the user has requested.
+   *
+   * @throws LockwardenError if another rotation request has replaced the user's before lockwarden's leading replica handled it
+   */
   update(facts: InstallationCertsInfo): RotationProgress {
     const { state, request, leader, leading } = facts;
     const { what, token } = this.#request;

@@ -64,7 +64,10 @@ export interface ClusterProblemInputs {
   readonly rows: readonly LockRow[];
   readonly survey: LockCountsByProtection;
   readonly lockedOut: readonly LockWithRejectedCandidates[];
-  /** Always false for commands other than `lockwarden status`, because they do not read lockwarden's certificates. */
+  /**
+   * Whether lockwarden's certificates have a problem. Always false for commands other than `lockwarden status`, because they do not read
+   * the certificates.
+   */
   readonly hasCertificateFindings: boolean;
 }
 
@@ -396,8 +399,8 @@ function noHeartbeat({ snapshot }: ClusterProblemInputs): Found {
   const { obstacle, standIn, servers, failures, lastProof } = snapshot.own;
   // A replica that is shutting down releases the heartbeat Lease, but answers admission requests for a few more seconds.
   const isReleased = lastProof?.replica === '';
-  // An API server that skips the webhook, or whose clock differs, is reported separately. The heartbeat Lease is then released on purpose,
-  // or dated by another clock.
+  // Do not report the heartbeat Lease as unrenewed if an API server skips the webhook, or has a different clock: those problems have their
+  // own reports. Replicas then release the Lease on purpose, or its renew time comes from another clock.
   if (
     obstacle !== null ||
     faultLetsTheftsPass(worstApiServerFaultOf(servers)) ||

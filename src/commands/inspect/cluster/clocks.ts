@@ -8,16 +8,22 @@ import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/ti
 import { readApiServerReportAnnotation } from '../../../enforcement/stand-in/server-report.ts';
 import type { LockHistoryStore } from '../../history/lock-store.ts';
 
-/** The range of times on all API servers while one shows `own`. Null unless replicas have reported that clocks differ. Pure. */
+/**
+ * The range of times that the clocks of all API servers may show while the command's API server shows `own`. Null unless lockwarden's
+ * replicas have reported that the clocks differ. Pure.
+ */
 function allClocks(heartbeat: Lease | null, own: Interval): Interval | null {
   const report = readApiServerReportAnnotation(heartbeat, own.min);
   if (report?.clockSkewMs == null) return null;
   const skewMs = report.clockSkewMs.max;
-  // Replicas date their report about the API servers by the slowest clock, so no clock can be earlier than that date.
+  // The timestamp of the replicas' report on clock skew comes from the slowest API server's clock, so no clock shows an earlier time.
   return { min: Math.min(own.min, Math.max(own.min - skewMs, report.atMs)), max: own.max + skewMs };
 }
 
-/** The slowest API server's time, by which replicas date their reports, while the command's API server shows `ownMs`. */
+/**
+ * The time on the slowest API server's clock while the command's API server shows `ownMs`. lockwarden's replicas use the slowest clock for
+ * the timestamps of their status reports.
+ */
 export function slowestApiServerTimeMs(heartbeat: Lease | null, ownMs: number): number {
   return allClocks(heartbeat, { min: ownMs, max: ownMs })?.min ?? ownMs;
 }

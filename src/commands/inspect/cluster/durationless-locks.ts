@@ -47,8 +47,9 @@ const locksMax = 200;
  */
 const holdersMax = 20;
 /**
- * LIMIT: a holder whose pod has ended is reported only if its Lease was not written for this long, because the next pod may continue under
- * the same address. This is more than twice the usual interval between Pekko's renewals.
+ * LIMIT: the holder of a Lease without a duration is reported as gone only if its pod has ended and the Lease was not written for this
+ * long, because a new pod may continue under the same identity, which can be a network address. This is more than twice the usual interval
+ * between the renewals of Apache Pekko, which uses such Leases.
  */
 const quietMs = 30_000;
 

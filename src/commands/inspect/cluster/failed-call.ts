@@ -8,7 +8,10 @@ import { canaryFailureAdviceFor } from '../../../stored/canary-outcome.ts';
  */
 const detailMax = 600;
 
-/** Advice for a failed webhook call, with the API server's message. `detail` is absent if replicas stored only the cause. */
+/**
+ * Advice for a failed webhook call, followed by the API server's error message (`detail`). That message is absent if the failure is known
+ * only from a replica, which has stored just its category (`cause`).
+ */
 export function describeFailedWebhookCall({
   cause,
   detail,

@@ -71,7 +71,10 @@ export interface LockwardenHealthObjects {
   readonly canary: 'proven' | CanaryCheckFailure | null;
   readonly canaryWarnings: readonly string[];
   readonly ownFindings: ApiServerWebhookCallResult;
-  /** Whether the stand-in has failed a test of whether it sees the current heartbeat Lease. Only `lockwarden status` tests it. */
+  /**
+   * True if nothing confirms that the stand-in sees the latest renewal of lockwarden's heartbeat Lease, by which it detects an outage. Only
+   * `lockwarden status` tests that.
+   */
   readonly isStandInUnproven?: boolean;
   /** Failures of lockwarden's replicas that the command has detected itself, such as lost permissions. */
   readonly foundFailures: readonly ReplicaTaskFailure[];
@@ -172,8 +175,8 @@ async function findLostBinding(
 }
 
 /**
- * Tries, as a dry run, the ConfigMap write by which replicas report their status. A replica that can neither make that write nor be called
- * as a webhook has no way to say why, and the dry run may fail for the same reason.
+ * Tries, as a dry run, the ConfigMap write by which replicas report their status. If something blocks both that write and the webhook
+ * calls, the replicas cannot report the cause, but this dry run may reveal it by failing in the same way.
  */
 export async function dryRunReplicaStatusWrite(
   client: KubeClient,

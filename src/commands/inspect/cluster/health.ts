@@ -97,10 +97,13 @@ export interface ProtectionUnknownReason {
 export interface LockwardenHealth {
   readonly state: WebhookNotCalledReason['kind'] | 'Suspended' | 'Running';
   readonly installation: InstallationState;
-  /** Null if at least one API server is known to call lockwarden's webhook. */
+  /** Why no API server is known to call lockwarden's webhook. Null if at least one is known to call it. */
   readonly obstacle: WebhookNotCalledReason | null;
   readonly lastProof: WebhookCallProof | null;
-  /** Which API servers call the webhook, and whether their clocks agree. Null without a report, or if none is known to call. */
+  /**
+   * The report on which API servers call the webhook, and whether their clocks agree. Null if there is no such report, or no API server is
+   * known to call the webhook.
+   */
   readonly servers: ApiServerHealthReport | null;
   readonly suspension: Suspension | null;
   readonly standIn: StandInState;
@@ -148,8 +151,8 @@ function guardFactsOf(objects: LockwardenHealthObjects, store: PolicyStore): Ins
     configuration: configuration.kind === 'unread' ? 'unread' : foundObjectOrNull(configuration),
     heartbeat: record,
     notedSkewMs: annotatedClockSkewMs(heartbeat),
-    // A report about single API servers exists only while at least one of them calls the webhook. The command's own dry run may just have
-    // reached the server that does not.
+    // A report that lists API servers which skip the webhook also proves that another one calls it: otherwise the report would not exist.
+    // The command's own dry run may have failed only because it reached a server that skips the webhook.
     isProven:
       canary === 'proven' || ownReport !== null || hasUncalled ? true : failedCallIn(objects) && false,
     // If a particular API server is known not to call the webhook, report it instead of the vaguer "calls fail intermittently".
@@ -183,7 +186,7 @@ export function reportsOfLiveReplicas({
   heartbeat,
   nowMs,
 }: LockwardenHealthObjects): readonly ReplicaReport[] {
-  // Subtract the skew between the API servers' clocks, because replicas date their status reports by the slowest clock.
+  // Subtract the skew between the API servers' clocks, because the timestamps of the replicas' status reports come from the slowest clock.
   return recentlyReportingReplicas(
     readReplicaReports(foundObjectOrNull(roster)),
     nowMs - annotatedClockSkewMs(foundObjectOrNull(heartbeat)),
@@ -277,7 +280,8 @@ function doubtOfReplicas(
   const why = whySettingsMayBeStale(failures);
   if (why !== null) return { kind: 'ReplicaFails', why };
   if (canary === 'proven' || reportsOfLiveReplicas(objects).length > 0) return null;
-  // It is no cause for doubt if no replica has ever reported: a lockwarden process without leader election writes no report.
+  // Do not doubt the protection just because no replica has ever written a status report: a lockwarden process that runs without leader
+  // election writes none.
   if (readReplicaReports(foundObjectOrNull(roster)).length === 0)
     return doubtIfUnread('whether the replicas work', roster);
   return {

@@ -21,7 +21,10 @@ export type ObjectReadResult<T> =
 
 export interface InstallationCertObjects {
   readonly namespace: string;
-  /** The API server's time, in Unix milliseconds. If the API servers' clocks differ, the slowest counts, as for the replicas. */
+  /**
+   * The API server's time, in Unix milliseconds. If the API servers' clocks differ, this is the slowest clock's time, which lockwarden's
+   * replicas use too.
+   */
   readonly nowMs: number;
   readonly namespaceExists: boolean;
   readonly configuration: ObjectReadResult<WebhookConfiguration>;

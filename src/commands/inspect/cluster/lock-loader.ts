@@ -64,7 +64,7 @@ export class LockLoader {
     return this.unlisted.length === lockKinds.length ? (results[0] ?? null) : null;
   }
 
-  /** @throws KubeError */
+  /** Lists the locks of one kind, and adds them to the lock store. @throws KubeError */
   async listKind(
     { client, clock, namespace: scope }: ClientAndNamespaces,
     kind: LockKind,
@@ -100,12 +100,16 @@ export class LockLoader {
 
   /** Finds the pods that hold the locks. Call this after loading the locks, so that the pod of a new holder is listed too. */
   async findPods(reading: BestEffortClusterReader, holders = this.holders()): Promise<void> {
-    // Do not list pods again while they are watched: a list of more namespaces would replace the one that the watch updates.
+    // Do not list pods again while they are watched: a new list, which may cover more namespaces, would replace the pod index that the
+    // watch keeps up to date.
     await (this.pods.isWatched ? this.pods.readNodes(reading, holders) : this.pods.find(reading, holders));
     if (this.pods.error !== null) reading.note('whether pods run is not known', this.pods.error);
   }
 
-  /** Adds the locks without a lease duration. Call this after `addFacts`: for some, only the replicas know the holder's pod. */
+  /**
+   * Loads the locks that have no lease duration. Call this after `addFacts`, because for some of these locks only the records of
+   * lockwarden's replicas name the holder's pod.
+   */
   async addLeaseless(reading: BestEffortClusterReader): Promise<void> {
     const holderPodOf = (lock: LockRef) => this.locks.holderPod(lock);
     await this.leaseless.read(reading, { nowMs: this.now().min, holderPodOf });

@@ -37,8 +37,8 @@ export function locksWithRejectedCandidates(
       message: `lockwarden rejects its candidate ${each.requester} (${each.reason}, ${each.policy})${describeLockoutOrigin(each.reason)}`,
       remedy: lockoutRemedy(each),
     }));
-  // Assume that the candidate's API server cannot reach the webhook even if another one can: a candidate keeps its connection, so it keeps
-  // being rejected.
+  // Assume that a candidate uses an API server that cannot reach the webhook, even if another server can. A candidate stays connected to
+  // one server, so with `failurePolicy: Fail` it would keep being rejected.
   const uncalled = {
     ...snapshot,
     own: { ...snapshot.own, installation: { ...installation, isPartlyCalled: false } },

@@ -63,7 +63,8 @@ export async function fetchLockWithHolder(
 ): Promise<FetchedLockWithHolder> {
   const { client, clock } = scope;
   const locks = new LockHistoryStore();
-  // Send all reads at once: each round trip gives the holder more time for a renewal that would conflict with the release.
+  // Send all reads at once, because `lockwarden release` writes the lock next: each round trip gives the holder more time for a renewal
+  // that would make that write conflict.
   const readingFacts = readLockFactsFromConfigMaps(scope, lock);
   const [object, [caveat = null], sample, heartbeat] = await Promise.all([
     get(client, lockApiLocation(lock)),
@@ -96,7 +97,7 @@ export async function lookUpHolderProcess(
 ): Promise<LockWithHolderProcess> {
   const history = locks.open(lock);
   const state = history.last?.state ?? null;
-  // The store tells the last holder of a deleted lock only in answer to a write, so make up a write that changes nothing.
+  // The lock store returns the last holder of a deleted lock only when it is asked about a write, so make up a write that changes nothing.
   const operation = state === null ? 'CREATE' : 'UPDATE';
   const write: LockWrite = {
     operation,

@@ -16,7 +16,8 @@ import { isNamespaceMissing } from './read.ts';
 export const clusterRoleBindingApiLocation = { ...clusterRoleBindings, name: 'lockwarden' };
 
 /**
- * Resolves to null if lockwarden is not installed, or the user may not read where.
+ * Finds the namespace in which lockwarden is installed. Resolves to null if it is not installed, or the user may not read the objects that
+ * name the namespace.
  *
  * INVARIANT: only objects that tenants cannot write are trusted. A search for Deployments or Services by label would let a tenant redirect
  * the commands to its own pods, and collect the tokens that `review --live` sends.

@@ -46,7 +46,7 @@ const releaseStopsMax = 100;
 
 export interface SnapshotWithLockLoader {
   readonly snapshot: ClusterSnapshot;
-  /** A watch can keep updating this loader of the snapshot's locks. */
+  /** The loader that has read the snapshot's locks. A watch can use it to keep them up to date. */
   readonly loader: LockLoader;
 }
 
@@ -172,8 +172,8 @@ async function readAccounts(
   const accounts = new Map<string, Requester>();
   for (const holder of loader.holders().filter(matters).slice(0, accountsMax)) {
     const listed = loader.pods.index.resolve(holder);
-    // The command may print a policy that exempts this ServiceAccount, so do not take it from another team's pod that merely has the
-    // holder's name.
+    // Ignore a pod that was found only by its name in another namespace. It may be another team's, and the command may suggest a policy
+    // that exempts the pod's ServiceAccount.
     const isKnown = listed !== null && !isPodGuessedAcrossNamespaces(listed, holder.lock.namespace);
     const known = holder.judged?.pod ?? (isKnown ? { ...listed, uid: '' } : null);
     // If pods could not be listed, guess the pod's name from the holder's identity: the user may still have the permission `get`.
@@ -184,7 +184,10 @@ async function readAccounts(
   return accounts;
 }
 
-/** Reads whether and why early releases were stopped, in each namespace where a policy asks for them. @throws KubeError */
+/**
+ * Reads whether and why the early release of dead holders' locks has been stopped, in each namespace where a policy turns that release on.
+ * @throws KubeError
+ */
 async function readReleaseStops(
   { client, ownNamespace }: BestEffortClusterReader,
   loader: LockLoader,

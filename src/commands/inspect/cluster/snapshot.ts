@@ -26,7 +26,7 @@ export interface ClusterSnapshot {
   /** Whether the command could list all kinds of lock, in all namespaces that it was asked about. */
   readonly hasAllLocks: boolean;
   readonly pods: PodIndex;
-  /** False while the watch of pods is interrupted. */
+  /** Whether the snapshot's pods are up to date. False while the watch of pods is interrupted. */
   readonly arePodsCurrent: boolean;
   readonly context: PoliciesFencesAndHolders;
   readonly findings: EvidenceForLockFindings;

@@ -28,11 +28,11 @@ export interface LockCountsByProtection {
   /** The cluster's default protection: that of a Lease that no policy selects by name or namespace. */
   readonly byDefault: ProtectionState;
   readonly locks: ProtectionCounts;
-  /** How many of the locks in the total (`locks`) the built-in defaults exclude on purpose, by protection state. */
+  /** The number of locks that the built-in defaults exclude on purpose, by protection state. The field `locks` counts them too. */
   readonly leftOut: ProtectionCounts;
   /** The names of the excluded locks that belong to add-ons in `kube-system`, and that a policy could protect. */
   readonly addOns: readonly string[];
-  /** How many of the locks in the total (`locks`) have no lease duration or renew time, so that there is nothing to enforce. */
+  /** The number of locks that have no lease duration or renew time, and so nothing to enforce. The field `locks` counts them too. */
   readonly leaseless: ProtectionCounts;
   /**
    * The locks that can be stolen, grouped by the reason. Empty while lockwarden is suspended or its webhook is not called, because that one

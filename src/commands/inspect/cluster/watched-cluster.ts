@@ -78,7 +78,7 @@ export class WatchedCluster {
     return this.#watches.failed;
   }
 
-  /** False while the connection to the API server is lost, and the last snapshot shows the locks as they were before that. */
+  /** Whether the snapshot is up to date. While the connection to the API server is lost, it shows the locks as they were last seen. */
   get isLive(): boolean {
     return this.#isAnswered && !this.#watches.isInterrupted;
   }
@@ -107,8 +107,8 @@ export class WatchedCluster {
   }
 
   #withoutAnswer(error: KubeError): ClusterSnapshot {
-    // After a request has timed out, the watches may be hanging too. Reconnecting makes them catch up before their locks count as current
-    // again.
+    // After a request has timed out, the watches may be hanging too. Reconnect, so that the snapshot's locks count as up to date again only
+    // once the watches have delivered the missed events.
     if (error.kind === 'timeout') this.#scope.client.reconnect?.(error);
     this.#readAt.objects = -Infinity;
     return snapshotWithHealthObjects(this.#snapshot, markHealthObjectsUnread(this.#snapshot.objects, error));

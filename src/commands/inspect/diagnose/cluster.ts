@@ -168,7 +168,7 @@ export class ClusterEvidenceReader {
     return this.#namespaces.hasListed(namespace);
   }
 
-  /** Whether the user asked about a lock, or it is in another namespace but used by pods of the diagnosed one. */
+  /** Whether a lock is part of the diagnosis: the user asked about it, or pods of the diagnosed namespace use it in another namespace. */
   covers(lock: string): boolean {
     return this.#question.isWanted(lock) || this.#elsewhere.has(lock);
   }
@@ -243,8 +243,8 @@ export class ClusterEvidenceReader {
   }
 
   async #readFacts(): Promise<void> {
-    // Warn about unreadable records of the replicas only if a diagnosed Lease has no duration, which is rare. For most other locks, the
-    // holder's identity already names the pod.
+    // The replicas' records say which pod acquired which lock. Warn that they are unreadable only if a diagnosed Lease has no duration,
+    // which is rare. For most other locks, the holder's identity already names the pod.
     const isNeeded = [...this.locks.all()].some(
       ({ lock, record }) =>
         lock.kind === 'Lease' &&

@@ -39,7 +39,7 @@ export interface LogFileReadResult {
   readonly caveats: string[];
   /** The periods in which the audit log shows two pods of one workload writing at once. Null if no audit log was given. */
   overlaps: ConcurrentPodWritesDetector | null;
-  /** Whether the user asked about a lock, or it is in another namespace but used by pods of the diagnosed one. */
+  /** Whether a lock is part of the diagnosis: the user asked about it, or pods of the diagnosed namespace use it in another namespace. */
   readonly covers: (lock: string) => boolean;
   /** Warnings that the audit log has none of the requested locks. They are dropped if other evidence confirms the lock's name. */
   readonly doubts: string[];

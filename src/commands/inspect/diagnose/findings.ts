@@ -45,8 +45,8 @@ export async function readCurrentLockProblems(
 }
 
 /**
- * Lists the locks of the diagnosed namespace, fetches those of `asked` that are in other namespaces, and finds the problems of all of them.
- * @throws KubeError
+ * Finds the present problems of the locks in the diagnosed namespace, and of the diagnosed locks (`asked`) in other namespaces. @throws
+ * KubeError
  */
 async function readLocks(
   scope: ClientAndNamespaces,

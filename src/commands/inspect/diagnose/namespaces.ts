@@ -18,7 +18,7 @@ import { summarizePodForLogSearch, type PodSummaryForLogSearch } from './likely-
 const listMaxMs = 15_000;
 
 export class NamespacePodAndEventReader {
-  /** Keyed by `NAMESPACE/NAME`. */
+  /** The pods that have been read so far, keyed by `NAMESPACE/NAME`. */
   readonly pods = new Map<string, Pod>();
   readonly #client: KubeClient;
   readonly #evidence: DiagnosisEvidence;

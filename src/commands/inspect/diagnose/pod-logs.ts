@@ -147,7 +147,10 @@ export class PodLogSearch {
     return counts;
   }
 
-  /** Reads the start of a log, because a standby names its lock only then. All other lines there are discarded as too old. */
+  /**
+   * Reads the start of a pod's log, because a standby logs which lock it waits for only when it starts. All other lines from the start are
+   * discarded as too old.
+   */
   async #readBeginning(request: LogRequest): Promise<void> {
     const old = emptyDiagnosisEvidence();
     const counts = await this.#read(old, request, { limitBytes: String(beginningBytes) });

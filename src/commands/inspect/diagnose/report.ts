@@ -203,7 +203,7 @@ function coverageWith(
   period: TimePeriod | null,
 ): ReportTimeCoverage | null {
   const seen = [...ofFiles, ...(ofCluster?.seen ?? [])];
-  // Where no log file fills a gap in the cluster's records, keep the known reason for that gap.
+  // For each period that neither the cluster's records nor a log file covers, keep the known reason why the cluster's records are missing.
   const unseen = (ofCluster?.gaps ?? []).flatMap((gap) =>
     gap.cause === 'NoRecord' ? [] : subtractPeriods([gap], ofFiles).map((part) => ({ ...gap, ...part })),
   );
@@ -212,8 +212,10 @@ function coverageWith(
 }
 
 /**
- * A warning that the log files show lost leaders of other locks than the user asked about (`hidden`). `inFiles` has the locks that lost a
- * leader according to the files, or is null if no cluster was read.
+ * Builds a warning that the log files show lost leaders of locks that the user did not ask about.
+ *
+ * @param inFiles the locks that lost a leader according to the log files; null if the files are the only source
+ * @param hidden the losses of leaders that the report omits, because the user did not ask about their locks
  */
 function otherLocksIn(
   inFiles: readonly string[] | null,

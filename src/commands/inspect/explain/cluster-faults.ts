@@ -57,7 +57,10 @@ interface FencedLock extends Pick<FetchedLockWithHolder, 'memory' | 'now'> {
 const unsafeRelease =
   'if the program impersonates, `ReleaseSilent` lets two leaders write at once: it releases the lock of a leader that may still run (use `Release`, which needs a proof of death)';
 
-/** Describes the weaknesses and errors of a lock's fences. `fenced` is null if none is installed. @throws KubeError */
+/**
+ * Describes the weaknesses and errors of a lock's fences. The caller passes null as `fenced` if the lock has no installed fence. @throws
+ * KubeError
+ */
 export async function readFenceProblemsOfLock(
   client: KubeClient,
   lock: LockRef,

@@ -119,7 +119,7 @@ export interface LockExplanation {
   readonly takeover: ExplainedTakeover | null;
   /** How well the lock is protected against theft now. `Unknown` if an object that this depends on could not be read. */
   readonly protection: ProtectionState | 'Unknown';
-  /** The failure of a lockwarden replica, if the lock's protection is `Unknown` and a replica has one. */
+  /** Describes a failing task of a lockwarden replica. Set only if there is one, and the lock's protection is `Unknown`. */
   readonly failure?: string;
   /** The worst problem of the cluster that weakens the protection of all locks, as `lockwarden status` reports it. */
   readonly cause: Pick<ClusterProblem, 'answer' | 'headline' | 'why' | 'remedy'> | null;
@@ -177,8 +177,8 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
 }
 
 /**
- * The caveat for a holder whose pod lockwarden knows only by name, not from a token. SOURCE: the exception that it describes is
- * `requesterMayBeRealHolder` in src/core/found-pod.ts.
+ * The warning that `explain` shows if lockwarden knows the holder's pod only by its name, and not from the ServiceAccount token that
+ * acquired the lock. SOURCE: the rule that lets another client act as such a holder is `requesterMayBeRealHolder` in src/core/found-pod.ts.
  */
 const ofFoundPod =
   'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';
@@ -297,7 +297,9 @@ function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly RuleEn
   });
 }
 
-/** Describes the values that a policy sets for this lock, but that have less or no effect, as when a setting is missing. */
+/**
+ * Describes the settings of this lock's policies that have little or no effect, such as a rule that needs another setting that is unset.
+ */
 function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef): readonly string[] {
   const { settings, sources } = effective;
   const rules = (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {

@@ -117,8 +117,8 @@ export class CandidatePodWriteCollector {
   }
 
   /**
-   * Whether a pod was the holder, a former holder or a standby when it made a write. No tolerance is applied before the acquisition, unlike
-   * in `PodElectionRole`: a pod may write at its start, and win the lock only a moment later.
+   * Whether a pod was the holder, a former holder or a standby when it made a write. A write just before the pod acquired the lock counts
+   * as a standby's, whereas `PodElectionRole` allows a tolerance: a pod may write at its start, and win the lock only a moment later.
    */
   #roleOf(
     pod: PodBoundToToken,

@@ -21,7 +21,10 @@ export interface LockListing {
   readonly namespace: string | null;
   readonly ownNamespace: string;
   readonly limits: readonly UnreadData[];
-  /** The kinds of problem that this listing cannot detect, because they need a watch, and no replica is known to be watching. */
+  /**
+   * The kinds of problem that this listing cannot detect, because they show only in a watch of renewals, and no lockwarden replica is known
+   * to be watching them.
+   */
   readonly needWatch: readonly FindingCode[];
   /** The risks to elections that the API does not reveal, such as webhooks loaded from files, each as a clause of a sentence. */
   readonly blindSpots: readonly string[];
@@ -29,7 +32,7 @@ export interface LockListing {
   readonly addOnPolicy: string | null;
 }
 
-/** The listing cannot show that a second pod with the holder's identity is rejected, as that leaves no trace in the lock. */
+/** Names a blind spot of the listing: rejecting a second pod that uses the holder's identity leaves no trace in the lock. */
 const secondPods =
   'whether a policy rejects a second pod with the holder’s identity; `lockwarden review --cluster` shows rejections';
 
@@ -58,8 +61,8 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
 }
 
 /**
- * The kinds of problem that only a watch of renewals can detect, except those that some lock already shows from a replica's Event. A user
- * who may not see that replicas run may still see their Events.
+ * The kinds of problem that the listing may miss, because only a watch of renewals can detect them. A kind is left out if a replica's Event
+ * has reported it for some lock: a user who may not read whether replicas run may still read their Events.
  */
 function unreported(rows: readonly LockRow[]): readonly FindingCode[] {
   const reported = new Set(rows.flatMap(({ findings }) => findings.map(({ code }) => code)));

@@ -144,14 +144,14 @@ function parseRecord(value: LoggedLine, loggedMs: number | null): ParsedLogRecor
     });
     return bypass === null ? 'incomplete' : { kind: 'bypass', bypass };
   }
-  // A record with these keys but an unknown `msg` is a violation whose message was damaged.
+  // Only the log records of violations have both of these keys. If `msg` is unknown, the record is a violation with a damaged message.
   if ('recordVersion' in value && 'enforcement' in value) return 'incomplete';
   return loggedMs !== null && logLevels.some((level) => level === asText(value.level).toLowerCase())
     ? 'other'
     : 'foreign';
 }
 
-/** Null if the log record lacks the time, the lock or the reason. */
+/** Parses the log record of a write that violated a rule. Null if the record lacks the time, the lock or the reason. */
 export function parseLoggedViolation(
   raw: LoggedLine,
   enforcement: Enforcement,
@@ -164,7 +164,7 @@ export function parseLoggedViolation(
   return { kind: 'rejection', atMs, lastMs, record };
 }
 
-/** Null if the log record lacks the time or the lock. */
+/** Parses the log record of a change of holder. Null if the record lacks the time or the lock. */
 export function parseLoggedHolderChange(raw: LoggedLine, atMs: number | null): LoggedHolderChange | null {
   if (atMs === null || !namesLock(raw)) return null;
   return { kind: 'change', atMs, lastMs: atMs, record: withUnknownKeys(changeFields(raw), raw) };

@@ -77,7 +77,7 @@ export function podLogApiPath(namespace: string, name: string): string {
 /** LIMIT: the timeout of a request for a replica's log. A kubelet is slow to find the starting point in a long log. */
 const timeoutMs = 30_000;
 
-/** Opens the log as a stream, with timestamps. @throws KubeError */
+/** Opens the log of a lockwarden pod as a stream, with timestamps. @throws KubeError */
 export async function openReplicaPodLog(
   client: KubeClient,
   pod: ReplicaPod,

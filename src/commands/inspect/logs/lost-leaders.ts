@@ -32,8 +32,8 @@ export function withUnloggedHolderChanges(
   const isLogged = entries.some(({ kind }) => kind === 'change');
   const known = [...entries];
   for (const { holder, next, releasedMs, atMs } of observed.map(({ loss }) => loss)) {
-    // If the log has changes of holder, add only changes to a new holder. A release cannot be matched with the log, where a release by
-    // shortening the lease keeps the holder.
+    // If the log records changes of holder, add only the acquisitions by a new holder. A release might be added twice, because the log
+    // shows no change of holder if a client releases its lock by shortening the lease.
     if (isLogged && (next?.holder ?? holder) === holder) continue;
     const newHolder = next?.holder ?? (releasedMs === null ? holder : null);
     const change = parseLoggedHolderChange({ ...lock, holder, newHolder }, next?.atMs ?? releasedMs ?? atMs);

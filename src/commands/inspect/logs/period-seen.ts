@@ -38,8 +38,8 @@ export interface LogCoverageQuery {
 }
 
 /**
- * LIMIT: a replica that has vanished is assumed to have run for at most this long after its next sign of life was due. It repeats a failed
- * save of its records after 15 s, and writes its status report every 5 s.
+ * LIMIT: a replica that has vanished is assumed to have run for at most this long after its next status report or its next save to the
+ * summary ConfigMap was due. A replica retries a failed save after 15 s, and writes its status report every 5 s.
  */
 const lateMs = 20_000;
 
@@ -50,8 +50,8 @@ const lateMs = 20_000;
 const noticeMs = 5_000;
 
 /**
- * Works out which parts of a period the replicas' logs and their saved records in the summary ConfigMap cover. `gaps` are periods that the
- * logs themselves show to be incomplete, as around damaged lines.
+ * Works out for which parts of a period lockwarden's records are complete, either in the replicas' logs or in the ConfigMap
+ * `lockwarden-summary`. `gaps` are periods that the logs themselves show to be incomplete, as around damaged lines.
  */
 export function logCoverageOfPeriod(
   records: StoredSummaryAndLogPeriods,
@@ -76,7 +76,8 @@ export function logCoverageOfPeriod(
     const cause = unsaved.toMs >= nowMs ? 'NotSaved' : 'ReplicaLost';
     for (const period of subtractPeriods([unsaved], logged)) {
       lost.push({ ...period, cause });
-      // Also add the lost period to `seen`. It is subtracted again, but then gets its specific cause instead of `NoRecord`.
+      // Also add the period whose records were lost to the covered periods (`seen`). `computeReportTimeCoverage` subtracts it again, but
+      // then reports it with its specific cause instead of the generic `NoRecord`.
       seen.push(period);
     }
   }
@@ -103,12 +104,16 @@ function withSuspensions(
   return { ...coverage, gaps: gaps.sort((a, b) => a.fromMs - b.fromMs) };
 }
 
-/** The latest time at which a process without a clean shutdown may have answered the API server. Infinity if it still runs. */
+/**
+ * The latest time at which a replica's process that recorded no clean shutdown may have answered an admission request. Infinity if the
+ * process still runs.
+ */
 function endOf(run: ReplicaProcessRun, { summary, logs }: StoredSummaryAndLogPeriods): number {
   const later = summary.runs.filter(({ replica, fromMs }) => replica === run.replica && fromMs > run.fromMs);
   const isRunning = logs.some((log) => log.replica === run.replica && log.isRunning);
   if (later.length === 0 && isRunning) return Infinity;
-  // Had the process run for longer, it would have saved its records again, or other replicas would have seen it alive.
+  // Had the replica's process run beyond this time, it would have saved its records to the summary ConfigMap again, or other replicas would
+  // have seen it alive.
   const silentMs =
     Math.max(run.aliveMs, run.id === '' ? 0 : run.savedMs + idleSummarySaveIntervalMs) + lateMs;
   return Math.min(silentMs, ...later.map(({ fromMs }) => fromMs));

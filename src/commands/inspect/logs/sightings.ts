@@ -27,7 +27,10 @@ export const concurrentWriteWindowMs = 2_000;
  * cluster is smaller, and watch events arrive within a second.
  */
 const duplicateMs = 5_000;
-/** The rules against taking a lock after its deletion. In their log records, `holder` is the holder of the deleted lock. */
+/**
+ * The ids of the rules against taking a lock after its deletion. In the log record of such a violation, `holder` is the last holder of the
+ * deleted lock.
+ */
 const clausesAfterDeletion = ['C3', 'U3'];
 const holderTransitions = ['create-held', 'acquire', 'takeover', 'release', 'delete'];
 

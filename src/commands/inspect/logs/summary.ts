@@ -102,8 +102,8 @@ export class SummaryAndLogDeduplicator {
   readonly #summary: ReplicaActivitySummary;
   readonly #fromMs: number;
   /**
-   * For each kind of violation that the summary ConfigMap counts: the time of its first write, and the log records whose writes that count
-   * already includes.
+   * For each kind of violation that the summary ConfigMap counts: when the first violating write happened, and the log records whose writes
+   * are already included in the ConfigMap's count.
    */
   readonly #rows: ReadonlyMap<
     string,
@@ -128,8 +128,8 @@ export class SummaryAndLogDeduplicator {
       return;
     const saved = this.#savedPeriodOf(entry);
     if (saved === null) return;
-    // A log line for repeated writes may reach outside the period that the replica has saved in the summary ConfigMap. Only its first and
-    // last write have known times, so only those two can be subtracted as unsaved.
+    // A log line that sums up repeated writes may begin before or end after the period that the replica has saved in the summary ConfigMap.
+    // Only the line's first and last write have known times, so at most those two are treated as missing from the ConfigMap.
     const unsaved = Number(entry.atMs < saved.fromMs) + Number(entry.lastMs > saved.toMs);
     row.logged.set(logEntryDeduplicationKey(entry), [entry.atMs, entry.lastMs, entry.record.count - unsaved]);
   }
@@ -179,7 +179,7 @@ export class SummaryAndLogDeduplicator {
   }
 }
 
-/** Drops the newest time buckets of a saved count of writes, if the logs have all the writes in those buckets. */
+/** The summary ConfigMap counts violating writes in time buckets (`parts`). Drops the newest buckets if the logs have all their writes. */
 function beforeLogged(parts: WriteCountsOverTime, logged: WriteCountsOverTime): WriteCountsOverTime {
   const loggedFromMs = logged.reduce((first, [fromMs]) => Math.min(first, fromMs), Infinity);
   const before = parts.filter(([fromMs]) => fromMs < loggedFromMs);

@@ -109,8 +109,8 @@ function vacancyOf(
 ): TimelineSpan | null {
   if (leaderlessMs === null || leaderlessMs === 0) return null;
   const renewedMs = Date.parse(time);
-  // Start the leaderless span after the holder's logged acquisition. A thief's only write is also its last renewal, and the log dates that
-  // write a little later, so the thief would otherwise vanish from the timeline.
+  // Start the leaderless span no earlier than the logged acquisition by the holder. A thief that writes only once has that write as its
+  // last renewal, and the log's timestamp for it is a little later, so the thief would otherwise vanish from the timeline.
   const taken = entries.findLast(
     ({ kind, atMs, record }) =>
       kind === 'change' &&

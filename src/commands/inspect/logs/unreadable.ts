@@ -39,8 +39,8 @@ export class UnreadableLogPeriodTracker {
   readonly #closed: PeriodMissingFromReport[] = [];
   #lastMs: number | null = null;
   /**
-   * The earliest and latest known time around the damaged lines since the last readable one; null if there are none. `isDated`: the last
-   * damaged line has a readable timestamp.
+   * Describes the damaged lines that follow the last readable line of the log; null if there are none. `times` has the earliest and latest
+   * known time around them, and `isDated` says whether the last of them has a readable timestamp.
    */
   #open: { readonly times: readonly number[]; readonly isDated: boolean } | null = null;
 
@@ -67,7 +67,10 @@ export class UnreadableLogPeriodTracker {
   }
 }
 
-/** The uncovered period that spans `times`. An extra millisecond at each end keeps it from being empty, even at a log's ends. */
+/**
+ * The period that a log does not cover because of damaged lines, from the earliest to the latest of `times`. An extra millisecond at each
+ * end keeps the period from being empty, even at the start or end of a log.
+ */
 function gapAround(times: readonly number[]): PeriodMissingFromReport {
   return { fromMs: Math.min(...times) - 1, toMs: Math.max(...times) + 1, cause: 'Unreadable' };
 }

@@ -44,7 +44,8 @@ function suiteFor(policies: string, isAuditOnly: boolean): string {
       steps: [
         { at: '2s', actor: 'leader', action: 'renew', expect: 'allow' },
         { at: '5s', actor: 'rival', action: 'takeOver', expect: { [early]: 'PrematureTakeover' } },
-        // The actor that does not hold the lock by then: in audit-only mode, the rival's early takeover has succeeded.
+        // The last takeover must come from the actor that does not hold the lock. In audit-only mode that is `leader`, because the rival's
+        // early takeover has succeeded.
         { at: '30s', actor: isAuditOnly ? 'leader' : 'rival', action: 'takeOver', expect: 'allow' },
       ],
     };

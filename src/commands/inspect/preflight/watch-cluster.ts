@@ -55,7 +55,8 @@ export async function runPreflightByWatchingLocks(
   }
   const watchedMs = Math.round(clock.monotonicMs() - startMs);
 
-  // If this request fails, keep the reader from before the watch, so that one error does not lose a long watch's report.
+  // Start a new pass of reads after the watch. If that fails, reuse the earlier reader, so that one error does not lose a long watch's
+  // report.
   const reading = (await nullOnKubeError(BestEffortClusterReader.begin(scope))) ?? before;
   for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOfWriteChecking(history)])
     reading.note(sentence);

@@ -32,7 +32,7 @@ export interface ReleaseRequest {
 
 /** The version of the lock that the command has checked and is about to overwrite. `atMs` is the API server's time. */
 export interface LockToRelease {
-  /** Null if the lock was deleted. */
+  /** The lock's object as it was read. Null if the lock was deleted. */
   readonly object: LockObject | null;
   /** The identity of the lock's present holder, or of its last one. Null if it is not known. */
   readonly holder: string | null;

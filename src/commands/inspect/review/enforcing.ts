@@ -55,7 +55,8 @@ export const logOnlyRejectionPredictor: RejectionPredictor = {
       (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
     const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
     const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
-    // A log record names only the policy that set the violated rule, so warn that another one may override the suggestion.
+    // A log record names only the policy that set the violated rule, so warn that an unknown policy may override the suggested exception
+    // policy.
     const rival = isLocal ? 'A floor' : 'A LockPolicy';
     const caveat = policy.includes('/')
       ? [`${rival} may override this policy. With --cluster, review checks that it works.`]
@@ -79,7 +80,8 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
 
   rejectionsOf(record: Violation): readonly string[] {
     const lock = lockOf(record);
-    // Use the log record alone if its lock name is invalid, or a newer lockwarden has logged a rule that is not known here.
+    // Predict the rejection from the log record alone, without the policies, if the record's lock name is invalid, or a newer lockwarden
+    // has logged a rule that this version does not know.
     if (lock === null || !isKnownViolationReason(record.reason))
       return logOnlyRejectionPredictor.rejectionsOf(record);
     return rejectionsBy(this.#settingsOf(lock), record);

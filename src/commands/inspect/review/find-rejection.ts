@@ -23,7 +23,9 @@ export interface RejectionWithRemedy {
    * - `wanted`: the rejection is intended, because it stops a second pod with the holder's identity.
    */
   readonly wayOut: 'policy' | 'passes' | 'none' | 'wanted';
-  /** The YAML of the smallest policy that lets the rejected user write this lock. Empty unless `wayOut` is `policy`. */
+  /**
+   * The YAML of the smallest policy that lets the rejected user write this lock. Empty unless `wayOut` says that a new policy would help.
+   */
   readonly policy: string;
 }
 

@@ -94,7 +94,9 @@ interface ClusterPolicies {
   readonly statuses: readonly ReportedPolicyStatus[];
 }
 
-/** Null if the user may not read all the policies and namespace labels that matter. @throws KubeError */
+/**
+ * Reads the policies and namespace labels that apply to the reviewed locks. Null if the user may not read all of them. @throws KubeError
+ */
 export async function readAllPoliciesOrNull(
   sources: LogSourceOptions,
   io: LogReaderIo,
@@ -155,8 +157,8 @@ export async function checkEnforcementReadiness(
 }
 
 /**
- * For a namespace that is excluded by default, such as kube-system, counts as covered only the time since a policy has named that
- * namespace. Before that, the webhook was not called for it.
+ * Shortens the period that lockwarden's records cover for a namespace that is excluded by default, such as kube-system. Only the time since
+ * a policy has named that namespace counts, because the webhook was not called for it before.
  */
 function whileJudged(
   coverage: ReportTimeCoverage,

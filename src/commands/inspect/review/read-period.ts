@@ -23,7 +23,9 @@ export interface LogEntryListeners {
   /** Called for every violation and change of holder in the logs, even those outside the requested period and namespace. */
   readonly onEntry: (entry: LockLogEntry) => void;
   readonly onIncident?: (incident: LoggedLockLoss) => void;
-  /** Whether to ignore the counts that replicas have saved in the summary ConfigMap, for a report that needs more detail. */
+  /**
+   * Whether to read only the logs, and not the summary ConfigMap. A timeline needs single records, whereas that ConfigMap has only counts.
+   */
   readonly logsOnly?: boolean;
 }
 

@@ -65,7 +65,7 @@ async function withAskedStandIn(
   const { own, objects } = snapshot;
   const isInDoubt = async () =>
     isStandInUnverified(await readHeartbeatsSeenByStandIn(scope, objects), objects);
-  // Test the stand-in twice, because even a healthy API server's cache of the heartbeat Lease lags just after a renewal.
+  // If the stand-in seems to see an outdated heartbeat Lease, test it again: even a healthy API server's cache lags just after a renewal.
   const isStandInUnproven = own.standIn === 'Ready' && (await isInDoubt()) && (await isInDoubt());
   return snapshotWithHealthObjects(snapshot, { ...objects, isStandInUnproven });
 }

@@ -77,7 +77,7 @@ export interface ClusterStatus {
   readonly unmatchedPolicies?: readonly UnmatchedPolicy[];
   readonly locks: {
     readonly count: number;
-    /** False if a kind of lock could not be listed. */
+    /** Whether the report includes all locks. False if a kind of lock could not be listed. */
     readonly isComplete: boolean;
     readonly problems: readonly {
       readonly lock: string;

@@ -23,8 +23,8 @@ import type { ClientAndNamespaces } from '../cluster/read.ts';
 type Objects = Pick<LockwardenHealthObjects, 'configuration' | 'standIn' | 'heartbeat' | 'nowMs'>;
 
 /**
- * LIMIT: for this long after the webhook configuration was written, `status --wait` expects the stand-in to follow. The leader writes the
- * stand-in right afterwards, and managedFields timestamps have whole seconds.
+ * LIMIT: for this long after the webhook configuration was written, `status --wait` waits for a missing stand-in to be created.
+ * lockwarden's leading replica writes the stand-in right after the configuration, and managedFields timestamps have whole seconds.
  */
 const writtenWithinMs = 2_000;
 /**
@@ -33,8 +33,8 @@ const writtenWithinMs = 2_000;
  */
 const loadedWithinMs = 3_000;
 /**
- * LIMIT: after the stand-in has existed for this long, lockwarden's leader would have reported an API server with an outdated cache of
- * Leases. It does so once the stand-in on that server has not answered its test requests for 15 seconds.
+ * LIMIT: once the stand-in has existed for this long, lockwarden's leading replica has had time to report any API server with an outdated
+ * cache of Leases. The replica reports a server after the stand-in there has not reacted to its test requests for 15 seconds.
  */
 const noticedWithinMs = 30_000;
 /**
@@ -44,8 +44,8 @@ const noticedWithinMs = 30_000;
 const connections = 4;
 
 /**
- * Asks API servers, with dry runs, which renewal of lockwarden's heartbeat Lease the stand-in sees. Empty unless the command's earlier dry
- * run on lockwarden's test Lease has worked, which needs a permission.
+ * Asks API servers, with dry runs, which renewal of lockwarden's heartbeat Lease the stand-in sees in their caches. The result is empty
+ * unless the command's earlier dry-run theft of lockwarden's test Lease has reached the webhook; not every user may send such dry runs.
  */
 export function readHeartbeatsSeenByStandIn(
   { client, clock }: ClientAndNamespaces,
@@ -59,11 +59,11 @@ export function readHeartbeatsSeenByStandIn(
 }
 
 /**
- * Whether nothing shows yet that the stand-in sees the current heartbeat Lease, by which it detects an outage of lockwarden. Without
- * answers from API servers, the stand-in is trusted once the leader has had time to test it. The stand-in of an earlier lockwarden version
- * cannot be tested, and is trusted too.
+ * Whether it is still unconfirmed that the stand-in sees the current heartbeat Lease, by which it detects an outage of lockwarden. If no
+ * API server has answered, the stand-in is trusted once lockwarden's leading replica has had time to test it. The stand-in of an earlier
+ * lockwarden version cannot be tested, and is trusted too.
  *
- * @param answers the answers of API servers that were asked after `objects` were read
+ * @param answers the renewal of the heartbeat Lease that each API server saw, when asked after `objects` were read
  */
 export function isStandInUnverified(answers: readonly CachedHeartbeatRenewTime[], objects: Objects): boolean {
   if (answeringPolicyIn(objects) === null) return false;

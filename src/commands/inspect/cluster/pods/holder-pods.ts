@@ -49,8 +49,8 @@ interface PodList {
   /** The API resource and namespace that the pods were listed from, so that a watch can follow the same list. */
   readonly resource: WatchedResource<Pod> & ResourceCollection<Pod>;
   /**
-   * The nodes whose pods were already listed, each with the uid of the last pod of the workload in question. A watching command thus lists
-   * a node's pods again only after that workload has changed.
+   * The nodes whose pods were already listed to find a holder that is named after its node. Each key also has the uid of the last pod of
+   * the holder's workload, so that a watching command lists the node's pods again only after that workload has changed.
    */
   readonly askedNodes: Map<string, true>;
 }
@@ -89,7 +89,8 @@ export class HolderPodLoader {
     const all = await this.#list(scope.client, null);
     if (!(all instanceof KubeError)) await this.readNodes(scope, holders, all);
     const { index } = all instanceof KubeError ? own : all;
-    // The missing holders may not be pods at all. Then neither warn about a failed list nor watch the pods of all namespaces.
+    // If no holder that was missing from the namespace matches a pod now, those holders may not be pods at all. Then neither warn that
+    // listing all pods failed, nor watch the pods of all namespaces.
     if (missing.every((each) => index.resolve(each) === null && own.index.resolve(each) === null)) return;
     if (all instanceof KubeError) this.error = all;
     else this.listed = all;

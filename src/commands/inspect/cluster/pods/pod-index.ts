@@ -48,7 +48,7 @@ const hostNameMax = 63;
 /** LIMIT: only this many ended pods are remembered. A pod that ended before all of them no longer holds a lock. */
 const endedMax = 10_000;
 
-/** `object` is the whole Pod, or only its metadata. */
+/** A pod to add to the index. `object` is the whole Pod, or only its metadata. */
 type ListedPod = PodRef & { readonly object?: Pod };
 
 export class PodIndex {
@@ -149,8 +149,8 @@ export class PodIndex {
     const guesses = possiblePodNamesInIdentity(identity);
     const names = [...new Set([identity, ...guesses])];
     const ended = names.find((name) => this.#ended.has(`${namespace}/${name}`));
-    // Tenants run StatefulSets of the same name. If the holder's pod may have died, a pod of that name in another namespace must not be
-    // mistaken for it.
+    // Different tenants may run StatefulSets of the same name, whose pods have the same names too. So if the holder's pod may have died, a
+    // pod of that name in another namespace must not be mistaken for it.
     const isSurelyElsewhere =
       this.#isListed(namespace) && ended === undefined && (isLive || namespace === addOnNamespace);
     for (const name of names) {
@@ -167,8 +167,9 @@ export class PodIndex {
   }
 
   /**
-   * Guesses the namespace of a Deployment's pod that is gone, from the Deployment's running pods. Null if they suggest that it was not the
-   * lock's namespace, and point to no reliable alternative.
+   * Guesses the namespace of a holder's pod that is gone, from where its Deployment's other pods run: the lock's namespace if one runs
+   * there. Otherwise, for a lock in `kube-system`, it is the only namespace that has such pods, and for other locks it is the lock's
+   * namespace if no such pod runs anywhere. Null in all other cases.
    */
   #homeOf(identity: string, ofLock: string): string | null {
     const homes = [...new Set(this.#replicasOf(identity).map(({ namespace }) => namespace))];

@@ -77,7 +77,7 @@ export function policyReleasesDeadHolderLock(effective: EffectivePolicy | null):
   return action === 'Release' || action === 'ReleaseSilent';
 }
 
-/** Null if the outcome is not known, or if nobody holds the lock. */
+/** Predicts how the lock would pass to a new leader if its holder died now. Null if that is not known, or if nobody holds the lock. */
 export function predictFailoverIfHolderDies(
   snapshot: ClusterSnapshot,
   lock: LockRef,

@@ -28,7 +28,7 @@ export interface LockFindingsFromEvents {
   readonly nearMisses: ReadonlyMap<string, string>;
   /** For each lock whose holder has recently changed unusually often, the message of the Event that says so. */
   readonly flapping: ReadonlyMap<string, string>;
-  /** The former holders of locks that a replica has seen move from one workload to another. */
+  /** For each lock that has passed from one workload to another according to lockwarden's Events, the pod that held it before. */
   readonly formerTerms: readonly LockAcquisition[];
 }
 

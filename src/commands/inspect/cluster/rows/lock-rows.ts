@@ -64,7 +64,7 @@ interface ShownProtection {
   readonly isAddOn?: true;
 }
 
-/** A snapshot of the cluster without lockwarden's health, and the fields of a lock's row that follow from it. */
+/** A snapshot of the cluster without the data on lockwarden's health. `PlainRow` has the fields of a lock's table row that need no more. */
 type SeenLocks = Omit<ClusterSnapshot, 'objects' | 'own' | 'hasAllLocks' | 'lockLimits'>;
 type PlainRow = Omit<LockRow, keyof ShownProtection | 'ifHolderDies'>;
 
@@ -93,7 +93,7 @@ function locksIn({ locks, context }: SeenLocks): readonly LockRef[] {
   return [...new Map(all).values()].sort(compareLocksByName);
 }
 
-/** Null if the object does not exist or is not a lock, such as a ConfigMap that has lost its leader annotation. */
+/** Builds one lock's table row. Null if the object does not exist or is not a lock, such as a ConfigMap without a leader annotation. */
 export function lockRowOf(snapshot: ClusterSnapshot, lock: LockRef): LockRow | null {
   const row = plainRowOf(snapshot, lock, snapshot.objects.configuration.kind !== 'missing');
   return (
@@ -118,8 +118,8 @@ function shownProtection(snapshot: ClusterSnapshot, lock: LockRef): ShownProtect
   const { locks, context, ownNamespace } = snapshot;
   const { record = null, last = null } = locks.get(lock) ?? {};
   const { state = null, gaps = null } = lockProtectionInSnapshot(snapshot, lock) ?? {};
-  // Also check the lock itself for a missing lease duration, because its list of unprevented thefts shows that cause only while the webhook
-  // is called.
+  // Also look for a missing lease duration in the lock itself, because `gaps` (the ways to steal the lock) lists that cause only while the
+  // webhook is called.
   const lacksLease =
     context.leaseless.has(describeLock(lock)) ||
     gaps?.[0]?.cause === 'Untimed' ||
@@ -186,7 +186,7 @@ function rowWithRecord(
   const view = lockDisplayStateOf({ lock, state: last.state, observation, effective }, serverNow);
   const key = describeLock(lock);
   const found = !hasRecordInAnnotation(lock.kind) ? context.leaseless.get(key) : undefined;
-  // The watch may have delivered a new holder of the lock since the holders' pods were read.
+  // `ofHolder` drops the details of the holder's pod if the watch has delivered a new holder since the pods were read.
   const leaseless = found !== undefined && view.leaseDurationMs === null ? ofHolder(found, history) : null;
   const pod = leaseless?.holders[0]?.pod ?? podOf(snapshot, currentHolderOfLock(history, serverNow));
   const unguardedWhy = isRegistered

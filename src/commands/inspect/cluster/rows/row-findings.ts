@@ -96,8 +96,9 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
       policy && `${apacheCamelTakeoverExplanation}, and lockwarden rejects that while the lease is live`,
     restarts: inputs.diagnosed?.restarts ?? null,
     flapping: flapping(inputs) ?? foreseen.flapping,
-    // Do not report a wrong clock for lockwarden's own Leases. The heartbeat Lease carries the time of the last confirmed webhook call as
-    // its renew time, and adding a label makes any of them look late.
+    // Do not report a wrong clock for the holders of lockwarden's own Leases, whose renew times can look too old without one. The heartbeat
+    // Lease's renew time is that of the last confirmed webhook call, and a later write to any of these Leases, as to add a label, gives it
+    // a newer managedFields timestamp.
     'clock-off': isLockwardensOwnLock(view, inputs.ownNamespace)
       ? null
       : holderClockSkewWarning(history, ' (--watch tells)'),

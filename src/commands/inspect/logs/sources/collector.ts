@@ -57,7 +57,10 @@ export class LogEntryCollector {
     return [...this.#replicaLogs.values()];
   }
 
-  /** Registers the replicas whose logs are about to be read. Each log covers no time until `covered` is called for it. */
+  /**
+   * Registers the replicas whose logs are about to be read. A replica's log counts as covering no period until the method `covered` reports
+   * the periods for it.
+   */
   expectLogs(replicas: readonly { readonly name: string; readonly isRunning: boolean }[]): void {
     if (this.#replicaLogs.size > 0) return;
     for (const { name, isRunning } of replicas)
@@ -146,8 +149,8 @@ export class LogEntryCollector {
 }
 
 /**
- * Whether an uncovered period comes from damaged log lines with a known start and end. A report about whole files extends its time range to
- * such periods, even for a file that has no readable line.
+ * Whether a period that the logs do not cover is due to damaged lines, and has a known start and end. If the user gave no time range, a
+ * report includes such periods in its own range, even for a file that has no readable line.
  */
 function datedUnreadable({ cause, fromMs, toMs }: PeriodMissingFromReport): boolean {
   return cause === 'Unreadable' && Number.isFinite(toMs - fromMs);

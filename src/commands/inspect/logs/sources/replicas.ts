@@ -56,7 +56,7 @@ export class NoReplicasError extends LockwardenError {
 
 export interface ReplicaLogSource<R extends ReplicaRef> {
   readonly noReplicas: NoReplicasError;
-  /** After this many attempts in a row without progress, a replica is not followed until `find` returns it again. */
+  /** After this many failed connections in a row, a replica's records are no longer followed, until `find` lists that replica again. */
   readonly attemptsMax: number;
   find(signal: AbortSignal): Promise<readonly R[]>;
   /** Reads the records that the replicas have now, without following them. Fails only if none of the replicas can be read. */
