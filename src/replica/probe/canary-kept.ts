@@ -20,21 +20,25 @@ interface Options {
 
 interface AttemptOptions {
   /**
-   * Whether the dry-run theft should use a holder identity for which API servers skip the webhook during a suspension. A response from the
-   * webhook then also shows that lockwarden is not suspended.
+   * Whether the dry-run theft of the canary Lease should use a holder identity for which API servers skip the webhook while lockwarden is
+   * suspended. A response from the webhook then also shows that lockwarden is not suspended.
    */
   readonly asksSuspension: boolean;
-  /** Whether to renew the canary Lease and try again, if the webhook gives a wrong verdict on its dry-run theft. */
+  /** Whether to renew the canary Lease (lockwarden's test lock) and try again, if the webhook decides wrongly on a dry-run theft of it. */
   readonly mayRenew: boolean;
 }
 
 /** LIMIT: the cached canary Lease cannot expire within this time, because it had at least half an hour left when it was read. */
 const rereadMs = 300_000;
-/** LIMIT: a dry run on the canary Lease conflicts only if another replica has renewed the Lease, once in half an hour. */
+/**
+ * LIMIT: few retries are needed after a conflict. A dry-run theft of the canary Lease (lockwarden's test lock) conflicts only if another
+ * replica has renewed that Lease, which happens once in half an hour.
+ */
 const conflictsMax = 2;
 /**
- * LIMIT: the minimum time between two renewals of the canary Lease that try to cure a wrong verdict. It is too long to renew on every
- * probe, and short enough for a second try before lockwarden's heartbeat Lease expires and activates the stand-in.
+ * LIMIT: the minimum time between two renewals of the canary Lease (lockwarden's test lock) after the webhook has decided wrongly on a
+ * dry-run theft of it. The time prevents a renewal on every probe, but allows a second try before lockwarden's heartbeat Lease expires and
+ * activates the stand-in.
  */
 const renewalGapMs = 5_000;
 
@@ -73,8 +77,9 @@ export class CachedCanaryLease {
     if (outcome === 'proven') return { ...attempted, isUnsuspended: asksSuspension };
     if (outcome.cause === 'allowed') {
       const failure = config.canaryFailsOpen ? await lease.withCause(outcome, signal) : outcome;
-      // The dry-run theft was allowed without the webhook's usual warning: a suspension may have begun, or a proxy may drop warnings. So
-      // repeat it with a holder identity that the webhook rejects outright, which works in both cases.
+      // The dry-run theft of the canary Lease was allowed, without the warning that shows that the webhook was called. lockwarden may just
+      // have been suspended, or a proxy may drop warnings. So repeat the theft with a holder identity that the webhook rejects outright,
+      // which works in both cases.
       return failure === outcome
         ? lease.trySteal(reading, canaryTakeoverIdentities.refused, signal)
         : { ...attempted, outcome: failure };

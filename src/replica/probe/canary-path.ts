@@ -50,7 +50,10 @@ export type CanaryLeaseTheftAttempt = (
 ) => Promise<CanaryTakeoverResult>;
 
 export interface CanaryProbeResult extends Pick<CanaryTakeoverResult, 'isUnsuspended'> {
-  /** The result of the dry-run theft. `met` means that none was tried: the API server was only asked for its name and time. */
+  /**
+   * The result of testing the webhook with a dry-run theft. `met` means that no test was made: the API server was only asked for its name
+   * and time.
+   */
   readonly outcome: CanaryTakeoverResult['outcome'] | 'met';
   readonly address: string | null;
   readonly name: string | null;
@@ -215,7 +218,10 @@ function failedAttempt(error: unknown): CanaryTakeoverResult {
   return { outcome: { ...failure, ...trouble }, dateMs: null, warnings: [] };
 }
 
-/** Whether the API server failed to call the webhook. A wrong verdict is no such failure, because it came from a replica. */
+/**
+ * Whether a probe shows that the API server failed to call the webhook. A wrong admission decision is no such failure, because it shows
+ * that a replica was called.
+ */
 export function isFailedWebhookCall(outcome: CanaryProbeResult['outcome']): boolean {
   return (
     typeof outcome === 'object' && provesWebhookIsNotWorking(outcome) && outcome.cause !== 'judgedWrongly'

@@ -33,7 +33,10 @@ export interface AuthenticatedCaller {
 
 type Access = Pick<ReadQuery, 'resource' | 'verb' | 'namespace'>;
 
-/** The result of authenticating a bearer token. `remembered`: by a cached TokenReview. `rejected`: by the API server. */
+/**
+ * The result of authenticating a bearer token. `remembered` means that a cached TokenReview accepted the token, and `rejected` that the API
+ * server did not accept it.
+ */
 type Authentication =
   | { readonly outcome: 'accepted' | 'remembered'; readonly caller: AuthenticatedCaller }
   | { readonly outcome: 'missing' | 'rejected' | TokenRejectionReason };

@@ -23,14 +23,15 @@ export const readLimits = {
   // LIMIT: the maximum number of entries in each cache of TokenReview or SubjectAccessReview results. An entry takes a few hundred bytes.
   // INVARIANT: only responses of the API server are cached, and only for tokens that it has signed.
   cacheEntriesMax: 1_000,
-  // LIMIT: a TokenReview or SubjectAccessReview takes some milliseconds. API Priority and Fairness would only queue more of them.
+  // LIMIT: few concurrent TokenReviews and SubjectAccessReviews are needed, because each takes only some milliseconds. More would only wait
+  // in the queues of API Priority and Fairness.
   reviewsInFlightMax: 16,
   reviewTimeoutMs: 5_000,
   // LIMIT: the API server allows caching its token signing keys for an hour, but a removed key should stop working sooner.
   keysTtlMs: 300_000,
   // The minimum time between two early refreshes of the signing keys, which a token with an unknown key triggers.
   keysCooldownMs: 30_000,
-  // LIMIT: each person who watches needs one stream. Every second, each stream is checked and may be written to.
+  // LIMIT: few open watch streams are allowed, because each is checked every second and may be written to. A person needs only one.
   streamsMax: 32,
   streamsPerUserMax: 4,
   // LIMIT: a watch stream lasts about as long as a watch at the API server, and less than most tokens are valid.

@@ -26,8 +26,8 @@ const lastingMs = 4_000;
  */
 const firstEventMs = 2_000;
 /**
- * LIMIT: how long to remember a task failure that another replica has reported in its response to a webhook probe. Probes reach a random
- * replica, and all ten rounds in this time miss one of two replicas only once in a thousand times.
+ * LIMIT: how long to remember a background task's failure that another replica has reported in its response to a webhook probe. This time
+ * covers ten rounds of probes. Each reaches a random replica, so all ten miss one of two replicas only once in a thousand times.
  */
 const overheardMs = 30_000;
 

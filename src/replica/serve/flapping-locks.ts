@@ -19,7 +19,7 @@ import type { LockChange } from './tracked-lock.ts';
 const losing: readonly LeadershipTermEndKind[] = ['expired', 'taken', 'freed', 'replaced'];
 /** LIMIT: the recent holder changes of one lock take about 300 bytes. */
 const locksMax = 10_000;
-/** LIMIT: a lock that keeps flapping gets two Events in each flapping window, because the CLI shows an Event for only one. */
+/** LIMIT: a flapping lock gets a new Event every half `flappingWindowMs`, because the CLI ignores Events older than that window. */
 const periodMs = flappingWindowMs / 2;
 /** LIMIT: an unhealthy control plane makes every lock flap, and Events on a few locks are enough to show that. */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 15 };
@@ -30,7 +30,10 @@ interface Options extends PickDependencies<'clock'> {
 
 export class FlappingLockReporter {
   readonly #options: Options;
-  /** The times of recent holder changes, by lock. `reported` is the number of the `periodMs` period of the lock's last Event. */
+  /**
+   * The times of recent holder changes, by lock. Time is divided into numbered periods of `periodMs`, and `reported` is the period in which
+   * the lock last got an Event.
+   */
   readonly #recent = new Map<
     string,
     { readonly changedAt: readonly MonotonicMs[]; reported: number | null }

@@ -9,7 +9,7 @@ import type { PickDependencies } from './context.ts';
 const recentMax = 10_000;
 
 interface Options extends PickDependencies<'clock' | 'metrics' | 'serverTime'> {
-  /** Whether a policy test is running on a lock. Such a lock changes hands on purpose, so it is not counted as flapping. */
+  /** Whether `lockwarden test` is running on a lock. Such a lock changes hands on purpose, so it is not counted as flapping. */
   readonly isTested?: (lock: LockRef) => boolean;
 }
 

@@ -23,12 +23,14 @@ import type { PickDependencies } from './context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from './publisher.ts';
 
 /**
- * LIMIT: the maximum numbers of locked-out locks that a replica tracks and publishes, at about 1 KiB each. One bad policy can lock out the
- * candidates of more locks, but the first few show the cause, and the metric still fires the alert.
+ * LIMIT: the maximum numbers of lockouts (locks left leaderless because their candidates are rejected) that a replica tracks and publishes,
+ * at about 1 KiB each. One bad policy can cause more, but the first few show the cause, and the metric still fires the alert.
  */
 const trackedMax = 1_000;
 const publishedMax = 20;
-/** LIMIT: even during a flood of rejections, the list of locked-out locks is written to its ConfigMap at most this often. */
+/**
+ * LIMIT: even during a flood of rejections, the list of locks whose candidates are rejected is written to its ConfigMap at most this often.
+ */
 const intervalMs = 1_000;
 /**
  * LIMIT: if a lock's candidate was rejected only once, the lock counts in the lockout metric for only this long. A client that does not
@@ -121,7 +123,10 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
     );
   }
 
-  /** Publishes the list of locked-out locks when it has changed, and before readers would consider the last one outdated. */
+  /**
+   * Publishes the list of locks that are leaderless because their candidates are rejected. It does so when the list has changed, and before
+   * readers would consider the last one outdated.
+   */
   async #publish(signal: AbortSignal): Promise<number> {
     const atMs = this.options.nowMs();
     const all = this.#current().filter(({ sinceMs = 0 }) => atMs - sinceMs >= confirmMs);
@@ -135,7 +140,8 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
       await this.write(all.length === 0 ? null : all.slice(-publishedMax), signal);
       this.#published = { locks, atMs };
     }
-    // The list of locked-out locks is checked again before the loop goes idle, because it may have changed during the write.
+    // The list of locks whose candidates are rejected is checked again before the loop goes idle, because it may have changed while the
+    // ConfigMap was being written.
     return all.length === 0 && this.#lockouts.size === 0 ? Infinity : intervalMs;
   }
 

@@ -19,7 +19,10 @@ import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from './context.ts';
 import type { LockChange, LongRenewalGap } from './tracked-lock.ts';
 
-/** LIMIT: one pause of etcd delays the renewals of every lock. A few reports show that, and leave room for Events about rejections. */
+/**
+ * LIMIT: reports of nearly expired leases are rate-limited, because one stall of etcd delays the renewals of every lock. A few reports show
+ * that, and leave room for Events about rejections.
+ */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 30 };
 
 interface Options extends PickDependencies<'clock' | 'logger' | 'metrics', 'namespace'> {
@@ -36,8 +39,8 @@ export class NearlyExpiredLeaseReporter {
 
   changed({ lock, before, after, tracked }: LockChange): void {
     if (before !== null && after !== null && isSameRenewal(before, after)) return;
-    // The interval between two renewals is measured only for a state from a watch event, which has `stampedAt`. Before a state from a
-    // relist, renewals may have been missed.
+    // The interval between two renewals is measured only if the later one came in a watch event, which sets `stampedAt`. If it came in a
+    // relist, renewals in between may have been missed.
     const gap =
       before !== null && after?.stampedAt != null
         ? measureIntervalBetweenRenewals(before.state, after.state)

@@ -74,7 +74,8 @@ export class LockProtectionReporter implements LeaderTask {
   }
 
   get installation(): InstallationState {
-    // The failing tasks of all replicas count, because a thief can retry until its write reaches the impaired replica.
+    // A failing background task on any replica lowers the reported protection, because a thief can retry until its write reaches that
+    // replica.
     return { ...installationStateOf(this.#facts()), failures: this.#options.roster.failures() };
   }
 

@@ -9,7 +9,7 @@ import { messageOf } from '../../runtime/errors.ts';
 import type { PickDependencies } from './context.ts';
 
 interface Topic extends Omit<ConfigMapRef, 'namespace'>, Omit<LoopOptions, 'sleep'> {
-  /** Returns the ConfigMap's outdated keys, for this replica to delete. A replica that was killed cannot remove its own. */
+  /** Returns the keys of the shared ConfigMap that are outdated, for this replica to delete. A killed replica cannot remove its own key. */
   readonly outdatedIn: (configMap: ConfigMap) => readonly string[];
 }
 

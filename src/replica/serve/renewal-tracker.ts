@@ -32,12 +32,12 @@ export interface RenewalTrackerOptions {
   readonly nowMs: () => number;
   /** Whether a policy asks lockwarden to release this lock before its lease expires, if the holder's pod dies. */
   readonly isCovered: (lock: LockRef) => boolean;
-  /** Whether a policy test is running on a lock. No lost leaders or shared holder identities are reported for such a lock. */
+  /** Whether `lockwarden test` is running on a lock. No lost leaders or shared holder identities are reported for such a lock. */
   readonly isTested?: (lock: LockRef) => boolean;
 }
 
 export class RenewalTracker implements LocksTrackedForEarlyRelease {
-  /** Tracks when the API server was available, which each lock write from the watch proves. */
+  /** Tracks when the API server was available. Each write to a lock that the watch delivers proves that it was. */
   readonly contact = new ApiServerAvailability({ isAudited: false, periodsMax: 256 });
   readonly covered = new Set<TrackedLock>();
   lastLeaseWriteAt = -Infinity;
@@ -147,7 +147,8 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
       withTrouble(this.#withPod(event, tracked), tracked, before),
     );
     const { term, changes } = tracked.history;
-    // A release or a mere edit does not show that anybody leads, so the leadership term keeps the record of its last renewal.
+    // A write that is only a release or an edit does not show that anybody leads. The leadership term then still has the leader-election
+    // record of its last renewal.
     if (term?.record !== event.record) return null;
     if (term.writes === 1) tracked.reviewed = emptyLeadershipHistory;
     const renewed = tracked.renewed ?? after;
@@ -160,15 +161,16 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
   }
 
   /**
-   * Attaches the holder's pod to the first renewals of a leadership term, so that the lock's history keeps it. The replica's other state
-   * forgets the pod as soon as another pod takes the lock.
+   * Adds the holder's pod to the first renewal events of a leadership term, so that the lock's history keeps it. `LockMemories` forgets the
+   * pod as soon as another pod takes the lock.
    */
   #withPod(event: LockWriteEvent, { lock, term }: TrackedLock): LockWriteEvent {
     const holder = event.record?.holder ?? null;
     const goesOn = term?.release === null && term.record?.holder === holder;
     if (holder === null || (goesOn && (term.pod !== null || term.renewals >= 3))) return event;
     const pod = this.#options.memories.holderPod(lock);
-    // The writing pod counts as the holder's only if the identity is its own, because a pod may write a lock for somebody else.
+    // The pod that wrote the lock counts as the holder's pod only if the holder identity belongs to that pod alone, because a pod may write
+    // a lock for somebody else.
     return pod !== null && isIdentityOfOnePod(holder, pod)
       ? { ...event, pod: `${pod.namespace}/${pod.name}` }
       : event;
@@ -240,8 +242,8 @@ function withTrouble(
 ): LockWriteEvent {
   const { watched, isNext } = event;
   if (tracked.trouble === null || watched === undefined) return event;
-  // The watch cannot tell the pods of one program apart, so a release that looks like the holder's own may come from another pod. The
-  // admission request decides.
+  // The watch cannot tell the pods of one program apart, so a release that looks like the holder's own may come from another pod. Only the
+  // admission request shows who sent it.
   const isForeign = watched.by === 'holder' && foreignEndAfter(before, tracked)?.by === 'stranger';
   return {
     ...event,

@@ -211,8 +211,8 @@ export class ReplicaCertificates implements LeaderTask {
     this.#repair.check(isWaiting && !isCaInEveryBundle(facts.bundles, required) ? required : null);
     if (served !== null) return;
     const replicas = this.#options.roster.living();
-    // If a replica has a user-supplied certificate and none reports a rotation plan, the leader does not manage lockwarden's own CA. This
-    // follower then takes the rotation steps itself.
+    // If a replica has a user-supplied certificate, and no replica has published a plan for rotating lockwarden's own CA, the leader does
+    // not manage that CA. This follower then takes the rotation steps itself.
     if (replicas.some(({ brought }) => brought) && !replicas.some(({ plan }) => plan))
       this.#rotator?.stepAsFollower();
   }
@@ -220,7 +220,8 @@ export class ReplicaCertificates implements LeaderTask {
   #planned(plan: RotationPlan | null): void {
     const { isStandalone, metrics, serverTime } = this.#options;
     metrics.certificates.nextStep.set((plan?.next.atMs ?? 0) / 1000);
-    // A process that runs alone has nobody to tell of its rotation plan, and publishing it would only wake the process itself.
+    // A process that runs alone does not publish its plan for the certificate rotation. Nobody else reads it, and publishing would only
+    // wake the process itself.
     if (isStandalone) return;
     this.#plan = plan && certRotationPlanToReport(this.#plan, plan, serverTime.atLeastMs ?? 0);
     this.#report();

@@ -81,7 +81,10 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     this.#observed.start();
   }
 
-  /** Stops reporting, and removes this replica's key from the ConfigMap, so that the leader does not wait for it. */
+  /**
+   * Stops publishing this replica's state, and removes it from the ConfigMap that lists all replicas, so that the leader's certificate
+   * rotation does not wait for this replica.
+   */
   override async stop(): Promise<void> {
     if (this.options.isStandalone) return;
     await Promise.all([super.stop(), this.#observed.stop()]);
@@ -96,7 +99,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     else this.wake();
   }
 
-  /** The reports of all replicas in the ConfigMap. They are cached, because they are read more often than they change. */
+  /** The states that all replicas have published in their shared ConfigMap, cached because they are read more often than they change. */
   get #replicas(): readonly ReplicaReport[] {
     const { object } = this.#observed;
     if (this.#parsed?.object !== object) {
@@ -181,7 +184,8 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   }
 
   #changed(): void {
-    // If this replica's key in the ConfigMap was deleted, it is written again at once, or the leader would not wait for it.
+    // If this replica's key in the ConfigMap of replicas was deleted, it is written again at once. Otherwise the leader would rotate the
+    // certificates without waiting for this replica.
     if (!Object.hasOwn(this.#observed.object?.data ?? {}, this.#name)) this.wake();
     this.options.leadership.wakeTasks();
   }

@@ -221,7 +221,7 @@ function addReports(
     'reporting',
     adapters.createDecisionReporter(context, { policies, recent, events, summary }),
   );
-  // A policy test stages thefts on purpose, so decisions about a lock under test are not reported.
+  // `lockwarden test` stages thefts on purpose, so admission decisions about a lock that it is testing are not reported.
   const onRealDecision = (report: DecisionListener): void => {
     onDecision.push({
       decided: (write, decision, reviewUid) => {
@@ -253,8 +253,8 @@ function addReports(
   locks.onEvent((lock, before, stored, isDeleted) => {
     if (!tested.has(lock)) bypasses.event(lock, before, stored, isDeleted);
   });
-  // The detection of writes that bypassed the webhook also receives the decisions about locks under a policy test. Another replica may not
-  // know of the test yet, and would otherwise report an allowed write as a bypass.
+  // The detection of writes that bypassed the webhook also receives the decisions about locks that `lockwarden test` is using. Another
+  // replica may not know of the test yet, and would otherwise report an allowed write as a bypass.
   onDecision.push(bypasses);
 
   const reporter = new LockLossReporter({ ...context, events, summary });

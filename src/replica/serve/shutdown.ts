@@ -10,7 +10,10 @@ import type { PickDependencies } from './context.ts';
 type Shared = PickDependencies<'isStandalone' | 'logger' | 'sleep', 'shutdownGraceMs' | 'webhookUrl'>;
 
 export interface ShutdownOptions extends Shared {
-  /** The renewer of the heartbeat Lease, whose release activates the stand-in. Null if the stand-in is off, or renewals never began. */
+  /**
+   * The renewer of lockwarden's heartbeat Lease. Releasing that Lease activates the stand-in. Null if the stand-in is off, or renewals
+   * never began.
+   */
   readonly heartbeat: { stop(): Promise<void>; release(signal: AbortSignal): Promise<void> } | null;
   readonly roster: { leave(signal: AbortSignal): Promise<boolean> };
   readonly leadership: { resign(): Promise<void> };
@@ -42,14 +45,14 @@ const hurryMs = 1_000;
  */
 const lastWritesShare = 0.05;
 /**
- * LIMIT: the timeout for announcing the shutdown and activating the stand-in. A webhook call takes at most two seconds, and a replica keeps
- * answering calls for longer than this timeout after SIGTERM.
+ * LIMIT: the timeout for announcing the shutdown to the other replicas and activating the stand-in. It is shorter than the time for which a
+ * replica keeps answering webhook calls after SIGTERM. One such call takes at most two seconds.
  */
 const wakeStandInTimeoutMs = 1_000;
 
 /**
- * Resolves when the shutdown must stop waiting for components: `hurryMs` after a second termination signal (`hurry`), or after the time for
- * the drain and the last writes. A process that runs alone has no such time limit.
+ * Resolves when the shutdown must stop waiting for components: `hurryMs` after a second termination signal (`hurry`), or `hurryMs` after
+ * the time allowed for draining connections and for the last ConfigMap writes. For a process that runs alone, only the signal counts.
  */
 export async function shutdownDeadline(options: Shared, hurry: AbortSignal): Promise<void> {
   const { config, isStandalone, sleep } = options;
@@ -66,13 +69,14 @@ export async function takeOutOfService(options: ShutdownOptions, hurry: AbortSig
   const { isStandalone, leadership } = options;
   // On a second termination signal, the drain is called again, which closes all remaining connections at once.
   void untilAborted(hurry).then(() => drain(options));
-  // The shutdown is announced first, because the stand-in must be active before the webhook stops answering. A process that runs alone
-  // waits for the announcement before it unregisters the webhook. For a replica, the drain takes long enough anyway.
+  // The shutdown is announced first, which activates the stand-in if this is the last replica. That must happen before the webhook stops
+  // answering, so a process that runs alone waits for it before it unregisters the webhook. A replica with an election need not wait,
+  // because draining its connections takes long enough.
   const steps: Promise<unknown>[] = [announce(options, hurry)];
   if (isStandalone) {
     await Promise.allSettled(steps);
-    // Unregistering the webhook does not wait for all of the leader's tasks to stop, only for the task that writes each removed object. So
-    // a hanging write of another task cannot keep the webhook registered.
+    // Removing the webhook configuration or the stand-in waits only for the leader task that writes that object, and not for all leader
+    // tasks to stop. So a hanging write of another task cannot keep the webhook registered.
     steps.push(Promise.race([leadership.resign(), untilAborted(hurry)]));
     steps.push(unregister(options, hurry).then(() => drain(options)));
   } else steps.push(drain(options), leadership.resign());

@@ -132,7 +132,7 @@ export class SuspensionWatch {
     const until = controls.suspension?.until ?? null;
     const leftMs = until === null ? Infinity : Date.parse(until) - nowMs();
     if (leftMs > 0) return Math.min(leftMs, pollMs);
-    // The preconditions on deleting the RoleBinding spare a suspension that somebody has just extended.
+    // Deleting the RoleBinding ends lockwarden's suspension. The preconditions prevent that if somebody has just extended the suspension.
     const { uid = '', resourceVersion = '' } = this.#observed.object?.metadata ?? {};
     const body = { preconditions: { uid, resourceVersion } };
     await remove(client, suspensionRoleBindingPlace(config.namespace), { body, signal })

@@ -27,7 +27,7 @@ export class TrackedLock implements LockTrackedForEarlyRelease {
    * because only admission requests name the writing pod.
    */
   reviewed: LockLeadershipHistory = emptyLeadershipHistory;
-  /** The lock's state at the holder's last renewal. Null unless a later write, such as a release, has replaced it. */
+  /** The lock's state at the holder's last renewal, kept if a later write, such as a release, has changed the lock. Otherwise null. */
   renewed: ObservedStoredLock | null = null;
   pace: HolderRenewalTiming | null = null;
   holding: LateHolderInvestigation | null = null;

@@ -79,7 +79,8 @@ export class RivalWorkloadReporter extends Loop {
   constructor(options: Options) {
     super({
       check: (signal) => this.#checkNext(signal),
-      // Other components already report an unreachable API server, and a missing permission to read pods.
+      // A failure is logged only at debug level, because other components already report an unreachable API server, and a missing
+      // permission to read pods.
       onError: (error) => options.logger.debug({ reason: messageOf(error) }, 'workloads not looked up'),
       sleep: options.sleep,
     });
@@ -113,7 +114,7 @@ export class RivalWorkloadReporter extends Loop {
     return 0;
   }
 
-  /** Null if no holder is renewing the lock. */
+  /** Returns the holder, pod and times of the lock's current leadership term. Null if no holder is renewing the lock. */
   #liveTermOf(tracked: TrackedLock): LockAcquisition | null {
     const { lock, term } = tracked;
     if (term?.release !== null || term.renewals === 0 || hasLeaseOfTermExpiredAt(term, this.#options.nowMs()))

@@ -33,8 +33,8 @@ export function createWebhookServer(
 ): WebhookListener {
   const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = options;
   const settingsFor = (lock: LockRef) => {
-    // A lock under a policy test is checked as if the cluster's default enforcement were `Deny`, so that the test shows what the policies
-    // will do once they are enforced.
+    // A lock that `lockwarden test` is using is checked as if the cluster's default enforcement were `Deny`, so that the test shows what
+    // the policies will do once they are enforced.
     const effective = tested?.has(lock) === true ? store.resolveEnforcing(lock) : store.effectiveFor(lock);
     const settings = effective?.settings ?? null;
     return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;

@@ -75,8 +75,8 @@ interface Snapshot {
  */
 const settleMs = 10_000;
 /**
- * LIMIT: three minutes of snapshots, one a second, are enough to check a late watch event. A watch that is silent for 150 s is replaced by
- * a list.
+ * LIMIT: the replica records once a second which locks the webhook covers. Three minutes of these snapshots are enough to check a late
+ * watch event, because a watch that is silent for 150 s is replaced by a list.
  */
 const snapshotsMax = 180;
 /** LIMIT: if the ConfigMap of webhook bypasses is deleted or damaged, `lockwarden status` misses a bypass for about this long. */
@@ -192,8 +192,8 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * Whether this replica was paused, and handled an admission request only after the API server had given up waiting and stored the write.
-   * Such a write does not count as allowed. Writes by the holder's own pod always count.
+   * Whether this replica's process was stalled, and handled an admission request only after the API server had given up waiting and stored
+   * the write. Such a write counts as having bypassed the webhook, unless it comes from the holder's own pod.
    */
   #isTooLate({ before, after, requester }: LockWrite, { expiry }: Decision): boolean {
     const { waitedMs, serverMs } = this.#arrival();
@@ -205,7 +205,8 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
       return false;
     const writtenMs =
       stamp === null ? lockRecordOf(after)?.renewTime?.at : subsecondManagedFieldsTimeMs(stamp, after);
-    // A deletion carries no timestamp. So its admission request counts as handled too late only if the lease has expired meanwhile.
+    // A deletion carries no timestamp. So lockwarden assumes that the API server gave up waiting for the webhook only if the lease has
+    // expired meanwhile.
     if (writtenMs == null) return expiry.verdict === 'expired';
     const isSuspect =
       expiry.verdict !== 'live' || (before !== null && isWriteByForeignFieldManager(before, after));
@@ -218,7 +219,8 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     const installation = sync.isDone ? protection.installation : null;
     const covers = (lock: LockRef) =>
       !installation || (!installation.isSuspended && installation.failurePolicyFor(lock) !== null);
-    // Replicas that have stopped reporting are included: a replica that cannot reach the API server may still receive its webhook calls.
+    // The list includes replicas that have stopped publishing their state: a replica that cannot reach the API server may still receive its
+    // webhook calls.
     const replicas = [...roster.living(), ...roster.unheard()].map(({ name }) => name);
     const snapshot = { at: clock.monotonicMs(), isReady: readiness.ready, covers, replicas };
     this.#snapshots = [...this.#snapshots.slice(1 - snapshotsMax), snapshot];
@@ -245,7 +247,10 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     return isExpected ? [...new Set(since.flatMap(({ replicas }) => replicas))] : null;
   }
 
-  /** Compares allowed writes with the other replicas once, and resolves to the delay until the next round. @throws KubeError */
+  /**
+   * Runs one round of the search for stored writes that no replica has allowed. Resolves to the delay until the next round. @throws
+   * KubeError
+   */
   async #compare(signal: AbortSignal): Promise<number> {
     if (!(await this.#publish(signal))) return this.#lists.isBusy ? webhookBypassCheckIntervalMs : Infinity;
     if (this.#lists.hasClaims) await this.#publish(signal);
@@ -262,8 +267,8 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * Writes this replica's lists of writes to the shared ConfigMap, compares them with the other replicas' lists, and reports the writes
-   * that no replica has allowed. Resolves to false if there was nothing to write.
+   * Publishes in the shared ConfigMap which lock writes this replica has allowed, and which it has only seen in the watch. Then compares
+   * the lists of all replicas, and reports the writes that none has allowed. Resolves to false if there was nothing to publish.
    * @throws KubeError
    */
   async #publish(signal: AbortSignal): Promise<boolean> {

@@ -11,7 +11,7 @@ import {
 import { heartbeatLeaseDurationSeconds } from '../../../enforcement/stand-in/heartbeat-record.ts';
 
 export interface LeaseCacheProbeRound {
-  /** When this round of checks began, on the monotonic clock. */
+  /** When this round of checks for stale Lease caches in API servers began, on the monotonic clock. */
   readonly at: number;
   /** The renewTime of lockwarden's heartbeat Lease before this round. An API server with an earlier time has a stale cache. */
   readonly stored: string;
@@ -48,19 +48,19 @@ const roundsToForget = 6;
  */
 const standstillMs = 5_000;
 /**
- * LIMIT: an API server whose cache has no heartbeat Lease of lockwarden at all counts as frozen only after this longer time. A starting
- * server gives the same answer until it has loaded the stand-in's admission policy and listed the Leases.
+ * LIMIT: if lockwarden's heartbeat Lease is missing from an API server's Lease cache, the cache counts as frozen only after this long. The
+ * Lease also seems to be missing while a server starts, until it has loaded the stand-in's admission policy and listed the Leases.
  */
 const silenceMs = 15_000;
 /**
- * LIMIT: a Lease cache counts as frozen only after this many rounds with the same outdated answer. Two rounds are not enough, because two
- * API servers that start one after the other may each answer once from an empty cache.
+ * LIMIT: an API server's Lease cache counts as frozen only after it has shown the same outdated state in this many rounds of checks. Two
+ * are not enough, because two API servers that start one after the other may each answer once from an empty cache.
  */
 const roundsToConfirm = 3;
 
 /**
- * Builds a new leader's initial evidence from the frozen Lease caches that the previous leader has recorded. They count as frozen until no
- * API server reports them any more.
+ * Builds a new leading replica's initial evidence from its predecessor's record of API servers whose Lease caches are frozen. Those caches
+ * count as frozen until no API server shows their outdated state any more.
  */
 export function cacheEvidenceFromPreviousLeader(
   views: readonly CachedHeartbeatRenewTime[],
@@ -91,7 +91,7 @@ export function heartbeatsInFrozenLeaseViews({
   return suspects.flatMap(({ seen, isFrozen }) => (isFrozen ? [seen] : [])).slice(0, frozenLeaseViewsMax);
 }
 
-/** Whether further checks are unlikely to change soon which Lease caches count as frozen, so that they can slow down. */
+/** Whether it is settled which API servers have a frozen Lease cache, so that the checks for such caches can run less often. */
 export function isLeaseCacheEvidenceStable({ suspects, calmRounds }: StaleLeaseCacheEvidence): boolean {
   return calmRounds >= roundsToForget && suspects.every(({ misses }) => misses === 0);
 }

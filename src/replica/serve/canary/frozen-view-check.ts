@@ -33,11 +33,14 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'metrics' | 'n
  * metrics. So checks are frequent only while the result is uncertain.
  */
 const gapMs = { inDoubt: 2_500, settled: 60_000 };
-/** LIMIT: looking whether a check for frozen Lease caches is due costs no request, so it can be done this often. */
+/**
+ * LIMIT: the loop that looks for frozen Lease caches in API servers can tick this often, because it sends requests only when a check is
+ * due.
+ */
 const tickMs = 500;
 /**
- * The number of connections that each check opens through the load balancer, in addition to one for each known API server address. `quiet`
- * applies while no server is suspected of a stale Lease cache.
+ * The number of connections that each check for frozen Lease caches opens through the load balancer, in addition to one for each known API
+ * server address. `quiet` applies while no API server is suspected of such a cache.
  */
 const connections = { usual: 4, quiet: 2 };
 
@@ -88,8 +91,8 @@ export class FrozenLeaseViewDetector implements LeaderTask {
     }
     const before = (this.#sightings ??= cacheEvidenceFromPreviousLeader(this.#noted));
     const at = clock.monotonicMs();
-    // The check is skipped while lockwarden's heartbeat Lease is not being renewed: a frozen cache then shows the same renewTime as a
-    // healthy cache.
+    // Frozen Lease caches cannot be detected while lockwarden's heartbeat Lease is not being renewed: a frozen cache then shows the same
+    // renewTime as a healthy cache.
     if (at < this.#dueAt || !isHeartbeatLive(record, nowMs())) return tickMs;
     const isQuiet = isLeaseCacheEvidenceStable(before) && before.suspects.length === 0;
     const seen = await this.#ask(isQuiet ? connections.quiet : connections.usual, signal);

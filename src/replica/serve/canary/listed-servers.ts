@@ -5,7 +5,7 @@ import { SingleObjectWatch } from '../../../api-server/single-object-watch.ts';
 import { endpoints } from '../../../api-server/resources.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 
-/** LIMIT: the largest control planes have five or seven API servers. */
+/** LIMIT: the maximum number of API servers that a replica probes. The largest control planes have five or seven. */
 export const trackedApiServersMax = 16;
 
 export function watchApiServerEndpoints(

@@ -65,7 +65,7 @@ export interface ApiServerProbeState {
   readonly at: number;
   readonly listed: readonly string[];
   readonly servers: readonly ProbedApiServer[];
-  /** The latest probe response about the webhook as a whole. Failures that affect only one API server are skipped. */
+  /** The latest probe response that shows whether the webhook works at all. Failures that affect only one API server are skipped. */
   readonly latest: ApiServerProbeResponse | null;
   readonly provenAt: number;
   /**
@@ -180,7 +180,7 @@ function afterClock(
   if (offsetMs === null || name === null) return known;
   const untried = { provenAt: -Infinity, proofs: 0, workingSince: Infinity, failures: 0, blamed: null };
   const server = known ?? { connection, address, name, outcome, ...untried };
-  // A `Date` header that contradicts this API server's earlier ones means that a clock has jumped, so the estimate starts afresh.
+  // If a `Date` header contradicts this API server's earlier ones, a clock has jumped, so the estimate of its clock offset starts afresh.
   return (known && narrowed(known, offsetMs, at)) ?? { ...server, offsetMs, offsetSince: at, answeredAt: at };
 }
 
@@ -240,8 +240,8 @@ function merged(servers: readonly ProbedApiServer[]): readonly ProbedApiServer[]
 
 function isTwin(kept: ProbedApiServer, other: ProbedApiServer): boolean {
   if (kept.name !== other.name) return false;
-  // A failing API server whose connection was lost stays on the list until a new connection to a server of that name has a probe result of
-  // its own.
+  // An API server that fails to call the webhook stays in the probe state after its connection is lost, until a new connection to a server
+  // of that name has a probe result of its own.
   if (other.connection === null)
     return other.blamed === null || kept.blamed !== null || kept.outcome === 'proven';
   return clockSkewOf([kept.offsetMs, other.offsetMs]) === null && kept.failures > 0 === other.failures > 0;

@@ -120,7 +120,10 @@ export class ApiServerProber {
     this.#loop = new Loop({ check, onError, sleep: options.sleep });
   }
 
-  /** The report on the health of the API servers: this replica's own or another replica's, whichever is worse. */
+  /**
+   * The report on which API servers call the webhook and whether their clocks agree: this replica's own report or another replica's,
+   * whichever is worse.
+   */
   get servers(): ApiServerHealthReport | null {
     return worseApiServerReportOf(this.#report, this.#options.heartbeat?.report ?? null);
   }

@@ -55,7 +55,7 @@ export class ProbeResultReporter {
     watch.stale.follow(() => Number(isLeaseWatchBehindEtcd(this.#view)), { kind: 'Lease' });
   }
 
-  /** @param answer the probe response that has led to this state of the probes, if any */
+  /** Updates the log, the metrics and `/readyz` from the probes' state. `answer` is the probe response that led to it, if any. */
   show(view: ApiServerProbeState, answer?: ApiServerProbeResponse): void {
     const { attempts } = this.#options.metrics.canary;
     if (answer !== undefined && answer.outcome !== 'met') {

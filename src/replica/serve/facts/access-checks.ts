@@ -31,11 +31,17 @@ const timeoutMs = 2_000;
 /** LIMIT: only every third permission check also opens a watch on pods, because only the lookup of a deleted pod needs a watch. */
 const watchEvery = 3;
 
-/** The nonexistent pod and namespace that the permission check reads. Only a cluster-wide permission covers them. */
+/**
+ * The name of the nonexistent pod and namespace that lockwarden reads to test its permission to read pods. Only a cluster-wide permission
+ * covers them.
+ */
 const missingName = 'lockwarden-access-check';
 const missingPod = { ...pods, namespace: missingName, name: missingName };
 
-/** The key for the result of a permission check, so that its success does not hide a failure of the task's real requests. */
+/**
+ * The key under which `TaskFailureTracker` records the result of a periodic permission check. It is separate, so that a successful check
+ * does not hide a failure of a background task's real requests.
+ */
 export const accessCheckFailureKey = 'check';
 
 export function createAccessCheckLoop(

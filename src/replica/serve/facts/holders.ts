@@ -35,7 +35,7 @@ interface Known {
   readonly podUid: string;
 }
 
-/** LIMIT: caching the user of one lock's holder takes about 500 bytes. */
+/** LIMIT: the maximum number of locks for which the holder's Kubernetes user is cached. Each entry takes about 500 bytes. */
 const knownMax = 10_000;
 /**
  * LIMIT: the Kubernetes user of a lock's holder is looked up in advance for up to this many locks. For further locks, it is looked up only
@@ -68,7 +68,10 @@ export class HolderPodResolver extends Loop {
   readonly #queue = new Map<string, { lock: LockRef; dueAt: number; isNew: boolean }>();
   /** The locks whose holder's pod is looked up only after the next renewal, usually because the lease has expired. */
   readonly #dormant = new Set<string>();
-  /** LIMIT: no admission decision depends on a holder's Kubernetes user, so its lookups stay slow however fast locks change hands. */
+  /**
+   * LIMIT: the lookups of holders' Kubernetes users are rate-limited however fast locks change hands, because no admission decision depends
+   * on them.
+   */
   readonly #userLookups = new TokenBucket({ burst: inAdvanceMax, perSecond: 5 });
   /**
    * LIMIT: failed pod lookups back off for at most five seconds, so they resume soon after a missing permission is granted. This back-off

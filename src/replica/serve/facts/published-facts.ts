@@ -35,8 +35,8 @@ export class LockFactsConfigMapReader {
     const facts =
       lockFactsInConfigMap(await this.#shard(factsConfigMapNameOf(lock)), lock) ?? noSharedLockFacts;
     memories.addSharedFacts(lock, facts, clock.monotonicMs());
-    // The ConfigMap lacks the holder's pod that this replica knows, for example because somebody has deleted the ConfigMap. So what is
-    // known about this one lock is published again. Until then no replica rejects a second pod with the holder's identity.
+    // This replica knows the holder's pod, but the shared ConfigMap does not, for example because somebody has deleted the ConfigMap. So
+    // the replica publishes what it knows about this lock again. Until then no replica rejects another pod that uses the holder's identity.
     if (holderPodInSharedFacts(memories.memoryOf(lock).known)?.uid !== holderPodInSharedFacts(facts)?.uid)
       memories.publishAgain(lock);
     return facts;

@@ -139,7 +139,8 @@ export class LockFactsConfigMapSyncer {
       'FactWrites',
       (signal) => this.#tryWrites(signal),
       (error) => {
-        // Only a rejection of the dry-run write is logged here. Other components already log an unreachable API server.
+        // If the dry run that tests the permission to write the shared ConfigMaps fails, only a rejection is logged. Other components
+        // already log an unreachable API server.
         if (isPermanentRejection(error)) this.#warn(error);
       },
     );
@@ -218,7 +219,8 @@ export class LockFactsConfigMapSyncer {
   }
 
   async #tryWrites(signal: AbortSignal): Promise<void> {
-    // The dry run is skipped while real writes back off. They report their own failure, and the API server needs no more load.
+    // The dry run that tests the permission to write the shared ConfigMaps is skipped while real writes back off. They report their own
+    // failure, and the API server needs no more load.
     if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
     await dryRunSharedLockFactsWrites(
       this.#options.client,
@@ -269,8 +271,8 @@ export class LockFactsConfigMapSyncer {
       async () => {
         if (isRaced) await this.#read(name);
         isRaced = true;
-        // The ConfigMap's resourceVersion has gone backwards, so etcd was restored from a backup. The batch is dropped, because it
-        // describes writes that the restore undid.
+        // The ConfigMap's resourceVersion has gone backwards, so etcd was restored from a backup. This batch of lock updates is dropped,
+        // because it describes writes that the restore undid.
         if (isOlderResourceVersion(this.#shards.get(name)?.version ?? known, known)) return;
         await this.#writeOnce(name, batch);
       },
@@ -358,7 +360,7 @@ export class LockFactsConfigMapSyncer {
     const drop = ({ name }: { readonly name: string }): void => void this.#shards.delete(name);
     return {
       restored: () => {
-        // The queued updates describe writes that the restore of etcd undid.
+        // etcd was restored from a backup. The queued lock updates are dropped, because they describe writes that the restore undid.
         this.#queue.clear();
         this.#shards.clear();
         this.#rejected.clear();
@@ -408,7 +410,8 @@ export class LockFactsConfigMapSyncer {
   #measureWindow(shard: Shard): void {
     const { clock } = this.#options;
     const { written, watchedVersion } = shard;
-    // The delay is recorded once both the write's response and its watch event have arrived. The event often comes first.
+    // The time that sharing a lock update took is recorded once both the response to the ConfigMap write and its watch event have arrived.
+    // The event often comes first.
     if (written === null || watchedVersion === '' || isOlderResourceVersion(watchedVersion, written.version))
       return;
     for (const since of written.since)

@@ -20,7 +20,10 @@ export class LockFactsWriteScheduler {
   #turn = 0;
   #nextWriteAt = -Infinity;
 
-  /** Chooses the oldest batch of the namespace that was served longest ago. `batches` must be sorted oldest first. */
+  /**
+   * Chooses the next batch of lock updates to write: the oldest batch of the namespace whose last turn was longest ago. `batches` must be
+   * sorted oldest first.
+   */
   choose<Batch extends NamedBatch>(batches: readonly Batch[]): Batch | undefined {
     const turns = new Map<string, number>();
     let chosen: Batch | undefined;

@@ -126,7 +126,7 @@ export class LockLossEvidenceReader {
     return states;
   }
 
-  /** Null if the object does not exist. */
+  /** Reads an object from the API server. Returns null if the object does not exist. */
   async #get<T>(place: ObjectApiLocation<T>, signal: AbortSignal): Promise<T | null> {
     try {
       return await getOrThrow(this.#options.client, place, { timeoutMs, signal });

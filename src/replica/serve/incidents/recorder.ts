@@ -74,14 +74,14 @@ const quietMs = 1_000;
  */
 const lookRate: RateLimit = { burst: 50, perSecond: 5 };
 const looksAtOnce = 8;
-/** LIMIT: the repeated examinations of a lost lock cover the 24 s after which a node that is silent counts as failed. */
+/** LIMIT: a lost lock and its holder's pod are examined repeatedly, for longer than the 24 s after which a silent node counts as failed. */
 const [lookEveryMs, looksMax] = [3_000, 12];
 /**
  * LIMIT: if direct reads keep failing to confirm that a lock is lost, it is read again only once a minute. A lagging watch makes every lock
  * look lost, and may lag for a long time.
  */
 const unconfirmedEveryMs = 60_000;
-/** LIMIT: as many lost locks can be under investigation as a large cluster has locks. Each takes about 1 KiB. */
+/** LIMIT: the maximum number of lost locks under investigation, enough for all locks of a large cluster. Each takes about 1 KiB. */
 const casesMax = 20_000;
 /** LIMIT: classifying this many lost locks in one pass takes a few milliseconds, so admission requests are not held up. */
 const casesPerTick = 200;
@@ -224,7 +224,10 @@ export class LockLossInvestigator extends Loop {
     return isForeign ? { ...loss, ending: 'freed', releaser: 'stranger' } : loss;
   }
 
-  /** Adds the writes that bypassed the webhook to a lost lock's evidence. Returns false while one is still being checked. */
+  /**
+   * Adds the writes that bypassed the webhook to a lost lock's evidence. Returns false while the replicas are still checking whether a
+   * write to the lock bypassed it.
+   */
   #addBypasses(open: LockLossInvestigation): boolean {
     const facts = this.#options.bypasses
       .recentOf(open.loss.lock)
@@ -267,7 +270,8 @@ export class LockLossInvestigator extends Loop {
       if (term.release !== null || term.renewals === 0 || silentMs > 2 * term.leaseMs) continue;
       const isLate = silentMs > lateRenewalThresholdMs(term);
       peers[isLate ? 'late' : 'onTime'] += 1;
-      // One more late pod is kept than will be looked up, because the list includes the pod whose lost lock is being explained.
+      // The list of leader pods with late renewals keeps one more than will be looked up, because it includes the pod whose lost lock is
+      // being explained.
       if (!isLate || peers.latePods.length > lateLeaderPodLookupsMax) continue;
       const lock = describeLock(ref);
       peers.latePods.push({

@@ -22,7 +22,7 @@ const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
 const locksMax = 10_000;
 /** LIMIT: a log line about a lost lock has 2 KiB, and a kubelet keeps 10 MiB. One outage must not push out all earlier lines. */
 const lines: RateLimit = { burst: 1_000, perSecond: 2 };
-/** LIMIT: an API server that has just recovered should not receive an Event about every lost lock in the cluster. */
+/** LIMIT: Events about lost locks are rate-limited, so that an API server that has just recovered does not get one for every lock. */
 const events: RateLimit = { burst: 100, perSecond: 0.5 };
 
 interface Options extends PickDependencies<'clock' | 'logger' | 'metrics'> {

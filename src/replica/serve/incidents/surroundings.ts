@@ -59,7 +59,8 @@ export class ControlPlaneSampler {
   ): Promise<DiagnosisFactOfKind<'meanwhile'> | null> {
     const { lock, atMs, leaseMs, next } = loss;
     const period = { fromMs: atMs, toMs: Math.min(atMs + (leaseMs ?? usualLeaseMs), next?.atMs ?? Infinity) };
-    // Latency samples from while this replica was cut off are ignored, because they say nothing about the control plane.
+    // Latency samples are ignored if this replica could not reach the API server at the time, because they say nothing about the control
+    // plane.
     const samples = this.#samples.filter((each) => !this.#options.contact.wasCutOffAt(each.atMs));
     const found = controlPlaneHealthDuringPeriod(samples, lock, period);
     if (found === null || holderNode === '' || !asksPeers || found.peers.late === 0) return found;

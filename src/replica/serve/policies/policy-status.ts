@@ -87,7 +87,7 @@ const restFactor = 19;
 /** LIMIT: the longest pause between two rounds of status updates, and so about how stale a policy's status can be. */
 const restMsMax = 60_000;
 
-/** LIMIT: after a status update meets an overloaded API server, the writer waits at least until the next periodic round. */
+/** LIMIT: if a policy's status update finds the API server overloaded, the next waits at least until the next periodic round of updates. */
 const afterOverload = { baseMs: 10_000, capMs: 30_000 };
 
 export class PolicyStatusWriter {
@@ -207,7 +207,8 @@ export class PolicyStatusWriter {
     const rejections = (before.rejections ?? 0) + unwrittenRejections;
     const counted = coverage === null ? { rejections } : this.#status(policy, coverage, rejections, before);
     if (!isUnsaved && isStored(counted, before)) return null;
-    // A merge patch keeps the fields that it omits, so an obsolete `releaseDeniedIn` in the status must be set to null explicitly.
+    // A merge patch keeps the fields that it omits. So an obsolete `status.releaseDeniedIn` (the namespaces in which lockwarden lacks the
+    // permission to release locks) must be set to null explicitly.
     const cleared = coverage !== null && before.releaseDeniedIn !== undefined && { releaseDeniedIn: null };
     const valid = policy.inForce;
     const lastValid =
@@ -226,8 +227,8 @@ export class PolicyStatusWriter {
       watched.unconfirmed = undefined;
       return null;
     } catch (error) {
-      // If several status updates in a row get no response, the expected rejection total of the first is kept. Whichever update was stored,
-      // the stored count has reached at least that total.
+      // The policy's status counts rejected writes. If several status updates in a row get no response, the total that the first would have
+      // stored is remembered. Whichever update was stored, the stored count has reached at least that total.
       if (isOutcomeUnknownError(error) && unwrittenRejections > 0)
         watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
       // The policy was changed or deleted meanwhile. The watch delivers the new state, and the next round tries again.
@@ -303,8 +304,8 @@ function isStored({ releaseDeniedIn, ...status }: PolicyStatus, before: PolicySt
 }
 
 /**
- * Settles a status update that got no response. If the watch shows the expected total of rejections, the update was stored, and its
- * rejections must not be added again. Otherwise the count would grow with each timeout.
+ * Finds out whether a policy's status update that got no response was stored. It was if the watch shows the expected count of rejected
+ * writes. Its rejections must then not be added again, or the count would grow with each timeout.
  */
 function confirmRejections(watched: WatchedPolicy): void {
   const { latest, unconfirmed } = watched;
@@ -323,8 +324,8 @@ function hasUnsavedVersion(
   watched: WatchedPolicy,
   leads: boolean,
 ): boolean {
-  // Each generation is written to `status.lastValid` only once. The CRD of an earlier lockwarden release prunes that field, so the write
-  // would otherwise repeat for ever.
+  // `status.lastValid` is a copy of the policy's last valid spec, and each generation is written to it only once. The CRD of an earlier
+  // lockwarden release prunes that field, so the write would otherwise repeat for ever.
   if (inForce === null || inForce.generation === watched.offeredGeneration) return false;
   const saved = lastValidGenerationOf(watched.latest.object);
   return faults.length > 0 ? inForce.generation > saved : leads && inForce.generation !== saved;

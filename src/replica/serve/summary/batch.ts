@@ -18,13 +18,22 @@ export interface UnsavedSummaryBatch extends ActivitySummaryRows {
   readonly run: ReplicaProcessRun;
   readonly watched: readonly TimePeriod[];
   readonly suspended?: readonly TimePeriod[];
-  /** For each other replica, the times of its first and last liveness report since this replica's last save. */
+  /**
+   * For each other replica, the first and the last time at which it has published its state since this replica last wrote the summary
+   * ConfigMap.
+   */
   readonly peers: ReadonlyMap<string, TimePeriod>;
 }
 
-/** LIMIT: the summary keeps records this long, as users collect a week of evidence before they enforce, and may decide weeks later. */
+/**
+ * LIMIT: the summary ConfigMap keeps violations and lost leaders this long, because users collect a week of evidence before they enforce,
+ * and may decide weeks later.
+ */
 const keptMs = 30 * 86_400_000;
-/** LIMIT: the summary's list of replica processes covers a hundred rollouts of two replicas, in 40 KiB with typical pod names. */
+/**
+ * LIMIT: the summary ConfigMap lists at most this many replica processes. That covers a hundred rollouts of two replicas, in 40 KiB with
+ * typical pod names.
+ */
 const runsMax = 200;
 /**
  * LIMIT: the summary ConfigMap keeps at most this many periods in which lockwarden was checking writes, which take 25 KiB. Only an outage
@@ -32,14 +41,14 @@ const runsMax = 200;
  */
 const periodsMax = 500;
 /**
- * LIMIT: the tolerance when a replica's liveness reports are matched to a process in the summary ConfigMap. A stopping replica makes its
- * last save and its last liveness report at about the same moment.
+ * LIMIT: the tolerance when the times at which a replica published its state are matched to one of the processes listed in the summary
+ * ConfigMap. A stopping replica writes the summary and its state for the last time at about the same moment.
  */
 const leavingMs = 10_000;
 
 /**
- * Returns the stored summary with a replica's batch of new observations merged in. Null if the summary already contains the batch, which
- * happens when only the response to an earlier write was lost.
+ * Returns the content of the summary ConfigMap with a replica's batch of new observations merged in. Null if it already contains the batch,
+ * which happens when only the response to an earlier write was lost.
  */
 export function mergeBatchIntoSummary(
   summary: ReplicaActivitySummary,
@@ -48,15 +57,16 @@ export function mergeBatchIntoSummary(
   const known = summary.runs.find(({ id }) => id === batch.run.id);
   if (known !== undefined && known.batch >= batch.run.batch) return null;
   const own = { ...known, ...batch.run, fromMs: known?.fromMs ?? batch.run.fromMs };
-  // Before this process first saved, other replicas may have listed it without its id. Such a placeholder is replaced too.
+  // Before this process first wrote the summary ConfigMap, other replicas may have listed it there without its id. Such a placeholder is
+  // replaced too.
   const isOwn = (run: ReplicaProcessRun): boolean =>
     run === known || (run.id === '' && run.replica === own.replica && run.fromMs >= own.fromMs - leavingMs);
   const runs = [...batch.peers]
     .reduce(withPeer, [...summary.runs.filter((run) => !isOwn(run)), own])
     .toSorted((a, b) => b.aliveMs - a.aliveMs);
 
-  // If a replica process drops off the summary's bounded list of processes, nobody can tell any more whether it saved all its records. So
-  // the time up to its end stops counting as fully observed.
+  // The summary ConfigMap lists a limited number of replica processes. If one drops off, nobody can tell any more whether it saved all its
+  // records. So the ConfigMap stops claiming to have complete records of the time up to that process's end.
   const oldestMs = own.savedMs - keptMs;
   const forgotten = runs[runsMax];
   const fromMs = Math.max(
@@ -81,8 +91,8 @@ export function mergeBatchIntoSummary(
 }
 
 /**
- * Records in the summary's list of processes that another replica was running. A replica of an earlier lockwarden release answers webhook
- * calls but saves nothing, so readers must learn that its records exist only in its log.
+ * Records in the summary ConfigMap that another replica was running. A replica of an earlier lockwarden release answers webhook calls but
+ * never writes that ConfigMap, so readers must learn that its records exist only in its log.
  */
 function withPeer(
   runs: readonly ReplicaProcessRun[],

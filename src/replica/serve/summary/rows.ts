@@ -1,4 +1,4 @@
-/** Pure functions that merge the summary's rows (violations, holder changes and lost leaders) within their size limits. */
+/** Pure functions that merge the rows of the summary ConfigMap (violations, holder changes and lost leaders) within their size limits. */
 import { parseLockRef } from '../../../core/lock.ts';
 import {
   periodSpanningAll,
@@ -22,13 +22,13 @@ type Incident = ActivitySummaryRows['incidents'][number];
 type Dropped = ActivitySummaryRows['dropped'][number];
 
 /**
- * LIMIT: the byte budget for each kind of row in the summary, since a ConfigMap holds 1 MiB. The budgets fit about 400 violations, 150 lost
- * leaders and the holder changes of 300 namespaces. The summary's other fields take less than 200 KiB.
+ * LIMIT: the byte budget for each kind of row in the summary ConfigMap, which can hold 1 MiB. The budgets fit about 400 violations, 150
+ * lost leaders and the holder changes of 300 namespaces. The other fields take less than 200 KiB.
  */
 const bytesMax = { violations: 480 * 1024, incidents: 192 * 1024, changes: 128 * 1024 };
 /**
- * LIMIT: the summary keeps this many losses of leadership for each lock, which is enough to show a pattern. Orderly handovers have a
- * separate allowance, so that rollouts do not displace a crash.
+ * LIMIT: the summary ConfigMap keeps this many losses of leadership for each lock, which is enough to show a pattern. Orderly handovers are
+ * counted separately, so that rollouts do not displace a crash.
  */
 const incidentsPerLock = 10;
 /**
@@ -37,16 +37,16 @@ const incidentsPerLock = 10;
  */
 const sameIncidentMs = 1_000;
 /**
- * LIMIT: the summary keeps at most this many notes, 30 KiB, on which namespaces had rows dropped for lack of space. Beyond that, the notes
- * are merged into ones that apply to all namespaces.
+ * LIMIT: the summary ConfigMap notes for which namespaces and periods it has dropped records for lack of space. It keeps at most this many
+ * such notes, 30 KiB. Beyond that, they are merged into notes that apply to all namespaces.
  */
 const droppedMax = 200;
-/** LIMIT: this many periods in which writes bypassed the webhook take 4 KiB of the summary. Older ones are merged into one. */
+/** LIMIT: the summary ConfigMap keeps this many periods in which writes bypassed the webhook, in 4 KiB. Older ones are merged into one. */
 const bypassPeriodsMax = 50;
 
 /**
- * Merges several sets of summary rows into one. Rows that ended before `horizonMs` are forgotten. If a newer row does not fit the size
- * limits, its namespace and period are noted in `dropped`.
+ * Merges several sets of rows (violations, holder changes and lost leaders) for the summary ConfigMap. Rows that ended before `horizonMs`
+ * are forgotten. If a newer row does not fit the size limits, its namespace and period are noted in `dropped`.
  */
 export function mergeSummaryRows(parts: readonly ActivitySummaryRows[], horizonMs = 0): ActivitySummaryRows {
   const all = <Key extends keyof ActivitySummaryRows>(key: Key) =>
@@ -60,7 +60,7 @@ export function mergeSummaryRows(parts: readonly ActivitySummaryRows[], horizonM
       lastMs: periodOfWriteCounts(tally).toMs,
     }),
   );
-  // Dropped counts of holder changes need no note in the summary, because readers report those counts as lower bounds anyway.
+  // If counts of holder changes do not fit, the summary ConfigMap need not say so, because readers report them as lower bounds anyway.
   const changes = trimRowsFairlyToByteLimit(
     addUp(all('changes'), ({ namespace }) => namespace, horizonMs),
     bytesMax.changes,
@@ -129,8 +129,8 @@ function withoutRepeats(incidents: readonly Incident[]): readonly Incident[] {
 }
 
 /**
- * Builds the note that a namespace's rows for a period were dropped from the summary. The period lasts at least a millisecond, so that even
- * a single dropped write marks the summary as incomplete.
+ * Builds the note that a namespace's rows for a period did not fit into the summary ConfigMap. The period lasts at least a millisecond, so
+ * that even a single dropped write marks the records as incomplete.
  */
 function lossOf(of: 'violations' | 'incidents', namespace: string, { fromMs, toMs }: TimePeriod): Dropped {
   return { of, namespace, fromMs, toMs: toMs + 1 };

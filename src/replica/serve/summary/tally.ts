@@ -8,9 +8,12 @@ import {
   type WriteCountInPeriod,
 } from '../../../stored/summary.ts';
 
-/** LIMIT: this many time buckets take 400 bytes, and are enough to tell the last hour from the last day and the last week. */
+/**
+ * LIMIT: a count of writes is split into at most this many time buckets. They take 400 bytes, and are enough to tell the last hour from the
+ * last day and the last week.
+ */
 const partsMax = 12;
-/** LIMIT: when time buckets are merged, newer ones keep more precision, but all within this time count as about equally recent. */
+/** LIMIT: old time buckets are merged sooner than new ones, but all buckets younger than this count as about equally new. */
 const recentMs = 3_600_000;
 
 export function mergeTimeBucketedCounts(a: WriteCountsOverTime, b: WriteCountsOverTime): WriteCountsOverTime {

@@ -13,7 +13,7 @@ import { mergeTimeBucketedCounts } from './tally.ts';
 
 /** LIMIT: the buffer is compacted after this many new rows. Sorting them takes a few milliseconds, and they take 3 MiB at most. */
 const freshMax = 500;
-/** LIMIT: the buffer holds no more time periods and replicas than the summary ConfigMap itself keeps. */
+/** LIMIT: the buffer of unsaved records tracks no more time periods and other replicas than the summary ConfigMap can store. */
 const [periodsMax, peersMax] = [500, 200];
 
 export class UnsavedSummaryBuffer {
@@ -85,8 +85,8 @@ export class UnsavedSummaryBuffer {
   }
 
   /**
-   * Returns the buffered records as a batch that ends at `nowMs`. INVARIANT: each write in the batch lies within the returned `period`, so
-   * that readers of the summary can tell which log lines it already includes.
+   * Returns the buffered records as a batch that ends at `nowMs`. INVARIANT: each lock write in the batch lies within the returned
+   * `period`, so that readers of the summary ConfigMap can tell which log lines it already includes.
    */
   close(nowMs: number): Omit<UnsavedSummaryBatch, 'run'> & { readonly period: TimePeriod } {
     this.#compact();

@@ -36,17 +36,20 @@ interface Options extends PickDependencies<
 }
 
 /**
- * LIMIT: the summary writer checks this often whether the webhook is being called, and whether there is news to save. So this is both the
- * precision of the recorded uptime, and the longest delay before a first violation or lost leader is saved.
+ * LIMIT: the writer of the summary ConfigMap checks this often whether the webhook is being called, and whether there are urgent records to
+ * save. So this is both the precision of the recorded uptime, and the longest delay before a first violation or lost leader is saved.
  */
 const tickMs = 1_000;
-/** LIMIT: a timer this late means that the process was paused and has missed webhook calls, so the time is not recorded as observed. */
+/** LIMIT: a timer this late means that the process was stalled and has missed webhook calls, so the interval is not recorded as uptime. */
 const stalledMs = 10_000;
-/** LIMIT: a single theft is saved to the summary at once, and a flood of thefts causes one write a minute. */
+/** LIMIT: a single theft is saved to the summary ConfigMap at once, and a flood of thefts causes one write a minute. */
 const earlySaves: RateLimit = { burst: 5, perSecond: 1 / 60 };
-/** LIMIT: after a failed write of the summary, a struggling API server should not get another large write at once. */
+/** LIMIT: a failed write of the summary ConfigMap is retried after this time, to spare a struggling API server another large write. */
 const retryMs = 15_000;
-/** LIMIT: the last save of the summary takes two requests, and the pod has ten seconds left after draining its connections. */
+/**
+ * LIMIT: the timeout for writing the summary ConfigMap at shutdown. That takes two requests, and the pod has ten seconds left after
+ * draining its connections.
+ */
 const lastSaveMs = 3_000;
 
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
@@ -80,7 +83,7 @@ export class SummaryConfigMapWriter {
     });
   }
 
-  /** Starts saving the summary. Call this once the API server's time is known, and before any admission request is answered. */
+  /** Starts writing the summary ConfigMap. Call this once the API server's time is known, and before any admission request is answered. */
   start(): void {
     this.#unsaved = new UnsavedSummaryBuffer(this.#nowMs);
     this.#id = `${this.#options.config.replicaName}@${this.#nowMs}`;
@@ -88,7 +91,7 @@ export class SummaryConfigMapWriter {
     void repeatUntilAborted(() => this.#tick(), tickMs, this.#options.sleep, this.#stopping.signal);
   }
 
-  /** Saves the summary for the last time. Call this after the last admission request has been answered. Never throws. */
+  /** Writes the summary ConfigMap for the last time. Call this after the last admission request has been answered. Never throws. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#loop.stop();
@@ -128,8 +131,8 @@ export class SummaryConfigMapWriter {
   #observe(): void {
     const { clock, config, controls, readiness, canary, roster } = this.#options;
     const [before, now] = [this.#watching, { at: clock.monotonicMs(), serverMs: this.#nowMs }];
-    // The time while lockwarden is suspended does not count as observed. API servers then skip the webhooks that fail closed, so some
-    // writes are never seen.
+    // The time while lockwarden is suspended is not recorded as uptime. API servers then skip the webhooks that fail closed, so some writes
+    // are never seen.
     const isWatching = canary.isProven === true && readiness.ready && controls.suspension === null;
     this.#watching = isWatching ? now : null;
     if (isWatching && before !== null && now.at - before.at < stalledMs) {
@@ -137,14 +140,14 @@ export class SummaryConfigMapWriter {
       const isSteady = Math.abs(now.serverMs - before.serverMs) < 2 * stalledMs;
       if (isSteady) this.#unsaved.addWatched({ fromMs: before.serverMs, toMs: now.serverMs });
     }
-    // A suspended period covers two ticks, so that it overlaps the previous one even if the timer is late.
+    // Each tick during a suspension of lockwarden records the last two tick intervals as suspended, so that a late timer leaves no gap.
     if (controls.suspension !== null)
       this.#unsaved.addSuspended({ fromMs: now.serverMs - 2 * tickMs, toMs: now.serverMs });
     for (const { name, saidAtMs } of roster.living())
       if (name !== config.replicaName) this.#unsaved.addPeer(name, Math.floor(saidAtMs));
   }
 
-  /** Saves the unconfirmed previous batch, if any, and then the new records. @throws KubeError */
+  /** Writes the new records to the summary ConfigMap, after repeating the previous write if that is unconfirmed. @throws KubeError */
   async #save(hasEnded: boolean, signal: AbortSignal): Promise<void> {
     const store = (batch: UnsavedSummaryBatch): Promise<void> =>
       retryOnConflict(() => this.#store(batch, signal), isRaced);
