@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util';
 
 import { admissionCollectionPathOf } from '../src/enforcement/cel/admission-paths.ts';
 import { listAt, textAt } from '../src/core/locks/json.ts';
-import { freePorts, loopback } from '../src/commands/sandbox/free-port.ts';
+import { freePorts, loopbackAddress } from '../src/commands/sandbox/free-port.ts';
 import { noOpStandInObjects } from '../src/enforcement/stand-in/policies.ts';
 import { Balancer } from '../test/integration/support/balancer.ts';
 import { collectedHeapMiB, inspectable } from '../test/integration/support/heap.ts';
@@ -39,8 +39,8 @@ const { client, kubeconfig } = plane;
 
 async function startReplica(name: string) {
   const [port = 0, healthPort = 0, inspectPort = 0] = await freePorts(3);
-  const listen = [`--port=${port}`, `--health-port=${healthPort}`, `--bind-address=${loopback}`];
-  const url = `--webhook-url=https://${loopback}:${balancer.port}`;
+  const listen = [`--port=${port}`, `--health-port=${healthPort}`, `--bind-address=${loopbackAddress}`];
+  const url = `--webhook-url=https://${loopbackAddress}:${balancer.port}`;
   const args = [...listen, url, `--replica-name=${name}`, '--leader-elect', ...lifetimes];
   const serve = startServe({ kubeconfig, args, env: { NODE_OPTIONS: inspectable(inspectPort).join(' ') } });
   balancer.add({ name, port, healthPort });

@@ -9,7 +9,7 @@ import { format } from 'prettier';
 import { parse, stringify } from 'yaml';
 import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../src/policy/api.ts';
 import { fenceColumns, lockFenceKindDefinition } from '../src/enforcement/fence/api.ts';
-import { crdOf, type CustomResourceDefinition } from '../src/policy/crd.ts';
+import { buildCrd, type CustomResourceDefinition } from '../src/policy/crd.ts';
 import { editorSchemaOf } from '../src/policy/json-schema.ts';
 import { rejectionRecordJsonSchema } from '../src/reports/records/json-schema.ts';
 import { suiteJsonSchema } from '../src/commands/policy-tests/format.ts';
@@ -59,11 +59,14 @@ export async function generated(): Promise<ReadonlyMap<string, string>> {
   const files = new Map<string, string>();
   files.set(
     'manifests/components/fences/crd.yaml',
-    await crdManifest(crdOf(lockFenceKindDefinition, fenceColumns)),
+    await crdManifest(buildCrd(lockFenceKindDefinition, fenceColumns)),
   );
   for (const policyKind of [lockPolicyKindDefinition, clusterLockPolicyKindDefinition]) {
     const schema = await formatJson(editorSchemaOf(policyKind));
-    files.set(`manifests/crds/${apiGroup}_${policyKind.plural}.yaml`, await crdManifest(crdOf(policyKind)));
+    files.set(
+      `manifests/crds/${apiGroup}_${policyKind.plural}.yaml`,
+      await crdManifest(buildCrd(policyKind)),
+    );
     files.set(`manifests/schemas/${policyKind.kind.toLowerCase()}.json`, schema);
   }
   files.set('manifests/base/stand-in.yaml', await admissionManifest(standInHeader, noOpStandInObjects));

@@ -3,11 +3,11 @@ import { spawnSync } from 'node:child_process';
 import {
   buildGoProgramIfNotCached,
   type GoProgram,
-  type BuildOptions,
+  type GoBuildOptions,
 } from '../src/commands/sandbox/go-program.ts';
 
 /** Resolves to the command to run. @throws LockwardenError `ToolMissing`, `ToolFailed` */
-export async function installedProgram(program: GoProgram, options: BuildOptions = {}): Promise<string> {
+export async function installedProgram(program: GoProgram, options: GoBuildOptions = {}): Promise<string> {
   const { status } = spawnSync(program.name, ['--help'], { env: options.env, stdio: 'ignore' });
   return status === 0 ? program.name : buildGoProgramIfNotCached(program, options);
 }

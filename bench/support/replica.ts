@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { freePorts, loopback } from '../../src/commands/sandbox/free-port.ts';
+import { freePorts, loopbackAddress } from '../../src/commands/sandbox/free-port.ts';
 import { killProcessOnExit } from '../../src/commands/sandbox/parent-watch.ts';
 import { root } from '../../tools/image/bundle.ts';
 import { entrypointOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
@@ -39,8 +39,8 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
     `--kubeconfig=${kubeconfig}`,
     `--port=${port}`,
     `--health-port=${healthPort}`,
-    `--bind-address=${loopback}`,
-    `--webhook-url=https://${loopback}:${port}`,
+    `--bind-address=${loopbackAddress}`,
+    `--webhook-url=https://${loopbackAddress}:${port}`,
     `--replica-name=${name}`,
   ];
   const startedMs = performance.now();
@@ -60,7 +60,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
 
 /** Reads one sample, by the exact text of its labels (`kind="Lease"`); NaN if there is none. */
 export async function metricOf({ healthPort }: Replica, name: string, labels = ''): Promise<number> {
-  const response = await fetch(`http://${loopback}:${healthPort}/metrics`);
+  const response = await fetch(`http://${loopbackAddress}:${healthPort}/metrics`);
   const begin = labels === '' ? `${name} ` : `${name}{${labels}} `;
   const line = (await response.text()).split('\n').find((each) => each.startsWith(begin));
   return line === undefined ? NaN : Number(line.slice(begin.length));
@@ -68,7 +68,7 @@ export async function metricOf({ healthPort }: Replica, name: string, labels = '
 
 async function isReady(healthPort: number): Promise<boolean> {
   try {
-    return (await fetch(`http://${loopback}:${healthPort}/readyz`)).ok;
+    return (await fetch(`http://${loopbackAddress}:${healthPort}/readyz`)).ok;
   } catch {
     return false;
   }

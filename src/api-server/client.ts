@@ -115,7 +115,7 @@ export interface KubeClientOptions {
 
 /** Creates an API server client for the kubeconfig's current context, with its own connections. */
 export function createKubeClient(config: KubeConnectionConfig, options: KubeClientOptions = {}): KubeClient {
-  return withRetryAfter(createTransport(config, options), {
+  return withRetryOnThrottling(createTransport(config, options), {
     clock: { monotonicMs: () => monotonicMs(performance.now()) },
     // Unlike `timerSleep`, this timer keeps the event loop alive, so that a CLI command does not exit while it waits to retry.
     sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
@@ -123,7 +123,7 @@ export function createKubeClient(config: KubeConnectionConfig, options: KubeClie
 }
 
 /** Wraps a client so that it retries a request after a 429, as `Retry-After` says and as far as the request's timeout allows. */
-export function withRetryAfter(
+export function withRetryOnThrottling(
   client: KubeClient,
   time: { readonly clock: MonotonicClock; readonly sleep: Sleep },
 ): KubeClient {
@@ -138,7 +138,7 @@ export function withRetryAfter(
     request: (request) => retried(request, (attempt) => client.request(attempt)),
     stream: (request) => retried(request, (attempt) => client.stream(attempt)),
     close: () => client.close(),
-    ...(another && { another: (address) => withRetryAfter(another(address), time) }),
+    ...(another && { another: (address) => withRetryOnThrottling(another(address), time) }),
     opened: () => client.opened?.() ?? 0,
     ...(reconnect && { reconnect }),
   };

@@ -4,7 +4,7 @@ import { KubeError } from './errors.ts';
 import { create } from './requests.ts';
 import { selfSubjectReviews } from './resources.ts';
 
-export interface User {
+export interface AuthenticatedUser {
   readonly name: string;
   readonly groups: readonly string[];
 }
@@ -14,7 +14,7 @@ export interface User {
  *
  * @throws KubeError, also if the API server is older than 1.28 and lacks this API
  */
-export async function readOwnUserInfo(client: KubeClient, signal?: AbortSignal): Promise<User> {
+export async function readOwnUserInfo(client: KubeClient, signal?: AbortSignal): Promise<AuthenticatedUser> {
   const review = { apiVersion: selfSubjectReviews.apiVersion, kind: 'SelfSubjectReview' };
   const { status } = await create(client, selfSubjectReviews, review, { signal });
   return { name: status?.userInfo?.username ?? '', groups: status?.userInfo?.groups ?? [] };

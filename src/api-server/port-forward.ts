@@ -8,7 +8,7 @@ import { RequestDeadline } from './deadline.ts';
 import { KubeError } from './errors.ts';
 import { objectAt } from '../core/locks/json.ts';
 
-export interface ForwardTarget {
+export interface PortForwardTarget {
   readonly namespace: string;
   readonly pod: string;
   readonly port: number;
@@ -28,7 +28,7 @@ const timeoutMs = 10_000;
  *
  * @throws KubeError if the API server rejects the request, or does not answer
  */
-export async function openPortForward(config: KubeConfig, target: ForwardTarget): Promise<Duplex> {
+export async function openPortForward(config: KubeConfig, target: PortForwardTarget): Promise<Duplex> {
   const [toPod, fromPod] = [new PassThrough(), new PassThrough()];
   const socket = Duplex.from({ writable: toPod, readable: fromPod });
   // An error before the caller has added a listener must not crash the process. The caller then finds the stream destroyed.

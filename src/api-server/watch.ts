@@ -137,7 +137,7 @@ const eventDelayMs = 2_000;
  * The `reason` of a KubeError with which lockwarden deliberately aborts its watches to reconnect them. The watches' back-off does not grow
  * for such an error, because the code that reconnects limits its own rate.
  */
-export const deliberateReconnectReason = 'Moved';
+export const deliberateReconnectErrorReason = 'Moved';
 
 export class Watch<T> {
   readonly #client: KubeClient;
@@ -226,7 +226,7 @@ export class Watch<T> {
       if (error === null) continue;
       // A restarted API server has lost its watch history and answers 410 Gone. The first 410 therefore shows that the outage is over, so
       // the back-off is reset and the new list starts without a long wait.
-      if ((error.kind === 'gone' && !this.#hasExpired) || error.reason === deliberateReconnectReason)
+      if ((error.kind === 'gone' && !this.#hasExpired) || error.reason === deliberateReconnectErrorReason)
         this.#backoff.reset();
       this.#hasExpired ||= error.kind === 'gone';
       const retryInMs = this.#backoff.nextMs(error.retryAfterMs);

@@ -16,7 +16,7 @@ const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as con
 export type ValidityPeriod = Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>;
 
 /** The subject or the issuer of a certificate: a distinguished name with its key pair. */
-export interface NamedKeyPair {
+export interface DistinguishedNameAndKeyPair {
   readonly name: x509.Name | string;
   readonly publicKey: x509.PublicKey | webcrypto.CryptoKey;
   readonly privateKey: webcrypto.CryptoKey;
@@ -31,7 +31,9 @@ const caExtensions = [
 ];
 
 /** Generates a P-256 key pair for a distinguished name such as `CN=lockwarden`. */
-export async function generateNamedKeyPair(name: string): Promise<NamedKeyPair> {
+export async function generateKeyPairForDistinguishedName(
+  name: string,
+): Promise<DistinguishedNameAndKeyPair> {
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();
   return { ...keys, name, keyPem };
@@ -42,7 +44,7 @@ export async function generateNamedKeyPair(name: string): Promise<NamedKeyPair> 
  *
  * @throws if the certificate cannot be parsed, or the key is not a P-256 key in PKCS #8
  */
-export async function loadAuthority(certPem: string, keyPem: string): Promise<NamedKeyPair> {
+export async function loadAuthority(certPem: string, keyPem: string): Promise<DistinguishedNameAndKeyPair> {
   const { subjectName: name, publicKey } = new x509.X509Certificate(certPem);
   const der = x509.PemConverter.decodeFirst(keyPem);
   const privateKey = await webcrypto.subtle.importKey('pkcs8', der, algorithm, false, ['sign']);
@@ -50,7 +52,7 @@ export async function loadAuthority(certPem: string, keyPem: string): Promise<Na
 }
 
 export async function createAuthority(name: string, validity: ValidityPeriod): Promise<CertificateWithKey> {
-  const identity = await generateNamedKeyPair(`CN=${name}`);
+  const identity = await generateKeyPairForDistinguishedName(`CN=${name}`);
   return {
     certificate: await signCertificate(identity, identity, validity, caExtensions),
     keyPem: identity.keyPem,
@@ -73,8 +75,8 @@ export async function crossSign(next: CertificateWithKey, current: CertificateWi
 }
 
 export async function signCertificate(
-  subject: NamedKeyPair,
-  issuer: NamedKeyPair,
+  subject: DistinguishedNameAndKeyPair,
+  issuer: DistinguishedNameAndKeyPair,
   { notBeforeMs, notAfterMs }: ValidityPeriod,
   extensions: readonly x509.Extension[],
 ): Promise<Certificate> {

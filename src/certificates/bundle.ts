@@ -26,7 +26,7 @@ export function bundleToPublish(offer: CertificateSourceContent, facts: Observed
   const { caPem } = offer;
   if (caPem === '') return null;
   const needed = neededByReplicas(offer, facts);
-  const extra = otherPublishedAuthorities(caPem, facts).filter(
+  const extra = publishedAuthoritiesExcept(caPem, facts).filter(
     (each) => needed?.includes(each.fingerprint) ?? true,
   );
   if (needed !== null && extra.length === 0) return caPem;
@@ -67,7 +67,7 @@ export function bundleWithAddedAuthorities(bundle: string, caPem: string): strin
 }
 
 /** The unexpired CAs that are in some webhook's `caBundle`, but not among the CAs of `caPem`. */
-export function otherPublishedAuthorities(
+export function publishedAuthoritiesExcept(
   caPem: string,
   { bundles, nowMs }: Published,
 ): readonly Certificate[] {

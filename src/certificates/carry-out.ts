@@ -4,7 +4,7 @@ import { LockwardenError } from '../runtime/errors.ts';
 import type { CaSecretState, PreparedNextAuthority } from './authority-state.ts';
 import { createAuthority, crossSign } from './authority.ts';
 import type { CertificateWithKey } from './certificate.ts';
-import { issueLeafWithIntermediates, type IssueOptions } from './leaf.ts';
+import { issueLeafWithIntermediates, type IssueLeafOptions } from './leaf.ts';
 import { backdatedValidityPeriod } from './lifetimes.ts';
 import type { CaSecretWriteAction } from './plan.ts';
 
@@ -19,7 +19,7 @@ type Changes = Partial<CaSecretState>;
 export async function carryOutRotationStep(
   action: CaSecretWriteAction,
   before: CaSecretState | null,
-  options: IssueOptions & { readonly cluster?: string | null },
+  options: IssueLeafOptions & { readonly cluster?: string | null },
 ): Promise<CaSecretState> {
   const isNew = action.kind === 'create' || action.kind === 'replaceBroken';
   const state = isNew ? await initialState(options) : required(before);
@@ -34,7 +34,7 @@ export async function carryOutRotationStep(
 async function changesFor(
   action: CaSecretWriteAction,
   state: CaSecretState,
-  options: IssueOptions,
+  options: IssueLeafOptions,
 ): Promise<Changes> {
   const { current, leaf } = state;
   switch (action.kind) {
@@ -59,7 +59,7 @@ async function changesFor(
   }
 }
 
-async function initialState(options: IssueOptions): Promise<CaSecretState> {
+async function initialState(options: IssueLeafOptions): Promise<CaSecretState> {
   return {
     createdAtMs: options.nowMs,
     cluster: null,
@@ -75,7 +75,7 @@ async function initialState(options: IssueOptions): Promise<CaSecretState> {
 
 async function nextAuthority(
   current: CertificateWithKey | null,
-  options: IssueOptions,
+  options: IssueLeafOptions,
 ): Promise<PreparedNextAuthority> {
   const { nowMs, lifetimes } = options;
   // Each CA has a unique name, so that a verifier that looks up the issuer by name finds the right one first.
@@ -85,7 +85,7 @@ async function nextAuthority(
   return { ...next, cross, preparedAtMs: nowMs };
 }
 
-async function switchToNext(state: CaSecretState, options: IssueOptions): Promise<Changes> {
+async function switchToNext(state: CaSecretState, options: IssueLeafOptions): Promise<Changes> {
   const { nowMs } = options;
   const { current, next, leaf, retired } = state;
   const { certificate, keyPem, cross } = required(next);

@@ -4,11 +4,11 @@ import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 import { LockwardenError } from '../runtime/errors.ts';
 import {
-  generateNamedKeyPair,
+  generateKeyPairForDistinguishedName,
   loadAuthority,
   overlapOfValidityPeriods,
   signCertificate,
-  type NamedKeyPair,
+  type DistinguishedNameAndKeyPair,
   type ValidityPeriod,
 } from './authority.ts';
 import {
@@ -20,13 +20,13 @@ import {
 import { backdatedValidityPeriod } from './lifetimes.ts';
 import type { ObservedTrustState } from './observed-bundle.ts';
 
-export type IssueOptions = Pick<ObservedTrustState, 'nowMs' | 'hosts' | 'lifetimes'>;
+export type IssueLeafOptions = Pick<ObservedTrustState, 'nowMs' | 'hosts' | 'lifetimes'>;
 
 /** Issues a serving certificate with the configured lifetime. Its chain gets those `intermediates` that have not expired. */
 export async function issueLeafWithIntermediates(
   authority: CertificateWithKey,
   intermediates: readonly Certificate[],
-  { nowMs, hosts, lifetimes }: IssueOptions,
+  { nowMs, hosts, lifetimes }: IssueLeafOptions,
 ): Promise<LeafCertificate> {
   const issuer = await loadAuthority(authority.certificate.pem, authority.keyPem);
   const validity = overlapOfValidityPeriods(
@@ -44,14 +44,14 @@ export async function issueLeafWithIntermediates(
  * @throws LockwardenError `CertificateInvalid` if `hosts` is empty
  */
 export async function issueLeafPem(
-  issuer: NamedKeyPair,
+  issuer: DistinguishedNameAndKeyPair,
   hosts: readonly string[],
   validity: ValidityPeriod,
 ): Promise<{ readonly certPem: string; readonly keyPem: string }> {
   if (hosts.length === 0) throw new LockwardenError('CertificateInvalid', 'a certificate needs a host name');
   // The common name is a constant, not a host name: clients match hosts only against the subject alternative names, and a common name over
   // 64 characters would be invalid.
-  const subject = await generateNamedKeyPair('CN=lockwarden-webhook');
+  const subject = await generateKeyPairForDistinguishedName('CN=lockwarden-webhook');
   const names = hosts.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }) as const);
   const { pem } = await signCertificate(subject, issuer, validity, [
     new x509.BasicConstraintsExtension(false, undefined, true),

@@ -5,7 +5,7 @@
 import { formatTimeSpan } from '../core/span.ts';
 import type { ValidityPeriod } from './authority.ts';
 
-export interface Lifetimes {
+export interface CertificateLifetimes {
   readonly caValidityMs: number;
   readonly leafValidityMs: number;
   /** How long a new CA must have been in every webhook's `caBundle` before replicas serve a certificate that depends on it. */
@@ -19,7 +19,7 @@ export interface Lifetimes {
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
-export const defaultLifetimes: Lifetimes = {
+export const defaultLifetimes: CertificateLifetimes = {
   // LIMIT: a CA is renewed in its ninth month, which leaves four months in which the webhook configuration may be unwritable.
   caValidityMs: 365 * dayMs,
   // LIMIT: a short life limits the use of a stolen key. Renewal is due ten days before the expiry, which outlasts a holiday.
@@ -45,12 +45,12 @@ const backdateMs = hourMs;
  * The timing settings for an externally issued certificate. Replicas lack its CA's key, so they cannot issue a replacement when it is about
  * to expire.
  */
-export function lifetimesForExternalCertificate(publishDwellMs: number): Lifetimes {
+export function lifetimesForExternalCertificate(publishDwellMs: number): CertificateLifetimes {
   return { ...defaultLifetimes, publishDwellMs, breakGlassMs: 0 };
 }
 
 /** An error message if the configured certificate lifetimes and rotation waits do not fit together; otherwise null. */
-export function whyLifetimesAreInvalid(lifetimes: Lifetimes): string | null {
+export function whyLifetimesAreInvalid(lifetimes: CertificateLifetimes): string | null {
   const { caValidityMs, leafValidityMs, publishDwellMs, retireAfterMs, breakGlassMs } = lifetimes;
   // LIMIT: fifty years keep every date within the four-digit year of X.509.
   if (Math.max(caValidityMs, retireAfterMs) > 50 * 365 * dayMs)

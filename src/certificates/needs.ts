@@ -12,7 +12,7 @@ import { fingerprintsOfVerifyingCas } from './verify.ts';
  * The CAs that must be in the `caBundle` for a replica's certificate source. With lockwarden's own CA, these are all CAs in the Secret. An
  * external `ca.crt` may hold hundreds of CAs, so only those that verify the serving certificate count.
  */
-export function authoritiesRequiredBySource(
+export function authoritiesNeededByCertificateSource(
   { leaf, caPem, issuer }: CertificateSourceContent,
   nowMs: number,
 ): readonly Certificate[] {
@@ -37,7 +37,7 @@ export function caFingerprintsNeededByReplica(
     : [];
   return [
     ...new Set([
-      ...authoritiesRequiredBySource(offer, nowMs).map(({ fingerprint }) => fingerprint),
+      ...authoritiesNeededByCertificateSource(offer, nowMs).map(({ fingerprint }) => fingerprint),
       ...older,
     ]),
   ];

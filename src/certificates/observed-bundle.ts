@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Webhook, WebhookConfiguration } from '../api-server/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
-import type { Lifetimes } from './lifetimes.ts';
+import type { CertificateLifetimes } from './lifetimes.ts';
 
 /** The cluster state that decisions about certificates depend on, besides the certificates themselves. */
 export interface ObservedTrustState {
@@ -25,7 +25,7 @@ export interface ObservedTrustState {
   readonly unheard?: ObservedTrustState['replicas'];
   /** The DNS names and IP addresses at which API servers call the webhook. The serving certificate must name them all. */
   readonly hosts: readonly string[];
-  readonly lifetimes: Lifetimes;
+  readonly lifetimes: CertificateLifetimes;
 }
 
 interface ClusterViewOptions extends Pick<ObservedTrustState, 'hosts' | 'lifetimes'> {

@@ -19,7 +19,7 @@ import {
 } from './authority-state.ts';
 import {
   bundleToPublish,
-  otherPublishedAuthorities,
+  publishedAuthoritiesExcept,
   isCaInEveryBundle,
   replicasNotServingLeaf,
   bundleContainsAllCas,
@@ -124,7 +124,7 @@ export function rotationPhaseOf(
   const caPem = caBundleOfSecretState(authority.state, nowMs);
   if (!isCaInEveryBundle(bundles, caPem)) return 'Unpublished';
   if (confirmedAtMs === null) return 'Switched';
-  return retired.length > 0 || otherPublishedAuthorities(caPem, facts).length > 0 ? 'Confirmed' : 'Stable';
+  return retired.length > 0 || publishedAuthoritiesExcept(caPem, facts).length > 0 ? 'Confirmed' : 'Stable';
 }
 
 /**
@@ -146,7 +146,7 @@ function bundleAction(facts: RotationPlanInput): BundleAction | null {
     const why = `${lacking} of ${facts.bundles.length} webhook entries do not trust every authority in use`;
     return { writes: 'bundle', kind: 'publish', why, bundle };
   }
-  const extra = otherPublishedAuthorities(bundle, facts).length;
+  const extra = publishedAuthoritiesExcept(bundle, facts).length;
   const why = `webhook entries trust ${extra === 1 ? 'an authority' : `${extra} authorities`} that nobody needs`;
   return extra === 0 ? null : { writes: 'bundle', kind: 'narrow', why, bundle };
 }
@@ -160,7 +160,7 @@ function createStep(facts: RotationPlanInput): CaSecretWriteAction {
   // INVARIANT: if the CA Secret was lost while replicas still serve certificates of its CA, they keep those certificates until API servers
   // trust the new CA.
   const isServing = replicas.some(({ servesLeaf }) => servesLeaf !== null);
-  return { ...action, serveAtOnce: !isServing || otherPublishedAuthorities('', facts).length === 0 };
+  return { ...action, serveAtOnce: !isServing || publishedAuthoritiesExcept('', facts).length === 0 };
 }
 
 function switchStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
@@ -248,7 +248,7 @@ function waitForUnheard(state: CaSecretState, facts: ObservedTrustState): Pendin
   if (
     names.length === 0 ||
     isOver ||
-    otherPublishedAuthorities(caBundleOfSecretState(state, nowMs), facts).length === 0
+    publishedAuthoritiesExcept(caBundleOfSecretState(state, nowMs), facts).length === 0
   )
     return null;
   return waiting(
@@ -281,7 +281,7 @@ function retireStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
  * removal itself.
  */
 function narrowStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
-  const extra = otherPublishedAuthorities(caBundleOfSecretState(state, facts.nowMs), facts);
+  const extra = publishedAuthoritiesExcept(caBundleOfSecretState(state, facts.nowMs), facts);
   return extra.length === 0 ? null : waitForReplicas('narrow', state, facts);
 }
 

@@ -17,12 +17,12 @@ import type { RotationRequest } from './plan.ts';
 import { parseCaSecret } from './read-authority.ts';
 import type { CertificateSourceContent, ServingCertificateSource } from './source.ts';
 
-export const authoritySecretName = 'lockwarden-certs';
+export const caSecretName = 'lockwarden-certs';
 /**
  * The annotation on the CA Secret with which users request a rotation. Its value is `leaf:TOKEN` for the serving certificate or
  * `authority:TOKEN` for the CA, with a new token for each request.
  */
-export const rotateAnnotation = 'lockwarden.dev/rotate';
+export const rotationRequestAnnotation = 'lockwarden.dev/rotate';
 /**
  * The annotation on the CA Secret that records the `leaseTransitions` of the leader that wrote it last. Replicas of lockwarden 0.1 check
  * this number as a fencing token.
@@ -56,7 +56,7 @@ export class CaSecretStore implements ServingCertificateSource {
 
   constructor(options: StoreOptions) {
     this.#options = options;
-    this.#observed = options.isStandalone ? null : observeSecret(authoritySecretName, options);
+    this.#observed = options.isStandalone ? null : observeSecret(caSecretName, options);
   }
 
   get cluster(): string | null {
@@ -135,7 +135,7 @@ function secretFor(state: CaSecretState, before: Secret | null, fence: number): 
     ...before,
     data: encodeCaSecretData(state, before?.data),
     metadata: {
-      name: authoritySecretName,
+      name: caSecretName,
       ...metadata,
       labels: { ...metadata?.labels, ...labels },
       annotations: { ...metadata?.annotations, [fenceAnnotation]: String(fence) },
@@ -150,13 +150,13 @@ export function leaseTransitionsAnnotatedOn(secret: Secret | null): number {
 }
 
 export function rotationRequestIn(secret: Secret | null): RotationRequest | null {
-  const text = secret?.metadata?.annotations?.[rotateAnnotation] ?? '';
+  const text = secret?.metadata?.annotations?.[rotationRequestAnnotation] ?? '';
   const [, what, token] = /^(\w+):([-\w.:]{1,100})$/.exec(text) ?? [];
   return (what === 'leaf' || what === 'authority') && token !== undefined ? { what, token } : null;
 }
 
-export function authoritySecretPlace(namespace: string): ObjectApiLocation<Secret> {
-  return { ...secrets, namespace, name: authoritySecretName };
+export function caSecretApiLocation(namespace: string): ObjectApiLocation<Secret> {
+  return { ...secrets, namespace, name: caSecretName };
 }
 
 export function observeSecret(name: string, options: SecretWatchOptions): SingleObjectWatch<Secret> {

@@ -13,7 +13,7 @@ import type { ObservedTrustState, TrustStateObserver } from './observed-bundle.t
 import type { CertificateSourceContent, ServingCertificateSource } from './source.ts';
 import { firstToExpireInChain } from './verify.ts';
 
-export interface CertificateServer {
+export interface ReloadableTlsServer {
   /**
    * Makes the TLS server use this certificate from the next handshake on.
    *
@@ -27,7 +27,7 @@ interface ServingCertificateOptions {
   readonly source: ServingCertificateSource;
   readonly view: TrustStateObserver;
   readonly issuer: CertificateIssuer;
-  readonly servers: readonly CertificateServer[];
+  readonly servers: readonly ReloadableTlsServer[];
   readonly isStandalone?: boolean;
   readonly onChecked: (
     served: LeafCertificate | null,
@@ -48,7 +48,7 @@ interface ServingCertificateOptions {
 const tickMs = 1_000;
 
 /** The loop that loads the best certificate into this replica's TLS servers. When it stops, they keep the last one. */
-export class ServingCertificate extends Loop {
+export class ServingCertificateReloader extends Loop {
   readonly #options: ServingCertificateOptions;
   #served: LeafCertificate | null = null;
   #hasServed = false;

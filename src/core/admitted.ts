@@ -134,7 +134,7 @@ export function whoEndedLease(
  * The newest lock state that any of the given deletions and releases had as the old object of its admission request. Null if all of those
  * are older than `shown`, the lock's last watched state.
  */
-export function newestLockStateBeforeEnding(
+export function newestOldObjectOfLeaseEndingWrites(
   ends: readonly AdmittedLeaseEndingWrite[],
   shown: LockState | null,
 ): LockState | null {

@@ -49,7 +49,7 @@ import {
 } from './second-pod.ts';
 import { responsiblePolicyFor, type PolicyFloorSettings, type Settings } from './settings.ts';
 import { isLastWriteARenewal, isRenewTimeSetBack, lockRecordOf } from './stamps.ts';
-import { mayBeSuccessorOfManagingPod, isTakeoverAllowedIfHolderDead } from './succession.ts';
+import { mayBeSuccessorOfPodManagingLock, isTakeoverAllowedIfHolderDead } from './succession.ts';
 
 export function decide(write: LockWrite, facts: DecisionFacts, settings: Settings): Decision {
   const decision = decideBy(write, facts, settings);
@@ -358,7 +358,7 @@ export function processLookupForEarlyTakeover(
   const { holderProcess, holderPod, takenBy } = facts.bindings;
   if (holderProcess !== 'unasked') return null;
   const context = ruleContextOf(write, facts, settings);
-  if (mayBeSuccessorOfManagingPod(context)) return holderProcessLookupFor(takenBy, write.before);
+  if (mayBeSuccessorOfPodManagingLock(context)) return holderProcessLookupFor(takenBy, write.before);
   const question = isTakeoverAllowedIfHolderDead(context)
     ? holderProcessLookupFor(holderPod, write.before)
     : null;

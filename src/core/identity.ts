@@ -155,7 +155,7 @@ export function isControlPlaneDeleter(requester: Requester): boolean {
  */
 export const forcedReleaseUserGroup = 'lockwarden:releasers';
 
-export function withReleasersGroup(write: LockWrite): LockWrite {
+export function withForcedReleaseUserGroup(write: LockWrite): LockWrite {
   const { requester } = write;
   return { ...write, requester: { ...requester, groups: [...requester.groups, forcedReleaseUserGroup] } };
 }

@@ -21,7 +21,7 @@ const shortForms = lockKinds.map((kind) => `${kind.toLowerCase()}/NAME`);
 /** The text `lease/NAME, configmap/NAME or endpoints/NAME`, which help and error messages use to say how to name a lock. */
 export const lockArgumentFormsText = `${shortForms.slice(0, -1).join(', ')} or ${shortForms.at(-1)}`;
 
-export function resourcesByGroup(
+export function lockResourcesByApiGroup(
   kinds: readonly LockKind[],
 ): readonly { readonly group: string; readonly resources: readonly string[] }[] {
   const groups = Map.groupBy(kinds, (kind) => lockKindApiInfo[kind].group);

@@ -130,7 +130,7 @@ export function nextLockMemory(memory: LockMemory, event: LockMemoryEvent): Lock
     case 'found':
       return withAuthor(memory, event.stored, { ...event.pod, isFound: true });
     case 'shared': {
-      const known = facts.mergeFacts(memory.known, event.facts);
+      const known = facts.mergeSharedLockFacts(memory.known, event.facts);
       return known === memory.known ? memory : corrected({ ...memory, known, learntAt: event.at });
     }
     case 'namespace deleted': {
@@ -239,7 +239,8 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   const isShown = previous?.state.uid === promise.state.uid && isSameRenewal(previous, promise);
   // If the watch has missed the lock's deletion, it may also have missed a renewal or a release. The old objects of the allowed writes may
   // then be newer than the last watched state.
-  const last = state === null ? writes.newestLockStateBeforeEnding(ends, promise.state) : previous?.state;
+  const last =
+    state === null ? writes.newestOldObjectOfLeaseEndingWrites(ends, promise.state) : previous?.state;
   const ender = last && writes.whoEndedLease(ends, last, state === null ? undefined : 'deleted');
   const by = isShown ? (ender ?? memory.deleter) : null;
   const ending = endedLeaseToRemember(memory.ending, { promise, by, isEmptying: false });
@@ -362,11 +363,11 @@ function corrected(memory: LockMemory): LockMemory {
  * later, would keep rejecting candidates because of the deletion.
  */
 function revoked(memory: LockMemory): LockMemory {
-  const deleted = memory.known.deleted && facts.asHarmlessDeletion(memory.known.deleted);
+  const deleted = memory.known.deleted && facts.deletionFactThatKeepsNobodyOut(memory.known.deleted);
   return deleted === null ? memory : withOwn(memory, { asserted: [], deleted });
 }
 
 function withOwn(memory: LockMemory, told: SharedLockFacts): LockMemory {
-  const own = facts.mergeFacts(memory.own, told, ownAssertionsMax);
-  return { ...memory, own, known: facts.mergeFacts(memory.known, told) };
+  const own = facts.mergeSharedLockFacts(memory.own, told, ownAssertionsMax);
+  return { ...memory, own, known: facts.mergeSharedLockFacts(memory.known, told) };
 }

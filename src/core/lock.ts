@@ -127,7 +127,7 @@ export function hasAllElectionFields(record: LockRecord | null): boolean {
  * Lease with microseconds, and renews it with the time from the ConfigMap or Endpoints lock, which has whole seconds.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.26.15/tools/leaderelection/resourcelock/multilock.go
  */
-export function keepsAcquireTime(earlier: string | null, later: string | null): boolean {
+export function isSameAcquireTime(earlier: string | null, later: string | null): boolean {
   return later === earlier || later === earlier?.replace(/\.\d{6}Z$/, '.000000Z');
 }
 
@@ -190,7 +190,7 @@ export interface ManagedFieldsStamps {
 export const managedFieldsEntriesMax = 64;
 
 /** Builds managedFields whose only entry says that the lock was renewed at the given time. The list is empty if that is null. */
-export function syntheticManagedFieldsAt(at: ServerMs | null): ManagedFieldsStamps {
+export function managedFieldsStampsForRenewalAt(at: ServerMs | null): ManagedFieldsStamps {
   if (at === null) return { entries: [], count: 0 };
   return { entries: [{ key: '', manager: '', at, ownsRenewTime: true, ownsHolder: true }], count: 1 };
 }

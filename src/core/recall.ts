@@ -7,7 +7,7 @@ import {
   renewalAdmittedAt,
   admittedLeaseEndingWrites,
   isSameLockVersion,
-  newestLockStateBeforeEnding,
+  newestOldObjectOfLeaseEndingWrites,
 } from './admitted.ts';
 import {
   isLeaseShortened,
@@ -83,7 +83,10 @@ export function lockMemoryCaughtUpToRequest(
         state.uid === memory.stored?.state.uid || isEndedByHolderOrSystem(attribution),
     )
     .filter(({ state }) => (state.version ?? 0) < (before?.version ?? Infinity));
-  const ended = newestLockStateBeforeEnding(ends, (memory.stored ?? memory.ending?.promise)?.state ?? null);
+  const ended = newestOldObjectOfLeaseEndingWrites(
+    ends,
+    (memory.stored ?? memory.ending?.promise)?.state ?? null,
+  );
   const isShown = ended === null || (memory.stored !== null && isSameLockVersion(ended, memory.stored.state));
   const view = isShown ? memory : show(memory, ended);
   if (before !== null) return show(view, before);

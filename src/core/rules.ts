@@ -21,7 +21,7 @@ import {
   isIdentityOfOnePod,
   isSharedIdentity,
 } from './identity.ts';
-import { describeLock, keepsAcquireTime, releasedLeaseDurationMs } from './lock.ts';
+import { describeLock, isSameAcquireTime, releasedLeaseDurationMs } from './lock.ts';
 import { quoteUntrustedText, formatDurationInSeconds } from './message.ts';
 import { identityContainsPodName } from './pod-names.ts';
 import {
@@ -32,7 +32,7 @@ import {
 } from './policy-rules.ts';
 import { onePodPerIdentityRule } from './second-pod.ts';
 import {
-  isHandoverByManagingPod,
+  isHandoverByPodManagingLock,
   isLeaseManagedForNode,
   isTakeoverAllowedIfHolderDead,
 } from './succession.ts';
@@ -63,7 +63,7 @@ const prematureTakeover: Rule = (context) => {
 
 function takeoverOfLiveLock(context: RuleContext): RuleFinding {
   const atMost = context.settings.enforcement.PrematureTakeover;
-  if (isHandoverByManagingPod(context)) return { clause: 'U20', reason: 'HandedOn', detail: '', atMost };
+  if (isHandoverByPodManagingLock(context)) return { clause: 'U20', reason: 'HandedOn', detail: '', atMost };
   if (context.facts.bindings.holderProcess === 'ended' && isTakeoverAllowedIfHolderDead(context))
     return { clause: 'U21', reason: 'DeadHolderTakeover', detail: '', atMost };
   const summary = 'another identity takes the lock too early';
@@ -325,7 +325,7 @@ const oddTransitions: Rule = ({ write, before, after, transition }) => {
 };
 
 const acquireTimeChanged: Rule = ({ before, after }) =>
-  keepsAcquireTime(before?.acquireTime?.raw ?? null, after?.acquireTime?.raw ?? null)
+  isSameAcquireTime(before?.acquireTime?.raw ?? null, after?.acquireTime?.raw ?? null)
     ? null
     : { clause: 'W4', reason: 'AcquireTimeChanged', detail: '' };
 

@@ -12,7 +12,7 @@ import type { Expiry } from './expiry.ts';
 import type { PodRef } from './facts.ts';
 import type { Rule } from './finding.ts';
 import { requesterPodOf } from './identity.ts';
-import { keepsAcquireTime, releasedLeaseDurationMs } from './lock.ts';
+import { isSameAcquireTime, releasedLeaseDurationMs } from './lock.ts';
 import { quoteUntrustedText } from './message.ts';
 import type { SharedLockFacts } from './shared-facts.ts';
 
@@ -26,7 +26,8 @@ export function isOnePodPerIdentityEnforced({ settings, transition, before, afte
   // transition count, and writers that take turns change those fields.
   if (before?.acquireTime == null || before.transitions === null || before.transitions !== after?.transitions)
     return false;
-  if (transition === 'renew') return keepsAcquireTime(before.acquireTime.raw, after.acquireTime?.raw ?? null);
+  if (transition === 'renew')
+    return isSameAcquireTime(before.acquireTime.raw, after.acquireTime?.raw ?? null);
   // Releases are checked too: a second client-go pod whose renewals are rejected gives up and releases the lock, with a lease duration of
   // one second. That would free the first pod's lock.
   return (

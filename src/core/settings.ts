@@ -104,7 +104,7 @@ export function responsiblePolicyFor({ origins, policy }: Settings, reason: Viol
 }
 
 /** Returns the settings with some values overridden, also in every floor, so that no floor restores the old values. */
-export function overriddenSettings(
+export function overrideSettingsAndFloors(
   settings: Settings,
   values: Partial<PolicyFloorSettings['values']>,
 ): Settings {

@@ -9,8 +9,8 @@ import type { LeaseEndedBy, LeaseEndedByOrSuspected } from './decision.ts';
 import type { PodRef } from './facts.ts';
 import {
   protectedLeaseDurationMaxMs,
-  keepsAcquireTime,
-  syntheticManagedFieldsAt,
+  isSameAcquireTime,
+  managedFieldsStampsForRenewalAt,
   type LockRecord,
   type LockState,
   type ClientWrittenTime,
@@ -90,7 +90,7 @@ export function leastSuspiciousDeleter<T extends LeaseEndedByOrSuspected>(a: T, 
 }
 
 /** Marks a lock's deletion as harmless, so that the deleted lease keeps no candidate out. Null if it is harmless already. */
-export function asHarmlessDeletion(deleted: LockDeletionFact): LockDeletionFact | null {
+export function deletionFactThatKeepsNobodyOut(deleted: LockDeletionFact): LockDeletionFact | null {
   const attribution = leastSuspiciousDeleter<LeaseEndedBy>(deleted.attribution, 'system');
   return attribution === deleted.attribution ? null : { ...deleted, attribution };
 }
@@ -99,7 +99,11 @@ export function asHarmlessDeletion(deleted: LockDeletionFact): LockDeletionFact 
  * Merges two sets of shared information about a lock, keeping the later deletion and the latest `max` records of holder pods. Returns the
  * first set itself if the second adds nothing.
  */
-export function mergeFacts(a: SharedLockFacts, b: SharedLockFacts, max = holderPodFactsMax): SharedLockFacts {
+export function mergeSharedLockFacts(
+  a: SharedLockFacts,
+  b: SharedLockFacts,
+  max = holderPodFactsMax,
+): SharedLockFacts {
   if (b.asserted.length === 0 && b.deleted === null) return a;
   const known = new Set(a.asserted.map(identityOf));
   const added = b.asserted.filter((each) => !known.has(identityOf(each)));
@@ -211,7 +215,7 @@ export function lockStateFromDeletionFact({
     uid,
     version,
     reading: { kind: 'record', record },
-    stamps: syntheticManagedFieldsAt(stampedAt),
+    stamps: managedFieldsStampsForRenewalAt(stampedAt),
     createdAt: null,
     terminating: false,
   };
@@ -224,7 +228,7 @@ export function acquireTimeAndTransitionsOf(record: LockRecord | null): AcquireT
 function continues(each: HolderPodFact, span: HolderTermVersionRange): boolean {
   if (each.version >= span.seenFrom) return true;
   return (
-    agree(each.acquireTime, span.acquireTime, keepsAcquireTime) && agree(each.transitions, span.transitions)
+    agree(each.acquireTime, span.acquireTime, isSameAcquireTime) && agree(each.transitions, span.transitions)
   );
 }
 

@@ -1,6 +1,6 @@
 /** Tracks a lock's last stored state, with when this replica saw the lock renewed, and when it saw the holder's term begin. */
 import type { RenewalObservation, PodRef } from './facts.ts';
-import { keepsAcquireTime, type LockState } from './lock.ts';
+import { isSameAcquireTime, type LockState } from './lock.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
 import {
   acquireTimeAndTransitionsOf,
@@ -113,7 +113,7 @@ function termFrom(
   const { acquireTime, transitions } = acquireTimeAndTransitionsOf(record);
   // A list may skip changes. If it shows the same holder with a different acquire time or transition count, the holder may have lost the
   // lock and taken it again.
-  const goesOn = earlier?.transitions === transitions && keepsAcquireTime(earlier.acquireTime, acquireTime);
+  const goesOn = earlier?.transitions === transitions && isSameAcquireTime(earlier.acquireTime, acquireTime);
   const { heldFrom, shownAt } = goesOn ? earlier : { heldFrom: version, shownAt: at };
   const after = earlier?.after ?? (source === 'watch' ? versionPlus(version, -1) : (previous?.version ?? 0));
   return { after, heldFrom, seenFrom: version, shownAt, acquireTime, transitions };
@@ -162,7 +162,7 @@ export function isHolderPodFactOutdated(
   );
   if (last === undefined) return false;
   const { acquireTime, transitions } = acquireTimeAndTransitionsOf(lockRecordOf(state));
-  const isSameTurn = last.transitions === transitions && keepsAcquireTime(last.acquireTime, acquireTime);
+  const isSameTurn = last.transitions === transitions && isSameAcquireTime(last.acquireTime, acquireTime);
   return last.version < resumedAt || !isSameTurn;
 }
 

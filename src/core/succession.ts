@@ -46,11 +46,11 @@ export function isLeaseManagedForNode({ write, before, facts, settings }: RuleCo
  * Whether an early takeover is a legitimate handover: the requester's pod manages the lock on behalf of others, and replaces a holder that
  * this pod, or its predecessor, wrote itself.
  */
-export function isHandoverByManagingPod(context: RuleContext): boolean {
+export function isHandoverByPodManagingLock(context: RuleContext): boolean {
   const { write, before, after, facts, settings } = context;
   if (settings.enforcement.HandedOn === 'Deny') return false;
   if (isLeaseManagedForNode(context)) return true;
-  if (facts.bindings.holderProcess === 'outlived' && mayBeSuccessorOfManagingPod(context)) return true;
+  if (facts.bindings.holderProcess === 'outlived' && mayBeSuccessorOfPodManagingLock(context)) return true;
   const pod = requesterPodOf(write.requester);
   if (pod === null || pod.uid !== facts.bindings.takenBy?.uid) return false;
   return !mayBeItself(before?.holder ?? '', after?.holder ?? '', pod, write.requester.pod?.node ?? '');
@@ -67,7 +67,13 @@ const address = /\d[-.]\d{1,3}[-.]\d{1,3}[-.]\d|:[0-9a-f]{0,4}:/;
  * Ordinary candidates do not match. The pods of a Deployment share one configuration, so a new candidate renews an old pod's identity only
  * if that identity names a machine, and such identities are ruled out.
  */
-export function mayBeSuccessorOfManagingPod({ write, before, after, facts, settings }: RuleContext): boolean {
+export function mayBeSuccessorOfPodManagingLock({
+  write,
+  before,
+  after,
+  facts,
+  settings,
+}: RuleContext): boolean {
   const [pod, { takenBy, holderPod }] = [requesterPodOf(write.requester), facts.bindings];
   if (settings.enforcement.HandedOn === 'Deny' || facts.tombstone !== null) return false;
   if (pod === null || takenBy === null || pod.uid === takenBy.uid) return false;

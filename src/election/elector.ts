@@ -27,7 +27,7 @@ import {
 import type { StoredLease } from './record.ts';
 import {
   guaranteedLeadershipLeftMs,
-  heldWithoutRenewalMs,
+  leaseHeldWithoutRenewalMs,
   initialElectionState,
   replacedLeaderRenewalAgeMs,
   type StateMachineEffect,
@@ -36,7 +36,7 @@ import {
 } from './state.ts';
 import { NotLeading, type ElectedTerm } from './term.ts';
 import {
-  requireValidUsage,
+  requireValidArgument,
   checkTiming,
   checkLeaseDurationSeconds,
   riskyTimingWarning,
@@ -101,12 +101,18 @@ export class Elector {
     const timing = { ...defaultElectionTiming, ...explicitElectionDurations(options) };
     checkTiming(timing);
     // Check the required options at run time too, because JavaScript callers have no type checker.
-    requireValidUsage(typeof options.onStartedLeading === 'function', 'onStartedLeading must be a function');
-    requireValidUsage(typeof options.onStoppedLeading === 'function', 'onStoppedLeading must be a function');
-    requireValidUsage((options.lock as unknown) != null, 'the elector needs a lock');
+    requireValidArgument(
+      typeof options.onStartedLeading === 'function',
+      'onStartedLeading must be a function',
+    );
+    requireValidArgument(
+      typeof options.onStoppedLeading === 'function',
+      'onStoppedLeading must be a function',
+    );
+    requireValidArgument((options.lock as unknown) != null, 'the elector needs a lock');
     const { identity } = options.lock;
-    requireValidUsage((identity as string | undefined) !== undefined, 'the lock has no identity');
-    requireValidUsage(identity !== '', 'the identity of the lock must not be empty');
+    requireValidArgument((identity as string | undefined) !== undefined, 'the lock has no identity');
+    requireValidArgument(identity !== '', 'the identity of the lock must not be empty');
     checkLeaseDurationSeconds(timing);
     this.#options = options;
     this.#rules = deriveStateMachineConfig(timing, { identity, releases: options.releaseOnStop ?? true });
@@ -150,7 +156,7 @@ export class Elector {
       return new Error(
         `the leader of the election \`${this.name}\` was replaced, but its work has not stopped`,
       );
-    const heldMs = heldWithoutRenewalMs(this.#rules, this.#state, now);
+    const heldMs = leaseHeldWithoutRenewalMs(this.#rules, this.#state, now);
     const limitMs = leaseMs + toleranceMs;
     if (heldMs === null || heldMs <= limitMs) return null;
     return new Error(
@@ -165,7 +171,7 @@ export class Elector {
    * @throws LockwardenError `UsageInvalid` if this elector has run before
    */
   async run(signal: AbortSignal): Promise<ElectionEnd> {
-    requireValidUsage(!this.#isRunning, 'an elector runs once; make another to stand again');
+    requireValidArgument(!this.#isRunning, 'an elector runs once; make another to stand again');
     this.#isRunning = true;
     const onAbort = (): void => this.#stop('stopped');
     signal.addEventListener('abort', onAbort, { once: true });

@@ -10,7 +10,7 @@ import { collectionPath, objectPath } from '../api-server/paths.ts';
 import { leases } from '../api-server/resources.ts';
 import { messageOf } from '../runtime/errors.ts';
 import { asText, jsonValueAt, isObject, type JsonObject } from '../core/locks/json.ts';
-import { inPodNamespaceAndIdentity } from './pod.ts';
+import { readPodNamespaceAndIdentity } from './pod.ts';
 import {
   leaseRecordFromSpec,
   leaseSpecFromRecord,
@@ -18,7 +18,7 @@ import {
   type LeaseRecord,
   type StoredLease,
 } from './record.ts';
-import { requireValidUsage } from './timing.ts';
+import { requireValidArgument } from './timing.ts';
 
 /** The timeout and abort signal of one request for the Lease. */
 export interface Patience {
@@ -86,11 +86,14 @@ export type LeaseLockInPod = Omit<LeaseLockOptions, 'namespace' | 'identity'> & 
  * @throws LockwardenError `UsageInvalid` if the namespace, name or identity is missing
  */
 export function leaseLock(options: LeaseLockInPod): ElectionLock {
-  const pod = inPodNamespaceAndIdentity();
+  const pod = readPodNamespaceAndIdentity();
   const { api, name, labels = {}, userAgent = 'leader-election' } = options;
   const { namespace = pod.namespace ?? '', identity = pod.identity ?? '' } = options;
-  requireValidUsage(namespace !== '' && name !== '', 'the lock needs the namespace and the name of a Lease');
-  requireValidUsage(
+  requireValidArgument(
+    namespace !== '' && name !== '',
+    'the lock needs the namespace and the name of a Lease',
+  );
+  requireValidArgument(
     identity !== '',
     'the lock needs an `identity`, another one for each process; only in a pod there is a default',
   );

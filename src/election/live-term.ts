@@ -1,6 +1,6 @@
 /** Builds the `term` object that `onStartedLeading` receives, with which the leader's work checks that it still leads. */
 import { NotLeading, type ElectedTerm, type LiveTerm } from './term.ts';
-import { requireValidUsage, type StateMachineConfig } from './timing.ts';
+import { requireValidArgument, type StateMachineConfig } from './timing.ts';
 
 interface Election {
   readonly name: string;
@@ -33,7 +33,7 @@ export function createLeadershipTermHandle(
     // By default, wait until this process is guaranteed to remain the leader for the timeout of one Lease request. The default is capped at
     // half of the time for which a renewal guarantees leadership, or the wait would never end with a very short lease.
     whenCertain: async (needMs = Math.min(rules.requestTimeoutMs, rules.certainMs / 2)) => {
-      requireValidUsage(
+      requireValidArgument(
         needMs < rules.certainMs,
         `whenCertain(${needMs}) would wait for ever: a renewal makes leadership certain for less than ${rules.certainMs} ms`,
       );

@@ -5,7 +5,7 @@ import type { Logger, Sleep } from '../runtime/ports.ts';
 import { nearestName } from '../text/input/nearest.ts';
 import type { ElectionLock } from './lease-lock.ts';
 import type { LiveTerm } from './term.ts';
-import type { Timing } from './timing.ts';
+import type { ElectionTiming } from './timing.ts';
 
 /** Hooks for the same metrics as client-go's leader election has. Each hook receives the election's name, for use as a label. */
 export interface ElectionMetrics {
@@ -44,7 +44,7 @@ export type ElectionEnd = 'stopped' | 'lost' | 'failed';
  * The configuration of an elector. Its callbacks may be asynchronous. If a callback throws, the error goes to `onError`, and the elector
  * stops gracefully.
  */
-export interface ElectorOptions extends Partial<Timing> {
+export interface ElectorOptions extends Partial<ElectionTiming> {
   readonly lock: ElectionLock;
   /**
    * Called to do the leader's work when this process becomes the leader. The callback should finish soon after `term.signal` aborts,
@@ -140,7 +140,7 @@ export function explicitElectionDurations({
   leaseDurationMs,
   renewDeadlineMs,
   retryPeriodMs,
-}: Partial<Timing>): Partial<Timing> {
+}: Partial<ElectionTiming>): Partial<ElectionTiming> {
   return {
     ...(leaseDurationMs !== undefined && { leaseDurationMs }),
     ...(renewDeadlineMs !== undefined && { renewDeadlineMs }),

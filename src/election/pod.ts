@@ -11,7 +11,7 @@ import { join } from 'node:path';
 const accountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
 
 /** Reads the namespace of this process's pod, and generates a unique holder identity `<hostname>_<uuid>`. Returns neither outside a pod. */
-export function inPodNamespaceAndIdentity(folder = accountFolder): {
+export function readPodNamespaceAndIdentity(folder = accountFolder): {
   readonly namespace?: string;
   readonly identity?: string;
 } {

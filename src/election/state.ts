@@ -172,7 +172,7 @@ export function guaranteedLeadershipLeftMs(
  * not the holder, or if no leader work can be running: before leadership starts, and during the release of the Lease, which takes long in
  * an outage.
  */
-export function heldWithoutRenewalMs(
+export function leaseHeldWithoutRenewalMs(
   rules: StateMachineConfig,
   { observed, phase }: ElectionState,
   at: MonotonicAndWallTime,

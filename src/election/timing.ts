@@ -7,7 +7,7 @@
 import { LockwardenError } from '../runtime/errors.ts';
 
 /** client-go's LeaseDuration, RenewDeadline and RetryPeriod, in milliseconds. */
-export interface Timing {
+export interface ElectionTiming {
   /**
    * How long other candidates wait, after the last renewal that they saw, before they take over. The Lease stores this duration rounded
    * down to whole seconds, so it must be at least 1 s.
@@ -26,7 +26,7 @@ export interface Timing {
  * The default durations of an election, which are those of Kubernetes' own components.
  * SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go
  */
-export const defaultElectionTiming: Timing = {
+export const defaultElectionTiming: ElectionTiming = {
   leaseDurationMs: 15_000,
   renewDeadlineMs: 10_000,
   retryPeriodMs: 2_000,
@@ -70,7 +70,10 @@ export interface CandidateSettings {
  * Derives the configuration of the election's state machine from the user's durations, which must have passed `checkTiming` and
  * `checkLeaseDurationSeconds`.
  */
-export function deriveStateMachineConfig(timing: Timing, candidacy: CandidateSettings): StateMachineConfig {
+export function deriveStateMachineConfig(
+  timing: ElectionTiming,
+  candidacy: CandidateSettings,
+): StateMachineConfig {
   const { leaseDurationMs, renewDeadlineMs, retryPeriodMs } = timing;
   const leaseDurationSeconds = Math.floor(leaseDurationMs / 1000);
   const lastsMs = leaseDurationSeconds * 1000 - marginOf(timing);
@@ -90,7 +93,7 @@ export function deriveStateMachineConfig(timing: Timing, candidacy: CandidateSet
  * lockwarden's elector stops in time with any durations. client-go counts its lease from the response to a renewal, so with such durations
  * one slow response can give it two leaders at once.
  */
-export function riskyTimingWarning(timing: Timing): string | null {
+export function riskyTimingWarning(timing: ElectionTiming): string | null {
   const { leaseDurationMs, renewDeadlineMs, retryPeriodMs } = timing;
   const neededMs = renewDeadlineMs + retryPeriodMs + marginOf(timing);
   const writtenMs = Math.floor(leaseDurationMs / 1000) * 1000;
@@ -98,7 +101,7 @@ export function riskyTimingWarning(timing: Timing): string | null {
   return `a lease of ${writtenMs} ms leaves its leader less time to renew than the renew deadline and the retry period promise; make it at least ${Math.ceil(neededMs / 1000)} s`;
 }
 
-function marginOf({ leaseDurationMs }: Timing): number {
+function marginOf({ leaseDurationMs }: ElectionTiming): number {
   return Math.ceil(leaseDurationMs * marginRatio);
 }
 
@@ -107,19 +110,19 @@ function marginOf({ leaseDurationMs }: Timing): number {
  *
  * @throws LockwardenError `UsageInvalid`
  */
-export function checkTiming({ leaseDurationMs, renewDeadlineMs, retryPeriodMs }: Timing): void {
+export function checkTiming({ leaseDurationMs, renewDeadlineMs, retryPeriodMs }: ElectionTiming): void {
   // Each condition states the valid case, so that a duration of NaN is rejected too.
-  requireValidUsage(
+  requireValidArgument(
     leaseDurationMs > renewDeadlineMs,
     'the lease duration must be longer than the renew deadline',
   );
-  requireValidUsage(
+  requireValidArgument(
     renewDeadlineMs > retryPeriodMs * jitterFactor,
     `the renew deadline must be longer than ${jitterFactor} times the retry period`,
   );
-  requireValidUsage(leaseDurationMs > 0, 'the lease duration must be positive');
-  requireValidUsage(renewDeadlineMs > 0, 'the renew deadline must be positive');
-  requireValidUsage(retryPeriodMs > 0, 'the retry period must be positive');
+  requireValidArgument(leaseDurationMs > 0, 'the lease duration must be positive');
+  requireValidArgument(renewDeadlineMs > 0, 'the renew deadline must be positive');
+  requireValidArgument(retryPeriodMs > 0, 'the retry period must be positive');
 }
 
 /**
@@ -127,16 +130,16 @@ export function checkTiming({ leaseDurationMs, renewDeadlineMs, retryPeriodMs }:
  *
  * @throws LockwardenError `UsageInvalid`
  */
-export function checkLeaseDurationSeconds({ leaseDurationMs, renewDeadlineMs }: Timing): void {
+export function checkLeaseDurationSeconds({ leaseDurationMs, renewDeadlineMs }: ElectionTiming): void {
   const writtenMs = Math.floor(leaseDurationMs / 1000) * 1000;
   // SOURCE: the API server requires `leaseDurationSeconds` to be a positive int32,
   // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/apis/coordination/validation/validation.go
-  requireValidUsage(
+  requireValidArgument(
     writtenMs >= 1000,
     'the lease duration must be at least a second: a Lease counts in seconds',
   );
-  requireValidUsage(writtenMs < 2 ** 31 * 1000, 'the lease duration must fit into 31 bits of seconds');
-  requireValidUsage(
+  requireValidArgument(writtenMs < 2 ** 31 * 1000, 'the lease duration must fit into 31 bits of seconds');
+  requireValidArgument(
     writtenMs > renewDeadlineMs,
     'the lease duration must be longer than the renew deadline in whole seconds, which is what a Lease counts in',
   );
@@ -147,6 +150,6 @@ export function checkLeaseDurationSeconds({ leaseDurationMs, renewDeadlineMs }: 
  *
  * @throws LockwardenError `UsageInvalid` with `message` if `holds` is false
  */
-export function requireValidUsage(holds: boolean, message: string): void {
+export function requireValidArgument(holds: boolean, message: string): void {
   if (!holds) throw new LockwardenError('UsageInvalid', message);
 }

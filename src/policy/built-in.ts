@@ -117,7 +117,7 @@ export function isExcludedOrOwnNamespace(namespace: string, ownNamespace: string
 }
 
 /** Explains why lockwarden does not check writes to an excluded lock, as a phrase for use in a message. */
-export function whyExcluded(lock: LockRef, ownNamespace: string): string {
+export function describeWhyLockIsExcluded(lock: LockRef, ownNamespace: string): string {
   const { namespace } = lock;
   if (isForeignLockInOwnNamespace(lock, ownNamespace)) return 'it is in lockwarden’s own namespace';
   if (namespace === ownNamespace) return 'it is lockwarden’s own';

@@ -40,7 +40,7 @@ const policyColumns: readonly object[] = [
  * Builds the CRD for one of lockwarden's kinds, by default with the printer columns for policies. Every CRD is in the category
  * `lockwarden`, so `kubectl get lockwarden` lists the objects of all kinds.
  */
-export function crdOf(apiKind: CustomKindDefinition, columns = policyColumns): CustomResourceDefinition {
+export function buildCrd(apiKind: CustomKindDefinition, columns = policyColumns): CustomResourceDefinition {
   const { kind, plural, shortName, scope } = apiKind;
   return {
     apiVersion: 'apiextensions.k8s.io/v1',

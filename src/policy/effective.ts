@@ -12,7 +12,7 @@ import type { PolicyFloorSettings, Settings, SettingsBeforeStricterPolicy } from
 import { isObject } from '../core/locks/json.ts';
 import { deadHolderActions } from './api.ts';
 import { enforcementLabel } from './built-in.ts';
-import { configuringFieldByRule, fieldsWithTrait, type FieldWithTrait } from './field-traits.ts';
+import { configuringFieldByRule, policyFieldsWithTrait, type PolicyFieldWithTrait } from './field-traits.ts';
 import {
   clusterValuesToCheckUnderFloor,
   clusterEnforcementKeptByFloor,
@@ -43,10 +43,10 @@ export interface PolicyFieldConflict {
   readonly winner: PolicyRef;
 }
 
-const compoundFields = fieldsWithTrait('hasParts');
+const compoundFields = policyFieldsWithTrait('hasParts');
 
 export interface ReplacedInheritedField {
-  readonly field: FieldWithTrait<'hasParts'>;
+  readonly field: PolicyFieldWithTrait<'hasParts'>;
   readonly from: Policy;
   readonly by: Policy;
 }

@@ -58,14 +58,14 @@ const fieldTraits = {
 type Trait = Exclude<keyof FieldTraits, 'configures'>;
 
 /** The policy fields that have the trait `T`. A record keyed by this type does not compile unless it handles them all. */
-export type FieldWithTrait<T extends Trait> = {
+export type PolicyFieldWithTrait<T extends Trait> = {
   [F in SingleValuedPolicyField]: (typeof fieldTraits)[F][T] extends true ? F : never;
 }[SingleValuedPolicyField];
 
 const singleFields = Object.keys(fieldTraits) as readonly SingleValuedPolicyField[];
 
-export function fieldsWithTrait<T extends Trait>(trait: T): readonly FieldWithTrait<T>[] {
-  return singleFields.filter((field): field is FieldWithTrait<T> => fieldTraits[field][trait]);
+export function policyFieldsWithTrait<T extends Trait>(trait: T): readonly PolicyFieldWithTrait<T>[] {
+  return singleFields.filter((field): field is PolicyFieldWithTrait<T> => fieldTraits[field][trait]);
 }
 
 export function rulesConfiguredByField(field: SingleValuedPolicyField): readonly ViolationReason[] {

@@ -18,7 +18,7 @@ import {
 import type { PolicyFloorSettings, Settings } from '../core/settings.ts';
 import { deadHolderActions, type ClusterLockPolicySpec } from './api.ts';
 import { parseDurationToMs } from './duration.ts';
-import { fieldsWithTrait } from './field-traits.ts';
+import { policyFieldsWithTrait } from './field-traits.ts';
 import type { DeadHolderSettings, Policy, SingleValuedPolicyField, PolicyValues } from './policy.ts';
 import {
   intersectLeaseDurationBounds,
@@ -200,7 +200,7 @@ export function rulesWaivedForHolderRenewals(
   );
 }
 
-const checkedFields = fieldsWithTrait('isChecked');
+const checkedFields = policyFieldsWithTrait('isChecked');
 
 /**
  * The ClusterLockPolicies' values that a floor makes each write satisfy, in addition to the LockPolicies' values. Null if the LockPolicies

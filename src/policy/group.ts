@@ -34,7 +34,7 @@ type GroupMember = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field
   weight: PolicyQuotaUsage;
 };
 
-export class PoliciesOfOneScope {
+export class PoliciesOfNamespaceOrCluster {
   readonly #isLimited: boolean;
   readonly #byName = new Map<string, GroupMember>();
   /** The stored policies, oldest first. */
@@ -142,7 +142,7 @@ function leaveOut(entry: GroupMember, limit: string): void {
  * Whether a policy that was over its namespace's quota fits again, and must be read from the API server again. The policy's content was not
  * kept, so it has no effect until then.
  */
-export function mustReloadEvictedPolicy({ inForce, faults, overLimit }: StoredPolicy): boolean {
+export function mustReloadPolicyBackWithinQuota({ inForce, faults, overLimit }: StoredPolicy): boolean {
   return inForce === null && faults.length === 0 && overLimit === undefined;
 }
 

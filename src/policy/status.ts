@@ -2,7 +2,7 @@
 import type { deadHolderActions, PolicyStatus } from './api.ts';
 import { describePolicy } from './policy-ref.ts';
 import type { PolicyFieldConflict } from './effective.ts';
-import { mustReloadEvictedPolicy, type StoredPolicy } from './group.ts';
+import { mustReloadPolicyBackWithinQuota, type StoredPolicy } from './group.ts';
 
 export interface PolicyStatusInputs {
   readonly policy: StoredPolicy;
@@ -102,7 +102,7 @@ export function policyStatusOf(facts: PolicyStatusInputs, before: PolicyStatus, 
 }
 
 /** Explains why the latest version of a policy is not in force, and which version applies instead. Null if it is in force. */
-export function whyNotInForce(policy: StoredPolicy): string | null {
+export function describeWhyPolicyNotInForce(policy: StoredPolicy): string | null {
   const [status, , message] = ready(policy);
   if (status === 'True') return null;
   return policy.faults.length === 0 ? message : `it is invalid (${invalid(policy)[2]}), so ${message}`;
@@ -111,7 +111,7 @@ export function whyNotInForce(policy: StoredPolicy): string | null {
 function ready(policy: StoredPolicy): Condition {
   const { inForce, faults, overLimit } = policy;
   if (overLimit !== undefined) return ['False', 'OverLimit', `the policy has no effect: ${overLimit}`];
-  if (mustReloadEvictedPolicy(policy))
+  if (mustReloadPolicyBackWithinQuota(policy))
     return [
       'False',
       'OverLimit',

@@ -2,7 +2,7 @@
 import type { LockRef } from '../core/lock.ts';
 import type { Enforcement } from '../core/reasons.ts';
 import { defaultEnforcementFromLabels } from './built-in.ts';
-import { PoliciesOfOneScope, type StoredPolicy } from './group.ts';
+import { PoliciesOfNamespaceOrCluster, type StoredPolicy } from './group.ts';
 import type { Policy, UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 import type { EffectivePolicy } from './effective.ts';
@@ -48,7 +48,7 @@ export class PolicyStore {
   /** The effective settings shared by the namespaces without LockPolicies, keyed by the set of policies that cover a lock. */
   readonly #shared = new Map<string, EffectivePolicy>();
   /** The policies by namespace, so that a change need not scan them all. ClusterLockPolicies are under the empty string. */
-  readonly #groups = new Map<string, PoliciesOfOneScope>();
+  readonly #groups = new Map<string, PoliciesOfNamespaceOrCluster>();
   #version = 0;
 
   /**
@@ -96,7 +96,7 @@ export class PolicyStore {
     object: UnvalidatedPolicy,
   ): StoredPolicy & ({ readonly ok: true; readonly policy: Policy } | { readonly ok: false }) {
     const { namespace } = object.ref;
-    const group = this.#groups.get(namespace) ?? new PoliciesOfOneScope(namespace !== '');
+    const group = this.#groups.get(namespace) ?? new PoliciesOfNamespaceOrCluster(namespace !== '');
     this.#groups.set(namespace, group);
     const stored = group.put(object);
     this.#changed(namespace);
@@ -116,7 +116,9 @@ export class PolicyStore {
   /** Describes the quota that the policy's namespace would exceed if the policy were stored. Null if the policy fits. */
   exceededWith(object: UnvalidatedPolicy): string | null {
     const { namespace } = object.ref;
-    return (this.#groups.get(namespace) ?? new PoliciesOfOneScope(namespace !== '')).exceededWith(object);
+    return (this.#groups.get(namespace) ?? new PoliciesOfNamespaceOrCluster(namespace !== '')).exceededWith(
+      object,
+    );
   }
 
   /** Removes all policies of a kind whose CRD has been deleted, and returns their references. */

@@ -1,7 +1,11 @@
 /** Validates and parses the options of `lockwarden serve`. Its flags and environment variables are declared in src/commands/cli. */
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
-import { defaultLifetimes, whyLifetimesAreInvalid, type Lifetimes } from '../certificates/lifetimes.ts';
+import {
+  defaultLifetimes,
+  whyLifetimesAreInvalid,
+  type CertificateLifetimes,
+} from '../certificates/lifetimes.ts';
 import { enforcementActions, type Enforcement } from '../core/reasons.ts';
 import { formatTimeSpan } from '../core/span.ts';
 import { jitterFactor } from '../election/timing.ts';
@@ -21,7 +25,7 @@ export interface ElectionConfig {
  * a folder or in a Secret in lockwarden's namespace.
  */
 export type CertificateSource =
-  | { readonly kind: 'own'; readonly lifetimes: Lifetimes }
+  | { readonly kind: 'own'; readonly lifetimes: CertificateLifetimes }
   | { readonly kind: 'secret'; readonly name: string; readonly publishDwellMs: number }
   | { readonly kind: 'folder'; readonly path: string; readonly publishDwellMs: number };
 
@@ -194,7 +198,7 @@ function certificatesOf(options: RawServeFlags): CertificateSource {
     options.certificateValidity,
     defaultLifetimes.leafValidityMs,
   );
-  const lifetimes: Lifetimes = {
+  const lifetimes: CertificateLifetimes = {
     ...defaultLifetimes,
     caValidityMs: durationOf('--ca-validity', options.caValidity, defaultLifetimes.caValidityMs),
     leafValidityMs,

@@ -66,7 +66,7 @@ const decidedMs = 4 * webhookBypassCheckIntervalMs;
 /** LIMIT: for this long after a write has bypassed the webhook, it is offered as evidence for why its lock lost a leader. */
 const recentMs = 60_000;
 
-export class AllowedWritesComparer {
+export class WebhookBypassListComparer {
   readonly #name: string;
   /** The hashes of the writes that this replica has allowed, each with the API server's time at which it was allowed. */
   readonly #allowed = new Map<string, number>();

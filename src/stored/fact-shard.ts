@@ -8,7 +8,7 @@ import type { ConfigMap, ObjectMeta } from '../api-server/objects.ts';
 import type { WatchedResource } from '../api-server/resource.ts';
 import { configMaps } from '../api-server/resources.ts';
 import { parseLockRef, describeLock, type LockRef } from '../core/lock.ts';
-import { mergeFacts, noSharedLockFacts, type SharedLockFacts } from '../core/shared-facts.ts';
+import { mergeSharedLockFacts, noSharedLockFacts, type SharedLockFacts } from '../core/shared-facts.ts';
 import type { MonotonicMs } from '../core/time.ts';
 import { storedHolderPodFactsMax, encodeLockFactsLine, parseLockFactsLine } from './fact-entry.ts';
 import { replicasConfigMapName } from './presence.ts';
@@ -157,7 +157,8 @@ export function mergeFactsIntoLines(
     const before = parseLockFactsLine(next.get(key)?.line ?? '');
     // A ConfigMap line that a newer lockwarden release wrote is left unchanged, because this release cannot parse it.
     const known = before === 'broken' ? noSharedLockFacts : before === 'foreign' ? null : before.facts;
-    const line = known && encodeLockFactsLine(lock, mergeFacts(known, facts, storedHolderPodFactsMax));
+    const line =
+      known && encodeLockFactsLine(lock, mergeSharedLockFacts(known, facts, storedHolderPodFactsMax));
     if (line === null) dropped += 1;
     else {
       next.delete(key);
@@ -180,7 +181,7 @@ export function mergeFactsIntoLines(
  *
  * @param serverMs a lower bound on the API server's time
  */
-export function withoutObsoleteLines(
+export function withoutFactLinesOfGoneLocks(
   lines: FactLinesByLock,
   isGone: (lock: LockRef) => boolean,
   at: MonotonicMs,

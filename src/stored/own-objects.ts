@@ -4,13 +4,13 @@
  */
 import type { KubeRequest } from '../api-server/client.ts';
 import { isPermanentRejection, type KubeError } from '../api-server/errors.ts';
-import { configurationName } from '../enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationName } from '../enforcement/cel/webhook-configuration.ts';
 import { canaryLeaseName } from '../core/canary.ts';
 import type { ReplicaTask } from '../enforcement/claims/failures.ts';
 import { lockoutsConfigMapName } from '../enforcement/judge/lockout.ts';
 import { textAt } from '../core/locks/json.ts';
 import { heartbeatRenewTimeInRejection } from '../enforcement/stand-in/frozen-view.ts';
-import { heartbeatLeaseName, standInNames } from '../enforcement/stand-in/policies.ts';
+import { heartbeatLeaseName, standInAdmissionPolicyNames } from '../enforcement/stand-in/policies.ts';
 import { webhookBypassesConfigMapName } from './bypasses.ts';
 import { ownElectionLeaseName } from './names.ts';
 import { replicasConfigMapName } from './presence.ts';
@@ -29,7 +29,7 @@ const [urgentMs, patientMs] = [20_000, 70_000];
  */
 const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
   ['secrets', ['Certificates', urgentMs]],
-  [`validatingwebhookconfigurations/${configurationName}`, ['WebhookConfiguration', urgentMs]],
+  [`validatingwebhookconfigurations/${ownWebhookConfigurationName}`, ['WebhookConfiguration', urgentMs]],
   [`leases/${ownElectionLeaseName}`, ['Election', urgentMs]],
   [`leases/${heartbeatLeaseName}`, ['Heartbeat', urgentMs]],
   [`leases/${canaryLeaseName}`, ['Canary', urgentMs]],
@@ -38,7 +38,9 @@ const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
   [`configmaps/${lockoutsConfigMapName}`, ['LockoutReports', patientMs]],
   [`configmaps/${summaryConfigMapName}`, ['Summary', patientMs]],
   ...['validatingadmissionpolicies', 'validatingadmissionpolicybindings'].flatMap((resource) =>
-    Object.values(standInNames).map((name) => [`${resource}/${name}`, ['StandIn', patientMs]] as const),
+    Object.values(standInAdmissionPolicyNames).map(
+      (name) => [`${resource}/${name}`, ['StandIn', patientMs]] as const,
+    ),
   ),
 ]);
 
@@ -81,7 +83,7 @@ export function isRejectedByOtherAdmission(message: string): boolean {
  * Whether the response to an API request shows that the background task which sent it works or fails. `error` is null after a success. The
  * result is null if the error shows neither, as with a conflict.
  */
-export function requestOutcomeOf(
+export function ownObjectRequestOutcomeOf(
   { method, path, query = {} }: KubeRequest,
   error: KubeError | null,
 ): 'worked' | 'failed' | null {

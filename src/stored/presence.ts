@@ -89,7 +89,7 @@ export function recentlyReportingReplicas(
 }
 
 /** When this replica last stored its status report, and when it last could not for a while, on the API server's clock. */
-export interface OwnReportTimes {
+export interface LastReplicaReportAndOutage {
   readonly lastMs: number;
   /** The latest period in which this replica could not store its status report, as during an outage of the API server. */
   readonly gap: { readonly fromMs: number; readonly toMs: number } | null;
@@ -101,7 +101,10 @@ export interface OwnReportTimes {
  */
 const gapMs = 11_000;
 
-export function nextOwnReportTimes(before: OwnReportTimes | null, nowMs: number): OwnReportTimes {
+export function nextLastReplicaReportAndOutage(
+  before: LastReplicaReportAndOutage | null,
+  nowMs: number,
+): LastReplicaReportAndOutage {
   if (before === null || nowMs - before.lastMs < gapMs) return { lastMs: nowMs, gap: before?.gap ?? null };
   return {
     lastMs: nowMs,
@@ -114,9 +117,12 @@ export function nextOwnReportTimes(before: OwnReportTimes | null, nowMs: number)
  * could not report for a while, as in an outage of the API server, the others probably could not either. So the start of the outage is used
  * until they have had time to report again.
  */
-export function replicaLivenessReferenceTimeMs(own: OwnReportTimes | null, nowMs: number): number {
+export function replicaLivenessReferenceTimeMs(
+  own: LastReplicaReportAndOutage | null,
+  nowMs: number,
+): number {
   if (own === null) return nowMs;
-  const { gap } = nextOwnReportTimes(own, nowMs);
+  const { gap } = nextLastReplicaReportAndOutage(own, nowMs);
   return gap !== null && nowMs - gap.toMs < livesMs ? gap.fromMs : nowMs;
 }
 

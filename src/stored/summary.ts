@@ -117,7 +117,7 @@ export function periodOfWriteCounts(parts: WriteCountsOverTime): TimePeriod {
   return { fromMs: parts[0]?.[0] ?? 0, toMs: parts.at(-1)?.[1] ?? 0 };
 }
 
-export function emptySummary(): ReplicaActivitySummary {
+export function emptyReplicaActivitySummary(): ReplicaActivitySummary {
   return { watched: [], runs: [], violations: [], changes: [], incidents: [], dropped: [] };
 }
 
@@ -125,7 +125,7 @@ export function emptySummary(): ReplicaActivitySummary {
  * Parses the ConfigMap `lockwarden-summary`. Null if any part is damaged, because a summary that has lost its violations must not suggest
  * that there were none.
  */
-export function parseSummary(configMap: ConfigMap): ReplicaActivitySummary | null {
+export function parseReplicaActivitySummary(configMap: ConfigMap): ReplicaActivitySummary | null {
   return summarySchema.safeParse(parseJson(configMap.data?.[summaryConfigMapDataKey] ?? '')).data ?? null;
 }
 
@@ -133,7 +133,7 @@ export function parseSummary(configMap: ConfigMap): ReplicaActivitySummary | nul
  * The key of a violation's row in the ConfigMap `lockwarden-summary`. Violations share a row if the same writer broke the same rules on the
  * same lock, with the same outcome.
  */
-export function violationKey(record: JsonObject): string {
+export function violationRowKeyOf(record: JsonObject): string {
   const keys = [...Object.keys(violationIdentity.shape), 'neverRefusedFor'];
   return JSON.stringify(keys.map((key) => record[key] ?? null));
 }

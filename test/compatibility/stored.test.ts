@@ -25,7 +25,7 @@ import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/
 import { parsePolicy } from '../../src/policy/policy.ts';
 import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
 import { readReplicaReports } from '../../src/stored/presence.ts';
-import { parseSummary } from '../../src/stored/summary.ts';
+import { parseReplicaActivitySummary } from '../../src/stored/summary.ts';
 import { files, read } from '../project/style/tree.ts';
 import { releases } from '../support/releases.ts';
 
@@ -170,7 +170,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
   if (format < 4) return;
 
   it('the summary, with its theft, its incident and the time that was watched', () => {
-    const summary = parseSummary(object('ConfigMap-lockwarden-summary'));
+    const summary = parseReplicaActivitySummary(object('ConfigMap-lockwarden-summary'));
     expect(summary?.runs.map(({ replica }) => replica).sort()).toEqual(['replica-1', 'replica-2']);
     expect(summary?.watched.length).toBeGreaterThan(0);
     expect(summary?.changes.length).toBeGreaterThan(0);

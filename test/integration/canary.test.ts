@@ -9,7 +9,7 @@ import type { Server } from '../../src/replica/serve/server.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { freePorts, loopback } from '../../src/commands/sandbox/free-port.ts';
+import { freePorts, loopbackAddress } from '../../src/commands/sandbox/free-port.ts';
 import { CanaryLeaseClient } from '../../src/stored/canary-lease.ts';
 import { failureOf, Namespace, withMetadata, withSpec } from '../unit/api-server/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
@@ -72,7 +72,7 @@ interface Address {
 async function start({
   namespace = ownNamespace,
   port = 0,
-  bindAddress = loopback,
+  bindAddress = loopbackAddress,
   ...address
 }: Address = {}): Promise<ObservedServer> {
   const [healthPort = 0] = await freePorts(1);

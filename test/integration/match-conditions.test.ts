@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { desiredConfiguration } from '../../src/enforcement/cel/webhook-configuration.ts';
+import { desiredWebhookConfiguration } from '../../src/enforcement/cel/webhook-configuration.ts';
 import {
   failureOf,
   leaderAnnotation,
@@ -35,7 +35,7 @@ function configuration(failurePolicy: 'Ignore' | 'Fail'): JsonObject {
   // `Fail` adds the entries of a namespace that fails closed.
   const special =
     failurePolicy === 'Fail' ? [{ namespaces: [name], renewals: 'skip', failurePolicy } as const] : [];
-  const desired = desiredConfiguration({
+  const desired = desiredWebhookConfiguration({
     address: { kind: 'url', url: webhook.url },
     caBundle: webhook.caBundle,
     ownNamespace: 'lockwarden-system',

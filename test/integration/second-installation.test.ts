@@ -8,7 +8,7 @@ import { lockApiLocation } from '../../src/api-server/lock-resources.ts';
 import { objectPath } from '../../src/api-server/paths.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { objectAt } from '../../src/core/locks/json.ts';
-import { frozenLeaseViewsNotedIn } from '../../src/enforcement/stand-in/frozen-view.ts';
+import { readFrozenLeaseViewsAnnotation } from '../../src/enforcement/stand-in/frozen-view.ts';
 import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
 import { isTrial } from '../support/effort.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -78,7 +78,7 @@ const untilTheft = (answer: string) =>
   vi.waitFor(async () => expect(await theft()).toContain(answer), patience);
 
 async function noted(): Promise<unknown> {
-  return frozenLeaseViewsNotedIn(
+  return readFrozenLeaseViewsAnnotation(
     objectAt(await client.request({ method: 'GET', path: heartbeatPath }), 'body'),
   );
 }

@@ -14,7 +14,7 @@ import {
   isAdmissionPolicy,
   admissionObjectPathOf,
 } from '../../src/enforcement/cel/admission-paths.ts';
-import { noOpStandInObjects, standInNames } from '../../src/enforcement/stand-in/policies.ts';
+import { noOpStandInObjects, standInAdmissionPolicyNames } from '../../src/enforcement/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
 import { objectsIn } from '../../tools/render.ts';
@@ -181,7 +181,7 @@ describe('several replicas, with the manifests and their permissions', () => {
     async () => {
       await start();
       await untilAll('active');
-      const takeovers = policyNamed(standInNames.locks);
+      const takeovers = policyNamed(standInAdmissionPolicyNames.locks);
       // LIMIT: this time is promised for an idle machine, which the build machine is not.
       const withinMs = 2_000;
       const took = [
@@ -210,8 +210,11 @@ describe('several replicas, with the manifests and their permissions', () => {
     await untilAll('active');
     const before = await Promise.all(objects.map(async (object) => objectAt(await found(object), 'spec')));
     const edits: readonly (readonly [JsonObject, JsonObject])[] = [
-      [policyNamed(standInNames.locks), { matchConditions: [{ name: 'nobody', expression: 'false' }] }],
-      [bindingNamed(standInNames.heartbeat), { validationActions: ['Audit'] }],
+      [
+        policyNamed(standInAdmissionPolicyNames.locks),
+        { matchConditions: [{ name: 'nobody', expression: 'false' }] },
+      ],
+      [bindingNamed(standInAdmissionPolicyNames.heartbeat), { validationActions: ['Audit'] }],
     ];
     for (const [object, spec] of edits) {
       await mergePatch(client, admissionObjectPathOf(object), { spec });
@@ -404,7 +407,7 @@ describe('a standalone process', () => {
     await untilAll('active');
     await client.request({
       method: 'DELETE',
-      path: admissionObjectPathOf(policyNamed(standInNames.heartbeat)),
+      path: admissionObjectPathOf(policyNamed(standInAdmissionPolicyNames.heartbeat)),
     });
     await untilAll('active');
     await end();

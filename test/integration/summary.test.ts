@@ -5,7 +5,7 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import { objectPath } from '../../src/api-server/paths.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { parseSummary, summaryConfigMapRef } from '../../src/stored/summary.ts';
+import { parseReplicaActivitySummary, summaryConfigMapRef } from '../../src/stored/summary.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
@@ -52,7 +52,7 @@ afterAll(async () => {
 
 const apply = (object: JsonObject): Promise<unknown> => new Applier(client).apply(object);
 const summary = async () =>
-  parseSummary(await getObject(client, objectPath(summaryConfigMapRef(ownNamespace))));
+  parseReplicaActivitySummary(await getObject(client, objectPath(summaryConfigMapRef(ownNamespace))));
 const lockwarden = (...args: string[]) => runLockwarden([...args, `--kubeconfig=${controlPlane.kubeconfig}`]);
 
 function setEnforcement(value: string | null): Promise<void> {

@@ -12,7 +12,7 @@ import { objectPath } from '../../src/api-server/paths.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { parseSummary, summaryConfigMapRef } from '../../src/stored/summary.ts';
+import { parseReplicaActivitySummary, summaryConfigMapRef } from '../../src/stored/summary.ts';
 import { textOf } from '../unit/api-server/support/cluster.ts';
 import { read, root } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -188,7 +188,9 @@ describe.each(available ?? [])('an upgrade from $name', (release) => {
         method: 'GET',
         path: objectPath(summaryConfigMapRef(ownNamespace)),
       });
-      const ended = parseSummary(objectAt(stored, 'body'))?.runs.filter(({ hasEnded }) => hasEnded);
+      const ended = parseReplicaActivitySummary(objectAt(stored, 'body'))?.runs.filter(
+        ({ hasEnded }) => hasEnded,
+      );
       expect(ended).toHaveLength(exits.length);
     });
 

@@ -6,9 +6,9 @@ import { isObject, objectAt, type JsonObject } from '../../src/core/locks/json.t
 import { ObjectReconciler } from '../../src/api-server/object-reconciler.ts';
 import {
   webhookConfigurationPlace,
-  desiredConfiguration,
+  desiredWebhookConfiguration,
   type WebhookCallSettingsByNamespace,
-  type ConfigurationOptions,
+  type WebhookConfigurationOptions,
 } from '../../src/enforcement/cel/webhook-configuration.ts';
 import { webhookDrift } from '../../src/enforcement/cel/webhook-drift.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
@@ -38,7 +38,7 @@ async function stored(): Promise<JsonObject> {
   return isObject(body) ? body : {};
 }
 
-function options(): ConfigurationOptions {
+function options(): WebhookConfigurationOptions {
   return {
     address: { kind: 'url', url: `${webhook.url}/admit` },
     caBundle: webhook.caBundle,
@@ -70,13 +70,13 @@ test.for([
   ['by URL, every class of namespaces', () => ({ ...options(), leases: classes, records: classes })],
   [
     'by Service',
-    (): ConfigurationOptions => ({
+    (): WebhookConfigurationOptions => ({
       ...options(),
       address: { kind: 'service', namespace: 'a', name: 'b', port: 443, path: '/admit' },
     }),
   ],
 ] as const)('a configuration %s has no drift after the API server has stored it', async ([, given]) => {
-  const desired = desiredConfiguration(given());
+  const desired = desiredWebhookConfiguration(given());
   const collection = path.replace(/\/lockwarden$/u, '');
   await client.request({ method: 'POST', path: collection, body: desired });
   expect(webhookDrift(await stored(), desired)).toEqual([]);
@@ -94,7 +94,7 @@ test('two lockwardens with conflicting configurations back off', async () => {
       drift: webhookDrift,
       place: webhookConfigurationPlace,
     });
-    const desired = { ...desiredConfiguration(each) };
+    const desired = { ...desiredWebhookConfiguration(each) };
     return () => {
       kept.invalidate();
       return kept.keep(desired, terms);

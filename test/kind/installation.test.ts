@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { standInNames } from '../../src/enforcement/stand-in/policies.ts';
+import { standInAdmissionPolicyNames } from '../../src/enforcement/stand-in/policies.ts';
 import { failureOf, microTime, Namespace } from '../unit/api-server/support/cluster.ts';
 import { root } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
@@ -102,7 +102,7 @@ describe('an installation', () => {
   });
 
   test('has stand-in policies without type-checking warnings', async () => {
-    for (const name of Object.values(standInNames)) {
+    for (const name of Object.values(standInAdmissionPolicyNames)) {
       const path = `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/${name}`;
       await vi.waitFor(async () => {
         const { metadata, spec, status } = (await cluster.get(path)) as Readonly<Record<string, JsonObject>>;

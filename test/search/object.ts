@@ -1,6 +1,6 @@
 /** The API server of the search: one lock object, and what a request does to it. The replay checks this model against a real one. */
 import {
-  syntheticManagedFieldsAt,
+  managedFieldsStampsForRenewalAt,
   type LockKind,
   type LockState,
   type LockRecordParseResult,
@@ -103,7 +103,7 @@ export function stateOf(object: LockObject): LockState {
     uid,
     version,
     reading: readingOf(object),
-    stamps: syntheticManagedFieldsAt(object.hasStamps ? serverMs(object.stampedAt) : null),
+    stamps: managedFieldsStampsForRenewalAt(object.hasStamps ? serverMs(object.stampedAt) : null),
     createdAt: serverMs(object.createdAt),
     terminating,
   };

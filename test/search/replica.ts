@@ -8,7 +8,11 @@ import { decisionFactsFromLockMemory } from '../../src/core/recall.ts';
 import type { Settings } from '../../src/core/settings.ts';
 import type { SharedLockFacts } from '../../src/core/shared-facts.ts';
 import { monotonicMs, type Interval } from '../../src/core/time.ts';
-import { resolvedProcessLookup, Judge, type JudgeDependencies } from '../../src/enforcement/judge/judge.ts';
+import {
+  resolvedHolderProcessLookup,
+  Judge,
+  type JudgeDependencies,
+} from '../../src/enforcement/judge/judge.ts';
 
 export interface WatchEvent {
   readonly state: LockState;
@@ -80,7 +84,7 @@ export async function review(before: Replica, given: Review): Promise<Reviewed> 
     settingsFor: () => settings,
     processOf: ({ pod }) => {
       hasLookedUp = true;
-      const answer = resolvedProcessLookup(given.processOf(pod.uid));
+      const answer = resolvedHolderProcessLookup(given.processOf(pod.uid));
       return isSlow ? { ...answer, soon: Promise.resolve('unknown') } : answer;
     },
   });

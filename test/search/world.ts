@@ -4,7 +4,11 @@ import { nextLockMemory } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
 import { deletionResponseDelayMs } from '../../src/core/missing.ts';
 import type { Settings } from '../../src/core/settings.ts';
-import { mergeFacts, noSharedLockFacts, type SharedLockFacts } from '../../src/core/shared-facts.ts';
+import {
+  mergeSharedLockFacts,
+  noSharedLockFacts,
+  type SharedLockFacts,
+} from '../../src/core/shared-facts.ts';
 import { holderPodsOf } from '../../src/core/stored.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { fieldsOf, isSent, outcome, proposed, stateOf, type LockObject } from './object.ts';
@@ -395,7 +399,10 @@ function stored(world: World, object: LockObject | null): World {
 
 /** Lets the replicas exchange facts until they have no more to tell. */
 function settled(world: World): World {
-  const shared = mergeFacts(mergeFacts(world.shared, world.A.memory.own), world.B.memory.own);
+  const shared = mergeSharedLockFacts(
+    mergeSharedLockFacts(world.shared, world.A.memory.own),
+    world.B.memory.own,
+  );
   const A = replicas.afterSharing(world.A, shared, world.nowMs);
   const B = replicas.afterSharing(world.B, shared, world.nowMs);
   if (A !== world.A || B !== world.B) return settled({ ...world, A, B, shared });

@@ -8,7 +8,7 @@ import {
   describeWebhookBypass,
 } from '../../src/reports/records/bypass.ts';
 import { recentWebhookBypasses, webhookBypassesConfigMapName } from '../../src/stored/bypasses.ts';
-import { parseSummary, summaryConfigMapName } from '../../src/stored/summary.ts';
+import { parseReplicaActivitySummary, summaryConfigMapName } from '../../src/stored/summary.ts';
 import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, withRecord } from './dialects.ts';
 import { crash, cutOff, inject, pause } from './faults.ts';
@@ -59,9 +59,9 @@ test.for([1, 2, 3])(
             cluster.api.nowMs(),
           ),
         ).toMatchObject([{ lock: 'lease/team/work', holder: 'holder', newHolder: 'thief' }]);
-        expect(parseSummary(scenario.own('ConfigMap', summaryConfigMapName)!)?.dropped).toMatchObject([
-          { of: 'bypasses' },
-        ]);
+        expect(
+          parseReplicaActivitySummary(scenario.own('ConfigMap', summaryConfigMapName)!)?.dropped,
+        ).toMatchObject([{ of: 'bypasses' }]);
         expect(
           cluster.api.etcd.list('Event').filter(({ reason }) => reason === webhookBypassEventReason),
         ).toHaveLength(1);
@@ -147,7 +147,7 @@ test('the time between two bypasses counts as seen', () =>
       bypass(stage, thief);
       await scenario.wait(40_000);
     }
-    const { dropped } = parseSummary(scenario.own('ConfigMap', summaryConfigMapName)!)!;
+    const { dropped } = parseReplicaActivitySummary(scenario.own('ConfigMap', summaryConfigMapName)!)!;
     expect(dropped.map(({ fromMs, toMs }) => toMs - fromMs)).toEqual([10_000, 10_000]);
   }));
 

@@ -1,6 +1,6 @@
 /** A simulated cluster: one to three API servers, the replicas of lockwarden, and workloads that elect leaders. */
 import type { KubeRequest } from '../../src/api-server/client.ts';
-import { configurationName } from '../../src/enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationName } from '../../src/enforcement/cel/webhook-configuration.ts';
 import type { RawServeFlags } from '../../src/replica/config.ts';
 import { noOpStandInObjects } from '../../src/enforcement/stand-in/policies.ts';
 import { Aims } from './aims.ts';
@@ -136,7 +136,7 @@ export class Cluster {
   applyManifests(): void {
     const configuration = {
       kind: 'ValidatingWebhookConfiguration',
-      metadata: { name: configurationName, labels: { 'app.kubernetes.io/name': 'lockwarden' } },
+      metadata: { name: ownWebhookConfigurationName, labels: { 'app.kubernetes.io/name': 'lockwarden' } },
     };
     for (const object of [configuration, ...noOpStandInObjects] as {
       kind: string;

@@ -2,13 +2,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { KubeRequest } from '../../src/api-server/client.ts';
 import { suspensionRoleBindingName } from '../../src/enforcement/cel/suspension.ts';
-import { configurationName } from '../../src/enforcement/cel/webhook-configuration.ts';
-import { authoritySecretName, rotateAnnotation } from '../../src/certificates/secret-store.ts';
+import { ownWebhookConfigurationName } from '../../src/enforcement/cel/webhook-configuration.ts';
+import { caSecretName, rotationRequestAnnotation } from '../../src/certificates/secret-store.ts';
 import { earlyReleaseStopConfigMapName } from '../../src/enforcement/failover/stop.ts';
 import { suspensionRoleBinding } from '../../src/enforcement/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { standInNames } from '../../src/enforcement/stand-in/policies.ts';
+import { standInAdmissionPolicyNames } from '../../src/enforcement/stand-in/policies.ts';
 import { ownElectionLeaseName } from '../../src/stored/names.ts';
 import type { Moment } from './aims.ts';
 import { configuresMs, type ApiNode } from './api-node.ts';
@@ -143,7 +143,7 @@ function restoreEtcd(cluster: Cluster, ms: number): string {
 const neverRejects = [{ expression: 'true' }];
 
 function storedStandIn({ api }: Cluster): JsonObject | null {
-  return api.etcd.get('ValidatingAdmissionPolicy', '', standInNames.locks);
+  return api.etcd.get('ValidatingAdmissionPolicy', '', standInAdmissionPolicyNames.locks);
 }
 
 function emptyStandIn(cluster: Cluster): undefined {
@@ -261,7 +261,7 @@ export const disturbances = {
     return `by ${Math.round(invariants.clockJump.ms)} ms`;
   },
   'the CA bundle is emptied': ({ api, invariants, scheduler }) => {
-    const stored = api.etcd.get('ValidatingWebhookConfiguration', '', configurationName);
+    const stored = api.etcd.get('ValidatingWebhookConfiguration', '', ownWebhookConfigurationName);
     if (stored === null) return 'there is none';
     const webhooks = listAt(stored, 'webhooks').map((entry) => ({
       ...objectAt(entry),
@@ -284,7 +284,7 @@ export const disturbances = {
   'the Secret is lost': (cluster) => {
     void kubectl(cluster, {
       method: 'DELETE',
-      path: `${collectionPath('Secret', ownNamespace)}/${authoritySecretName}`,
+      path: `${collectionPath('Secret', ownNamespace)}/${caSecretName}`,
     });
     cluster.aims.reached('the Secret is lost');
     return undefined;
@@ -293,10 +293,10 @@ export const disturbances = {
     const { random, api } = cluster;
     const key = random.pick(['ca.crt', 'ca.key', 'tls.crt', 'tls.key', 'state.json']);
     const read = (name: string): string =>
-      atob(textAt(api.etcd.get('Secret', ownNamespace, authoritySecretName), 'data', name));
+      atob(textAt(api.etcd.get('Secret', ownNamespace, caSecretName), 'data', name));
     const counterpart = key.replace(/^(ca|tls)/, (name) => (name === 'ca' ? 'tls' : 'ca'));
     const text = random.pick(['damaged', read(key).slice(0, -40), read(counterpart), read(counterpart)]);
-    const path = `${collectionPath('Secret', ownNamespace)}/${authoritySecretName}`;
+    const path = `${collectionPath('Secret', ownNamespace)}/${caSecretName}`;
     void kubectl(cluster, { method: 'PATCH', path, body: { data: { [key]: btoa(text) } } });
     cluster.aims.reached('the Secret is lost');
     return key;
@@ -308,7 +308,7 @@ export const disturbances = {
   },
   'lockwarden is turned off': (cluster, ms) => {
     const { api, scheduler, protection, invariants } = cluster;
-    const stored = api.etcd.get('ValidatingWebhookConfiguration', '', configurationName);
+    const stored = api.etcd.get('ValidatingWebhookConfiguration', '', ownWebhookConfigurationName);
     if (stored === null) return 'it is off already';
     api.etcd.delete(stored);
     protection.turnedOff = { from: scheduler.now, until: scheduler.now + ms };
@@ -498,10 +498,12 @@ export const incidents = {
   'a new certificate is brought': ({ brought }) => void brought?.renew(),
   'a rotation is requested': (cluster) => {
     const what = cluster.random.pick(['leaf', 'authority']);
-    const body = { metadata: { annotations: { [rotateAnnotation]: `${what}:${cluster.random.uuid()}` } } };
+    const body = {
+      metadata: { annotations: { [rotationRequestAnnotation]: `${what}:${cluster.random.uuid()}` } },
+    };
     void kubectl(cluster, {
       method: 'PATCH',
-      path: `${collectionPath('Secret', ownNamespace)}/${authoritySecretName}`,
+      path: `${collectionPath('Secret', ownNamespace)}/${caSecretName}`,
       body,
     });
     return what;

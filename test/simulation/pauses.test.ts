@@ -1,6 +1,6 @@
 /** A paused replica reads reviews that the API server has given up on. */
 import { expect, test } from 'vitest';
-import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../src/commands/policy-tests/model/json.ts';
 import { pause } from './faults.ts';
 import { play } from './scenario.ts';
 import { steal } from './thief.ts';
@@ -10,7 +10,7 @@ test('a review that is read late does not make a lock without stamps look younge
     async (scenario) => {
       const { cluster } = scenario;
       const workload = await scenario.addWorkload();
-      cluster.api.etcd.put(withMetadata(workload.stored!, { managedFields: undefined }));
+      cluster.api.etcd.put(withMetadataChanges(workload.stored!, { managedFields: undefined }));
       for (const { process } of workload.candidates) pause(cluster, process, 120_000);
       await scenario.wait(20_000);
       pause(cluster, scenario.leader.process, 8_000);

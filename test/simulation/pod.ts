@@ -1,8 +1,8 @@
 /** A pod with one container that runs a candidate, and its kubelet, which reports with some delay what the container does. */
-import { withRetryAfter, type KubeClient } from '../../src/api-server/client.ts';
+import { withRetryOnThrottling, type KubeClient } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../src/commands/policy-tests/model/json.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { Candidate } from './candidate.ts';
 import type { Actor, Cluster } from './cluster.ts';
@@ -180,7 +180,7 @@ export class Pod {
     const identity = workload.identityIn(this);
     const userInfo = podUser(lock.namespace, lock.name, this);
     this.#actor = { role: 'candidate', identity, pod: this, process, userInfo, manager: 'controller' };
-    const client = withRetryAfter(network.clientFor(this.#actor), process);
+    const client = withRetryOnThrottling(network.clientFor(this.#actor), process);
     const clientOf = ({ kind }: Dialect): LockClient =>
       new LockClient(client, { ...lock, kind }, timing.deadlineMs / 2);
     const lockClient =
@@ -249,7 +249,7 @@ export class Pod {
   #stamped(object: JsonObject): JsonObject {
     const time = formatMetaV1Time(this.#cluster.api.nowMs());
     const fieldsV1 = { 'f:status': { 'f:containerStatuses': {} } };
-    return withMetadata(object, {
+    return withMetadataChanges(object, {
       managedFields: [{ manager: 'kubelet', subresource: 'status', time, fieldsV1 }],
     });
   }

@@ -5,7 +5,7 @@
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../src/commands/policy-tests/model/json.ts';
 import { compareWithClaim } from './checks/claims.ts';
 import type { Actor, Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, type Dialect } from './dialects.ts';
@@ -40,7 +40,7 @@ const sabotage = {
   'strips the duration and adds a label': (target) =>
     preparations['strips the duration']({
       ...target,
-      object: withMetadata(target.object, { labels: { cover: 'more' } }),
+      object: withMetadataChanges(target.object, { labels: { cover: 'more' } }),
     }),
   'plants stamps': (target) => withStamps(target, [...stampsOf(target), ...madeUpStamps(2, target.nowMs)]),
   'floods the stamps': (target) =>

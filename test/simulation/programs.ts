@@ -1,5 +1,5 @@
 /** Programs that elect their leader with `lockwarden/election`, and ask `term.guard()` before each piece of work. */
-import { withRetryAfter } from '../../src/api-server/client.ts';
+import { withRetryOnThrottling } from '../../src/api-server/client.ts';
 import { Elector, leaseLock } from '../../src/election/elector.ts';
 import { NotLeading, type ElectedTerm } from '../../src/election/term.ts';
 import type { Cluster } from './cluster.ts';
@@ -46,7 +46,11 @@ export class Program {
     const actor = { role: 'candidate', identity, process, userInfo, manager: 'program' };
     const ignore = (): void => undefined;
     const elector = new Elector({
-      lock: leaseLock({ ...programLock, identity, api: withRetryAfter(network.clientFor(actor), process) }),
+      lock: leaseLock({
+        ...programLock,
+        identity,
+        api: withRetryOnThrottling(network.clientFor(actor), process),
+      }),
       onStartedLeading: (term) => this.#work(term),
       onStoppedLeading: ignore,
       clock: process.clock,

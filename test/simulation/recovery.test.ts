@@ -6,9 +6,9 @@ import { carryOutRotationStep } from '../../src/certificates/carry-out.ts';
 import { issueLeafPem } from '../../src/certificates/leaf.ts';
 import { defaultLifetimes } from '../../src/certificates/lifetimes.ts';
 import {
-  authoritySecretName,
+  caSecretName,
   leaseTransitionsAnnotatedOn,
-  rotateAnnotation,
+  rotationRequestAnnotation,
 } from '../../src/certificates/secret-store.ts';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import { mergePatch } from '../../src/core/locks/merge-patch.ts';
@@ -26,7 +26,7 @@ const electionMs = 19_000;
 function rotate({ cluster, secret, now }: Scenario, what: 'leaf' | 'authority'): string {
   const token = `at-${Math.round(now)}`;
   cluster.api.store(
-    mergePatch(secret, { metadata: { annotations: { [rotateAnnotation]: `${what}:${token}` } } }),
+    mergePatch(secret, { metadata: { annotations: { [rotationRequestAnnotation]: `${what}:${token}` } } }),
   );
   return token;
 }
@@ -154,7 +154,7 @@ describe('the Secret', () => {
           await scenario.wait(20_000);
           for (const kind of kinds)
             cluster.api.etcd.delete(
-              scenario.own(kind, kind === 'Secret' ? authoritySecretName : replicasConfigMapName)!,
+              scenario.own(kind, kind === 'Secret' ? caSecretName : replicasConfigMapName)!,
             );
           await scenario.wait(55_000);
           expect(cluster.replicas.filter((each) => each.certPem === certPem)).toHaveLength(1);

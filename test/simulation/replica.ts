@@ -1,8 +1,8 @@
 /** The real `Server`, on a simulated platform. */
-import { withRetryAfter } from '../../src/api-server/client.ts';
+import { withRetryOnThrottling } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
 import { webCryptoIssuer } from '../../src/certificates/issuer.ts';
-import { defaultLifetimes, type Lifetimes } from '../../src/certificates/lifetimes.ts';
+import { defaultLifetimes, type CertificateLifetimes } from '../../src/certificates/lifetimes.ts';
 import { parseServeConfig, type RawServeFlags } from '../../src/replica/config.ts';
 import { leaderLostLogMessage } from '../../src/reports/diagnosis/incident-record.ts';
 import type { AdmissionReviewResponse } from '../../src/enforcement/judge/response.ts';
@@ -68,7 +68,7 @@ export class Replica {
   readonly machine: Machine = { aheadMs: 0 };
   readonly server: Server;
   readonly metrics: Metrics;
-  readonly lifetimes: Lifetimes;
+  readonly lifetimes: CertificateLifetimes;
   /** Whether its certificate comes from somebody else. */
   readonly isExternal: boolean;
   readonly log: LogLine[] = [];
@@ -147,7 +147,7 @@ export class Replica {
     const userInfo = podUser(ownNamespace, 'lockwarden', { name, uid: random.uuid() });
     const actor = { role: 'lockwarden', identity: name, process, userInfo, manager: 'lockwarden' } as const;
     return {
-      createClient: () => withRetryAfter(network.clientFor(actor), process),
+      createClient: () => withRetryOnThrottling(network.clientFor(actor), process),
       createWebhookListener: ({ judge }, readiness) => {
         this.#judge = judge;
         return this.#listener(readiness);

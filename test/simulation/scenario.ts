@@ -5,7 +5,7 @@ import { splitBundle } from '../../src/certificates/bundle.ts';
 import { chainPemOfLeaf } from '../../src/certificates/certificate.ts';
 import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
 import { parseCaSecret } from '../../src/certificates/read-authority.ts';
-import { authoritySecretName } from '../../src/certificates/secret-store.ts';
+import { caSecretName } from '../../src/certificates/secret-store.ts';
 import type { RawServeFlags } from '../../src/replica/config.ts';
 import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { Exposure } from './api-node.ts';
@@ -31,7 +31,7 @@ export class Scenario {
   }
 
   get secret(): JsonObject {
-    return this.own('Secret', authoritySecretName) ?? {};
+    return this.own('Secret', caSecretName) ?? {};
   }
 
   get authority(): CaSecretState | null {

@@ -2,13 +2,17 @@
 import { expect, test } from 'vitest';
 import { logCoverageOfPeriod } from '../../src/commands/inspect/logs/period-seen.ts';
 import { textAt } from '../../src/core/locks/json.ts';
-import { parseSummary, summaryConfigMapName, type ReplicaActivitySummary } from '../../src/stored/summary.ts';
+import {
+  parseReplicaActivitySummary,
+  summaryConfigMapName,
+  type ReplicaActivitySummary,
+} from '../../src/stored/summary.ts';
 import { crash } from './faults.ts';
 import { play, type Scenario } from './scenario.ts';
 import { steal } from './thief.ts';
 
 function summaryIn(scenario: Scenario): ReplicaActivitySummary {
-  return parseSummary(scenario.own('ConfigMap', summaryConfigMapName) ?? {})!;
+  return parseReplicaActivitySummary(scenario.own('ConfigMap', summaryConfigMapName) ?? {})!;
 }
 
 function gapsSince(scenario: Scenario, fromMs: number, nowMs: number): readonly string[] {

@@ -1,7 +1,7 @@
 /** A pod with the ServiceAccount of the candidates that tries to get a live lock, with the steps of test/unit/core/thefts. */
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../src/commands/policy-tests/model/json.ts';
 import type { ApiNode } from './api-node.ts';
 import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, type Dialect, type Reading } from './dialects.ts';
@@ -26,7 +26,10 @@ export const withStamps = (
   { lock, object, reading, nowMs }: Target,
   managedFields: readonly unknown[],
 ): Promise<unknown> =>
-  lock.write(withMetadata(object, { managedFields, labels: { cover: String(nowMs) } }), reading.record);
+  lock.write(
+    withMetadataChanges(object, { managedFields, labels: { cover: String(nowMs) } }),
+    reading.record,
+  );
 
 /** A thief's steps before it takes the lock. */
 export const preparations = {
@@ -44,7 +47,7 @@ export const preparations = {
   'removes the record': ({ lock, object, dialect }) =>
     dialect.kind === 'Lease'
       ? lock.write(object, {})
-      : lock.replace(withMetadata(object, { annotations: {} })),
+      : lock.replace(withMetadataChanges(object, { annotations: {} })),
   'deletes the lock': ({ lock }) => lock.delete(),
   'deletes it and creates it without a holder': async ({ lock }) =>
     (await lock.delete()) && lock.create({ holderIdentity: '' }),

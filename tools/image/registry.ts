@@ -2,7 +2,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePorts, loopback } from '../../src/commands/sandbox/free-port.ts';
+import { freePorts, loopbackAddress } from '../../src/commands/sandbox/free-port.ts';
 
 export interface Registry {
   /** With the port. */
@@ -12,7 +12,7 @@ export interface Registry {
 
 export async function startRegistry(): Promise<Registry> {
   const [port = 0] = await freePorts(1);
-  const host = `${loopback}:${port}`;
+  const host = `${loopbackAddress}:${port}`;
   // It logs each request. A pipe would fill up while the caller waits for another program.
   const child = spawn('crane', ['registry', 'serve', `--address=${host}`], { stdio: 'ignore' });
   await untilServing(child, `http://${host}/v2/`);

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts, loopback } from '../../src/commands/sandbox/free-port.ts';
+import { freePorts, loopbackAddress } from '../../src/commands/sandbox/free-port.ts';
 import { untilServing } from '../image/registry.ts';
 import { run } from '../run.ts';
 import type { NpmRegistry } from './npm.ts';
@@ -25,7 +25,7 @@ export async function startNpmRegistry(
   ]);
   const [port = 0] = await freePorts(1);
   const [host, config, npmrc] = [
-    `${loopback}:${port}`,
+    `${loopbackAddress}:${port}`,
     join(folder, 'verdaccio.yaml'),
     join(folder, 'npmrc'),
   ];

@@ -6,7 +6,7 @@ import { isIP } from 'node:net';
 import { getCACertificates } from 'node:tls';
 import { KubeConfig } from '@kubernetes/client-node';
 import { LockwardenError } from '../../runtime/errors.ts';
-import { whyUnreadable } from '../../text/input/files.ts';
+import { whyFileIsUnreadable } from '../../text/input/files.ts';
 import { impersonationHeaders, trimHeaderValues } from '../client.ts';
 import {
   getExecPluginCredential,
@@ -199,7 +199,7 @@ function authorityIn(file: string): string {
   try {
     return readFileSync(file).toString('base64');
   } catch (error) {
-    const why = whyUnreadable(error);
+    const why = whyFileIsUnreadable(error);
     throw new LockwardenError(
       'KubeconfigMissing',
       `the certificate authority \`${file}\` cannot be read: ${why}`,

@@ -124,7 +124,7 @@ export function kubeConfigWithToken(config: KubeConfig, token: string): KubeConf
 }
 
 /** Polls until the API server accepts the credentials of `client`. `who` names its user in the timeout message. */
-export async function untilAuthenticated(
+export async function waitUntilAuthenticated(
   client: KubeClient,
   who: string,
   signal: AbortSignal,

@@ -8,7 +8,7 @@ import { delimiter, dirname, join, resolve } from 'node:path';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { decodeText } from '../../text/input/decode.ts';
-import { whyUnreadable } from '../../text/input/files.ts';
+import { whyFileIsUnreadable } from '../../text/input/files.ts';
 import { readYaml } from '../../text/input/yaml.ts';
 import { KubectlCompatibleConfig, loadInClusterConfig } from './client-node.ts';
 import { redactUrlCredentials } from '../errors.ts';
@@ -86,7 +86,7 @@ function readKubeconfig(file: string): Kubeconfig {
   try {
     text = decodeText(readFileSync(file));
   } catch (error) {
-    throw unreadable(whyUnreadable(error), error);
+    throw unreadable(whyFileIsUnreadable(error), error);
   }
   const yaml = readYaml(text, 'kubectl');
   if ('faults' in yaml) {

@@ -12,7 +12,7 @@ import {
 import { lockArgumentFormsText } from '../../core/kind-names.ts';
 import { TerminalWidthHelp, wrapHelpParagraphs } from './help.ts';
 import { moveCommandBeforeFlags } from './leading-flags.ts';
-import { nameEnvVariablesInError, rewordInvalidEnvVariableError } from './variables.ts';
+import { replaceFlagsWithEnvVariablesInError, rewordInvalidEnvVariableError } from './variables.ts';
 
 export const defaultLockwardenNamespace = 'lockwarden-system';
 
@@ -69,7 +69,7 @@ export class CliCommand extends Command {
       try {
         program.exitCode = await run(this.given() as never);
       } catch (error) {
-        throw nameEnvVariablesInError(error, this);
+        throw replaceFlagsWithEnvVariablesInError(error, this);
       }
     });
   }

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { LockwardenError } from '../../runtime/errors.ts';
 
 /** Replaces the flags in a usage error with the environment variables that set them. Other errors are returned unchanged. */
-export function nameEnvVariablesInError(error: unknown, command: Command): unknown {
+export function replaceFlagsWithEnvVariablesInError(error: unknown, command: Command): unknown {
   if (!(error instanceof LockwardenError) || !['UsageInvalid', 'ListenFailed'].includes(error.code))
     return error;
   const variables = new Map<string | undefined, string | undefined>();

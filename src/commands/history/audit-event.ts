@@ -42,7 +42,7 @@ export function isAuditEvent({ kind, apiVersion, auditID, stage }: UnvalidatedAu
   return kind === 'Event' && asText(apiVersion).startsWith('audit.k8s.io/');
 }
 
-export function isLockWrite(event: AuditEvent): boolean {
+export function isAuditEventOfLockWrite(event: AuditEvent): boolean {
   return lockKindOfAuditEvent(event) !== null && isWriteVerb(event.verb);
 }
 
@@ -51,7 +51,7 @@ export function isWriteVerb(verb: string): boolean {
 }
 
 /** Whether the API server has left the request and response objects out of an audit event, because the event was too large. */
-export function isTruncated(event: AuditEvent): boolean {
+export function isAuditEventTruncated(event: AuditEvent): boolean {
   return event.annotations['audit.k8s.io/truncated'] === 'true';
 }
 
@@ -101,7 +101,7 @@ function failureOf(event: AuditEvent, status: number): AuditEventSkipReason {
 /** Returns the lock objects in an audit event's bodies. If there is no usable one, describes the audit level for the report instead. */
 function contentsOf(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | string {
   const { level } = event;
-  if (isTruncated(event)) return 'truncated';
+  if (isAuditEventTruncated(event)) return 'truncated';
   if (level === 'Request') return fromRequest(event, kind, isCreate) ?? level;
   if (level !== 'RequestResponse') return level;
   return fromResponse(event, kind) ?? fromRequest(event, kind, isCreate) ?? `${level} without the object`;

@@ -6,7 +6,7 @@ import { isWriteVerb, lockKindOfObjectRef } from './audit-event.ts';
 import type { AuditRequestFields } from './audit-line.ts';
 import type { ValidatedAuditRequest } from './audit-check.ts';
 
-export interface EventFilter {
+export interface AuditEventFilter {
   /** A quick test of an unparsed log line. False positives are allowed, but a matching event in any export format must return true. */
   readonly mayMatch: (line: string) => boolean;
   readonly matches: (request: AuditRequestFields) => boolean;
@@ -28,7 +28,7 @@ const lockResource = new RegExp(`"(?:${lockKindPatterns.resource})`);
 const podRemoval = /"(?:delete|eviction)/;
 
 /** Selects the audit events for writes to locks, for failed reads of locks, and for deletions and evictions of pods. */
-export const lockWriteAndPodDeletionFilter: EventFilter = {
+export const lockWriteAndPodDeletionFilter: AuditEventFilter = {
   mayMatch: (line) => lockResource.test(line) || (line.includes('"pods') && podRemoval.test(line)),
   matches: (request) => {
     const { verb, resource, subresource, code } = request;
@@ -44,7 +44,7 @@ const serviceAccounts = 'system:serviceaccount:';
  * Selects the audit events about locks and deleted pods, the writes of ServiceAccounts that may be a leader's work, and the writes to
  * workloads. Only `lockwarden diagnose` uses this filter, because the extra events are slow to process.
  */
-export const lockAndControllerWriteFilter: EventFilter = {
+export const lockAndControllerWriteFilter: AuditEventFilter = {
   mayMatch: (line) =>
     lockWriteAndPodDeletionFilter.mayMatch(line) ||
     (write.test(line) && (line.includes(serviceAccounts) || line.includes('"apps'))),
@@ -56,7 +56,7 @@ export const lockAndControllerWriteFilter: EventFilter = {
   },
 };
 
-export function auditFilterForUser(username: string): EventFilter {
+export function auditFilterForUser(username: string): AuditEventFilter {
   return {
     mayMatch: (line) => line.includes(`"${username}`),
     matches: (request) => request.username === username,

@@ -97,7 +97,7 @@ export function csvAuditRowParserForHeader(header: string): CsvAuditRowParser | 
 }
 
 /** The `apiVersion` of audit events that were converted from Google Cloud Logging, so that reports can say what GKE's logs lack. */
-export const cloudLoggingApiVersionMarker = 'google.cloud.audit';
+export const apiVersionOfGkeAuditEvents = 'google.cloud.audit';
 
 /**
  * The HTTP status for each gRPC status code, which Google Cloud Logging records instead.
@@ -143,7 +143,7 @@ function fromGoogle(entry: Unchecked<GoogleEntry>): UnvalidatedAuditEvent | null
   const status = statusByGrpcCode[parseNumberOrNumericText(payload.status?.code) ?? 0] ?? 500;
   const isUnfinished = entry.operation?.first === true && entry.operation.last !== true;
   return {
-    apiVersion: cloudLoggingApiVersionMarker,
+    apiVersion: apiVersionOfGkeAuditEvents,
     auditID: asText(entry.operation?.id) || asText(entry.insertId),
     stage: isUnfinished ? 'ResponseStarted' : 'ResponseComplete',
     verb,

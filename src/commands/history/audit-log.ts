@@ -5,13 +5,13 @@ import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { displayNameOfInputFile, streamLogAsUtf8, unreadableFileError } from '../../text/input/files.ts';
 import { splitLogIntoLinesOrObjects } from '../../text/input/log-pieces.ts';
 import { isWriteVerb } from './audit-event.ts';
-import { filterFieldsOfAuditRequest, type EventFilter } from './audit-filters.ts';
+import { filterFieldsOfAuditRequest, type AuditEventFilter } from './audit-filters.ts';
 import {
   emitAuditEventsInStorageOrder,
   UnparsedAuditLine,
   type AuditEventOrUnparsedLine,
 } from './audit-order.ts';
-import { AuditReader, AuditLogReadStatistics } from './audit-reader.ts';
+import { AuditLogFileReader, AuditLogReadStatistics } from './audit-reader.ts';
 import { maxLinesOutOfTimeOrder, type FilePathAndSize } from './audit-scan.ts';
 import type { AuditEvent } from './audit-check.ts';
 
@@ -41,12 +41,12 @@ export interface AuditLogSource {
  */
 export async function readAuditLogs(
   source: AuditLogSource,
-  filter: EventFilter,
+  filter: AuditEventFilter,
   onEvent: (event: AuditEvent) => void,
   counts = new AuditLogReadStatistics(),
 ): Promise<AuditLogReadStatistics> {
   const work = await Work.begin(source);
-  const late = new AuditReader(counts, filter);
+  const late = new AuditLogFileReader(counts, filter);
   try {
     const reach = await maxLinesOutOfTimeOrder(work.files);
     work.isStreamed = reach !== null;
@@ -73,12 +73,12 @@ async function* entriesOf(
   { files, stdin, onMetadataOnly }: AuditLogSource,
   work: Work,
   counts: AuditLogReadStatistics,
-  filter: EventFilter,
+  filter: AuditEventFilter,
 ): AsyncGenerator<readonly AuditEventOrUnparsedLine[], void, void> {
   const { wrongFiles } = counts;
   const levels: string[] = [];
   for (const { path: file, size } of work.files) {
-    const reader = new AuditReader(counts, filter);
+    const reader = new AuditLogFileReader(counts, filter);
     // If the files were found to be nearly in time order, each is read only up to its size then: lines added since may be in any order.
     const end = work.isStreamed ? size - 1 : Infinity;
     const chunks = file === '-' ? stdin() : createReadStream(file, { highWaterMark, end });

@@ -4,7 +4,7 @@ import { sortLines, sortNearlySorted } from '../../text/input/sort-lines.ts';
 import { asList, asText, isObject } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { readResourceVersion } from '../../core/locks/version.ts';
-import { isTruncated, lockKindOfAuditEvent } from './audit-event.ts';
+import { isAuditEventTruncated, lockKindOfAuditEvent } from './audit-event.ts';
 import type { AuditLineKeyFields } from './audit-line.ts';
 import { auditLevels } from './audit-repair.ts';
 import { podNameKey } from '../../core/locks/write.ts';
@@ -108,7 +108,7 @@ class Copies {
 
 /** Returns a one-digit sort key that is lower for more detailed audit levels, so that the most detailed duplicate comes first. */
 function rankOf(event: AuditEvent): number {
-  return rankOfLevel(isTruncated(event) ? 'Metadata' : event.level);
+  return rankOfLevel(isAuditEventTruncated(event) ? 'Metadata' : event.level);
 }
 
 function rankOfLevel(level: string): number {

@@ -9,7 +9,7 @@ import { podNameKey } from '../../core/locks/write.ts';
 import { fenceRejectionSuffix } from '../../enforcement/fence/expressions.ts';
 import { isNodeOrApiServerLease } from '../../reports/diagnosis/elections.ts';
 import {
-  leadershipTermWithPod,
+  leadershipTermOfPodIfElection,
   podElectionRoleAtRequest,
   type PodRequestInAuditLog,
   type LeadershipTermOfPod,
@@ -93,7 +93,7 @@ export class AuditLogPodRequestReader {
     const locks = new Set(writers.flatMap((writer) => [...(this.#locks.get(writer)?.keys() ?? [])]));
     const terms = [...locks].flatMap((lock) =>
       this.#history.termsOf(lock).flatMap((term) => {
-        if (!this.#podTerms.has(term)) this.#podTerms.set(term, leadershipTermWithPod(lock, term));
+        if (!this.#podTerms.has(term)) this.#podTerms.set(term, leadershipTermOfPodIfElection(lock, term));
         return this.#podTerms.get(term) ?? [];
       }),
     );

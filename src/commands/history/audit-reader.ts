@@ -3,14 +3,14 @@ import { fenceRejectionSuffix } from '../../enforcement/fence/expressions.ts';
 import { isObject } from '../../core/locks/json.ts';
 import type { LogLineOrJsonObject } from '../../text/input/log-pieces.ts';
 import { findJsonRecordsInText } from '../../text/input/log-records.ts';
-import { FormatDetector } from '../../text/input/looks-like.ts';
+import { WrongFileFormatDetector } from '../../text/input/looks-like.ts';
 import { parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
 import { extractLockWritesFromAuditEvent, type AuditLoggedLockWrite } from './audit-event.ts';
-import { filterFieldsOfAuditRequest, type EventFilter } from './audit-filters.ts';
+import { filterFieldsOfAuditRequest, type AuditEventFilter } from './audit-filters.ts';
 import {
   csvAuditRowParserForHeader,
   auditEventsFromExportedJson,
-  cloudLoggingApiVersionMarker,
+  apiVersionOfGkeAuditEvents,
   type CsvAuditRowParser,
 } from './audit-formats.ts';
 import { scanAuditLineKeyFields } from './audit-line.ts';
@@ -97,14 +97,14 @@ function stageTimeIn(line: string): string | undefined {
 }
 
 /** Turns the lines or JSON objects of one audit log file into audit events, whichever export format the file has. */
-export class AuditReader {
-  readonly format = new FormatDetector('an audit log of an API server');
+export class AuditLogFileReader {
+  readonly format = new WrongFileFormatDetector('an audit log of an API server');
   readonly #counts: AuditLogReadStatistics;
-  readonly #filter: EventFilter;
+  readonly #filter: AuditEventFilter;
   #csv: CsvAuditRowParser | null = null;
   #hasBinaryPart = false;
 
-  constructor(counts: AuditLogReadStatistics, filter: EventFilter) {
+  constructor(counts: AuditLogReadStatistics, filter: AuditEventFilter) {
     this.#counts = counts;
     this.#filter = filter;
   }
@@ -196,7 +196,7 @@ export class AuditReader {
 
   #select(given: UnvalidatedAuditEvent, lineNumber: number): readonly AuditEvent[] {
     const { skipped } = this.#counts;
-    this.#counts.isFromGke ||= given.apiVersion === cloudLoggingApiVersionMarker;
+    this.#counts.isFromGke ||= given.apiVersion === apiVersionOfGkeAuditEvents;
     this.#addTime(given.stageTimestamp ?? given.requestReceivedTimestamp);
     const isFlat =
       !isObject(given.objectRef) && Object.keys(given).some((key) => /^objectRef[._]/i.test(key));

@@ -4,7 +4,7 @@ import { quoteValueForMessage } from '../../text/input/manifests.ts';
 import { parseNumberOrNumericText, parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
 import { asList, asText, isObject, parseJson, asUnchecked } from '../../core/locks/json.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
-import { isLockWrite } from './audit-event.ts';
+import { isAuditEventOfLockWrite } from './audit-event.ts';
 import {
   metadataOf,
   type LockObjectFields,
@@ -160,7 +160,7 @@ function hasOnlyCutObjects(given: UnvalidatedAuditEvent, event: AuditEvent): boo
   const isOfLock = (text: string): boolean =>
     text.startsWith('{') && (isAlwaysLock || text.includes(leaderAnnotation));
   const isCut = keys.some((key) => isOfLock(asText(given[key]))) && keys.every((key) => event[key] === null);
-  return isCut && isLockWrite(event);
+  return isCut && isAuditEventOfLockWrite(event);
 }
 
 /**

@@ -8,7 +8,7 @@ import type { PastWriteChecker } from './past-write-checker.ts';
 const levelMax = 256;
 
 /** Returns the caveats that apply to both a watch and an audit log, for example that there were too many locks to track. */
-export function caveatsOfWriteChecking({
+export function caveatsOfPastWriteChecker({
   counts,
   locks,
   records: { dropped },
@@ -55,7 +55,7 @@ export function caveatsOfAuditLog(
       `${countWithNoun(withoutStamps, 'object')} had no managedFields (\`omitManagedFields\` of the audit policy?): they were checked with the times of the log alone`,
     unseen > 0 &&
       `${countWithNoun(unseen, 'time')} a lock had been written in between, or in another order than the log has: give the logs of all API servers together`,
-    ...caveatsOfWriteChecking(history),
+    ...caveatsOfPastWriteChecker(history),
   ].filter((caveat) => caveat !== false);
 }
 

@@ -10,7 +10,7 @@ import type { Settings } from '../../core/settings.ts';
 import { apiVersion, type ClusterLockPolicySpec } from '../../policy/api.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import type { PolicyRef } from '../../policy/policy-ref.ts';
-import { printYaml } from '../../text/print/data.ts';
+import { formatAsYaml } from '../../text/print/data.ts';
 import { joinAsEnglishList } from '../../text/print/words.ts';
 import { hasApacheCamelLabel } from './client-form.ts';
 
@@ -136,7 +136,7 @@ export const auditOnlyTakeoverSettings: PolicyExceptionSettings = {
   rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }],
 };
 
-export const unknownServiceAccountPolicyHint =
+export const policyAppliesToEveryWriterNote =
   'This applies to every writer, because the holder’s ServiceAccount is not known. While a holder’s pod runs, `lockwarden locks` prints a narrower policy.';
 
 /**
@@ -184,7 +184,7 @@ export function policyYamlForApacheCamelLock(
   // If a LockPolicy already covers the lock, it would override a ClusterLockPolicy, so the suggested policy must be a LockPolicy too.
   const isLocal = effective.policies.some(({ kind }) => kind === 'LockPolicy');
   const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
-  const why = holder === null ? [unknownServiceAccountPolicyHint] : [];
+  const why = holder === null ? [policyAppliesToEveryWriterNote] : [];
   return formatPolicyAsYaml({ ...exception, comments: [...exception.comments, ...why] });
 }
 
@@ -194,7 +194,7 @@ export function formatPolicyAsYaml({
   comments,
 }: ExceptionPolicy): string {
   const metadata = kind === 'LockPolicy' ? { name, namespace } : { name };
-  return `${comments.map((each) => `# ${each}\n`).join('')}${printYaml({ apiVersion, kind, metadata, spec })}`;
+  return `${comments.map((each) => `# ${each}\n`).join('')}${formatAsYaml({ apiVersion, kind, metadata, spec })}`;
 }
 
 function distinct<Item extends string>(items: readonly Item[]): Item[] {

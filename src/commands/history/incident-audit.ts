@@ -8,7 +8,7 @@ import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { namespacedWorkloadKey, workloadKindOfResource } from '../../reports/diagnosis/abandoned.ts';
 import {
   AuditLogEvidenceCollector,
-  type AuditedRequestTimes,
+  type RequestTimingInAuditLog,
 } from '../../reports/diagnosis/audited-locks.ts';
 import type { DiagnosisEvidence } from '../../reports/diagnosis/evidence.ts';
 import type { AuditEvent } from './audit-check.ts';
@@ -96,7 +96,7 @@ export class AuditLogDiagnosisCollector {
 
 const noneSpent = { queue: 0, webhooks: 0, etcd: 0 };
 
-function timesOf(event: AuditEvent, doneMs: number): AuditedRequestTimes {
+function timesOf(event: AuditEvent, doneMs: number): RequestTimingInAuditLog {
   const arrivedMs = parseTimestampMs(event.requestReceivedTimestamp) ?? doneMs;
   const isSlow = 'apiserver.latency.k8s.io/total' in event.annotations || event.responseStatus.code === 504;
   if (!isSlow) return { arrivedMs, doneMs, spentMs: noneSpent };

@@ -61,7 +61,9 @@ export function electionRiskFindings(
   ownNamespace: string,
   hazards?: ElectionRiskMessages,
 ): readonly LockFinding[] {
-  return findingsFromMessages(recentElectionRiskMessages(history, ownNamespace, -Infinity, hazards));
+  return lockFindingsFromMessagesByCode(
+    recentElectionRiskMessages(history, ownNamespace, -Infinity, hazards),
+  );
 }
 
 type Messages = Readonly<Partial<Record<FindingCode, string | null | undefined>>>;
@@ -88,7 +90,7 @@ export function recentElectionRiskMessages(
   };
 }
 
-export function findingsFromMessages(messages: Messages): readonly LockFinding[] {
+export function lockFindingsFromMessagesByCode(messages: Messages): readonly LockFinding[] {
   return findingCodes.flatMap((code) => {
     const [message, remedy] = [messages[code], remedies[code]];
     return message == null ? [] : { code, message, ...(remedy !== undefined && { remedy }) };

@@ -15,7 +15,7 @@ import {
 } from '../../reports/records/near-miss.ts';
 import {
   SharedIdentityDetector,
-  evidenceOfPodsRenewingInTurn,
+  evidenceThatTwoPodsShareIdentity,
 } from '../../reports/records/shared-identity.ts';
 
 export interface TimestampedFindingMessage {
@@ -71,7 +71,7 @@ export class LockRenewalStatistics {
   shared({ from, to }: LeadershipTermChange, atMs: number): void {
     const [first, second] = [from.client?.pod, to.client?.pod];
     if (first == null || second == null) return;
-    const { message } = evidenceOfPodsRenewingInTurn(to.record?.holder ?? '', first.name, second.name);
+    const { message } = evidenceThatTwoPodsShareIdentity(to.record?.holder ?? '', first.name, second.name);
     this.sharedIdentity = { message, atMs };
   }
 

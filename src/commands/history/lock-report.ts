@@ -4,7 +4,7 @@ import type { LockRef } from '../../core/lock.ts';
 import { formatDurationInSeconds } from '../../core/message.ts';
 import type { Settings } from '../../core/settings.ts';
 import type { Interval } from '../../core/time.ts';
-import { whyExcluded } from '../../policy/built-in.ts';
+import { describeWhyLockIsExcluded } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { DetectedElectionClient } from './client-form.ts';
 import { apacheCamelTakeoverExplanation, wouldRejectApacheCamelTakeover } from './exception.ts';
@@ -66,7 +66,7 @@ export function buildPreflightLockReport(
     exists: history.last !== null,
     holder: record?.holder == null ? null : printableTruncatedName(record.holder),
     guarded: effective !== null,
-    unguardedWhy: effective === null ? whyExcluded(lock, ownNamespace) : null,
+    unguardedWhy: effective === null ? describeWhyLockIsExcluded(lock, ownNamespace) : null,
     policies: effective?.policies.map(describePolicy) ?? [],
     client: history.client(),
     agents: [...history.agents].map(printableTruncatedName),

@@ -8,10 +8,10 @@
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { DecisionFacts } from '../../core/facts.ts';
-import { withReleasersGroup } from '../../core/identity.ts';
+import { withForcedReleaseUserGroup } from '../../core/identity.ts';
 import { lockKindApiInfo, type LockRef, type LockWrite } from '../../core/lock.ts';
 import { strictEnforcementProfile } from '../../core/reasons.ts';
-import { overriddenSettings, type Settings } from '../../core/settings.ts';
+import { overrideSettingsAndFloors, type Settings } from '../../core/settings.ts';
 import { lockRecordOf, managedFieldsEntryOfWrite } from '../../core/stamps.ts';
 import { lockWriteKindOf } from '../../core/transition.ts';
 import { mayBeLock } from '../../core/locks/registry.ts';
@@ -177,7 +177,7 @@ export class PastWriteChecker {
       this.#judge(
         seen,
         { before, after },
-        request === null ? overriddenSettings(settings, anyRequester) : settings,
+        request === null ? overrideSettingsAndFloors(settings, anyRequester) : settings,
       );
     if (isStored) this.locks.wrote(seen, after);
     if (settings === null) return 'unguarded';
@@ -209,7 +209,7 @@ export class PastWriteChecker {
   #judge(seen: ObservedLockWrite, change: LockStateChange, settings: Settings): void {
     const history = this.locks.open(seen.lock);
     const sent = lockWriteAsWebhookWouldSee(seen, change);
-    const write = isOfReplica(seen, this.options.ownNamespace) ? withReleasersGroup(sent) : sent;
+    const write = isOfReplica(seen, this.options.ownNamespace) ? withForcedReleaseUserGroup(sent) : sent;
     const facts = this.locks.factsFor(write, seen.arrivedAt);
     const decision = decideAfterwards(write, facts, settings);
     const isDenied = decision.outcome === 'Deny';

@@ -12,7 +12,7 @@ import {
   describeExceptionRisks,
   settingsToAllowRejectedWriters,
   auditOnlyTakeoverSettings,
-  unknownServiceAccountPolicyHint,
+  policyAppliesToEveryWriterNote,
   formatPolicyAsYaml,
 } from './exception.ts';
 import type { PreflightLockReport } from './lock-report.ts';
@@ -62,7 +62,7 @@ function exceptionFor(lock: PreflightLockReport): Proposal {
       comments: [
         `${apacheCamelTakeoverExplanation}.`,
         ...describeExceptionRisks(auditOnlyTakeoverSettings),
-        unknownServiceAccountPolicyHint,
+        policyAppliesToEveryWriterNote,
       ],
       settings: auditOnlyTakeoverSettings,
     };

@@ -2,7 +2,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { systemErrorCodeOf, usageError } from '../../runtime/errors.ts';
 import { wholeFileBytesMax, decodeText } from '../../text/input/decode.ts';
-import { whyUnreadable } from '../../text/input/files.ts';
+import { whyFileIsUnreadable } from '../../text/input/files.ts';
 import { filesBelow, hasYamlOrJsonExtension } from '../../text/input/folders.ts';
 import { readManifests } from '../../text/input/manifests.ts';
 
@@ -53,7 +53,8 @@ function runsDespiteName(path: string, warn: Warn): boolean {
     );
     return isManifest;
   } catch (error) {
-    if (isManifest || isSuspect) warn(`\`${path}\` was not searched for a LockTest: ${whyUnreadable(error)}`);
+    if (isManifest || isSuspect)
+      warn(`\`${path}\` was not searched for a LockTest: ${whyFileIsUnreadable(error)}`);
     return false;
   }
 }

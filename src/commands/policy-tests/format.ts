@@ -14,12 +14,12 @@ import { possibleViolationReasons, type ExpectedStepVerdict } from './outcome.ts
  * SOURCE: Kubernetes' rules for DNS label and DNS subdomain names, https://kubernetes.io/docs/concepts/overview/working-with-objects/names/
  */
 const label = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
-export const subdomainPattern = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
+export const dnsSubdomainPattern = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
 
 const text = z.string().min(1);
 const anyObject = z.record(z.string(), z.unknown());
 const namespaceName = z.string().regex(label, 'it is not a valid namespace name');
-const objectName = z.string().regex(subdomainPattern, 'it is not a valid object name');
+const objectName = z.string().regex(dnsSubdomainPattern, 'it is not a valid object name');
 
 /** Parses a duration with an optional sign, such as `-1m30s`, to milliseconds. Returns 0 for invalid text. */
 export function parseSignedDurationMs(given: string): number {

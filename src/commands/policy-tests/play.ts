@@ -14,7 +14,7 @@ import {
   type ClientElectionRecord,
 } from '../../core/locks/lock-object.ts';
 import type { SimulatedLockRequest } from './model/api-server.ts';
-import { mapScalars } from './model/json.ts';
+import { mapJsonScalars } from './model/json.ts';
 import {
   allowedVerdict,
   failedOutcome,
@@ -184,7 +184,7 @@ export class TestStepRunner {
 /** Replaces `$(now)`, `$(now-1h)` and the like with timestamps, in all strings of a test step's merge patch. */
 function withTimes(patch: TestStep['patch'], nowMs: number): JsonObject {
   const time = (_: string, offset: string): string => formatMicroTime(nowMs + parseSignedDurationMs(offset));
-  return mapScalars(patch, (value) =>
+  return mapJsonScalars(patch, (value) =>
     typeof value === 'string' ? value.replaceAll(timePlaceholder, time) : value,
   ) as JsonObject;
 }

@@ -29,7 +29,7 @@ export interface SuiteResult extends Pick<Suite, 'name' | 'path'> {
  * then proves nothing about them.
  */
 export function testResultOf(run: TestRun, suite: Suite): TestResult {
-  const checked = { ...run, why: policyCoverageError(run.test, suite) ?? run.why };
+  const checked = { ...run, why: whyLockLacksExpectedPolicies(run.test, suite) ?? run.why };
   return { ...checked, passed: hasTestPassed(checked), coveredBy: coverageOf(run.test, suite) };
 }
 
@@ -47,7 +47,7 @@ export function invalidSuiteResult(path: string, why: string): SuiteResult {
   };
 }
 
-export function policyCoverageError(test: Test, suite: Suite): string | null {
+export function whyLockLacksExpectedPolicies(test: Test, suite: Suite): string | null {
   const actual = coverageOf(test, suite);
   if (test.coveredBy !== undefined) {
     if (listed(test.coveredBy.toSorted()) === listed(actual?.toSorted())) return null;

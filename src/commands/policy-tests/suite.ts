@@ -5,7 +5,7 @@ import type { Webhook } from '../../api-server/objects.ts';
 import type { LockFence } from '../../enforcement/fence/api.ts';
 import { readFences } from '../../enforcement/fence/parse.ts';
 import { decodeText } from '../../text/input/decode.ts';
-import { whyUnreadable } from '../../text/input/files.ts';
+import { whyFileIsUnreadable } from '../../text/input/files.ts';
 import { filesBelow, hasYamlOrJsonExtension } from '../../text/input/folders.ts';
 import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
 import { unknownFieldErrors } from '../../text/input/unknown-fields.ts';
@@ -189,7 +189,7 @@ class SuiteReader {
     try {
       read();
     } catch (error) {
-      this.#report(path, `\`${this.#relative(name)}\` cannot be read: ${whyUnreadable(error)}`);
+      this.#report(path, `\`${this.#relative(name)}\` cannot be read: ${whyFileIsUnreadable(error)}`);
     }
   }
 

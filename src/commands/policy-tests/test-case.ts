@@ -3,7 +3,7 @@ import type { LockRef } from '../../core/lock.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import {
-  subdomainPattern,
+  dnsSubdomainPattern,
   type SuiteFileActor,
   type SuiteFileStep,
   type SuiteFile,
@@ -128,7 +128,7 @@ function* actorFaults(name: string, declared: NonNullable<SuiteFile['actors']>):
     yield `\`${name}\` is a user, and so has no serviceAccount, namespace or pod`;
   if (user === undefined && groups !== undefined)
     yield `\`${name}\` has groups, which only a user can have: those of a ServiceAccount are fixed`;
-  if (user === undefined && pod === undefined && !subdomainPattern.test(name))
+  if (user === undefined && pod === undefined && !dnsSubdomainPattern.test(name))
     yield `\`${name}\` is not a valid pod name: give the actor a pod`;
 }
 

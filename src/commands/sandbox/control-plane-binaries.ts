@@ -13,9 +13,9 @@ import {
   type BinaryCacheEntry,
 } from './cache-entry.ts';
 import { findConda, installFromConda } from './conda-forge.ts';
-import { downloadEnvtest, type DownloadOptions } from './envtest-release.ts';
+import { downloadEnvtest, type EnvtestDownloadOptions } from './envtest-release.ts';
 import { gibibyte, requireFreeDiskSpace } from './free-space.ts';
-import { findGo, goBuild, type BuildOptions } from './go-program.ts';
+import { findGo, goBuild, type GoBuildOptions } from './go-program.ts';
 import * as pins from './pins.ts';
 import { runShowingElapsedTime } from '../../text/print/progress.ts';
 import { runCommand } from './run-command.ts';
@@ -27,7 +27,7 @@ export interface ControlPlaneBinaries {
   readonly version: string;
 }
 
-interface Options extends BuildOptions, Pick<DownloadOptions, 'source'> {
+interface Options extends GoBuildOptions, Pick<EnvtestDownloadOptions, 'source'> {
   /** Whether to skip conda-forge, which has an older Kubernetes, even if kube-apiserver and etcd must then be built from source. */
   readonly needsNewest?: boolean;
 }

@@ -12,8 +12,8 @@ import { namespaces } from '../../api-server/resources.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { createControlPlaneComponent, type ControlPlaneComponent } from './component.ts';
 import type { ControlPlaneBinaries } from './control-plane-binaries.ts';
-import { createCredentials, type Credentials } from './credentials.ts';
-import { freePorts, loopback } from './free-port.ts';
+import { createCredentials, type ControlPlaneCredentials } from './credentials.ts';
+import { freePorts, loopbackAddress } from './free-port.ts';
 import { formatKubeconfig } from './kubeconfig.ts';
 import { removeFolderOnExit } from './parent-watch.ts';
 import { apiserverFlags, etcdFlags, lockAuditPolicy } from './server-flags.ts';
@@ -101,7 +101,7 @@ async function configure(
   const credentials = await createCredentials(folder);
   const { authority, admin } = credentials;
   const ports = await freePorts(3);
-  const [server = '', etcdUrl = '', peerUrl = ''] = ports.map((port) => `https://${loopback}:${port}`);
+  const [server = '', etcdUrl = '', peerUrl = ''] = ports.map((port) => `https://${loopbackAddress}:${port}`);
 
   const kubeconfig = join(folder, 'kubeconfig');
   const content = formatKubeconfig({ name: 'lockwarden-sandbox', server, authority, user: admin });
@@ -141,7 +141,7 @@ async function configure(
   return { kubeconfig, server, authority, version, auditLog, apiserverFlags: args, etcd, apiserver };
 }
 
-function answersOk(url: string, { authority, admin }: Credentials): Promise<boolean> {
+function answersOk(url: string, { authority, admin }: ControlPlaneCredentials): Promise<boolean> {
   const tls = { ca: authority, cert: admin.certificate, key: admin.key };
   return new Promise((resolve) => {
     // `agent: false` gives each request its own connection, so that no connection pool needs closing afterwards.

@@ -12,13 +12,13 @@ import * as x509 from '@peculiar/x509';
 
 import {
   createAuthority,
-  generateNamedKeyPair,
+  generateKeyPairForDistinguishedName,
   loadAuthority,
   signCertificate,
 } from '../../certificates/authority.ts';
 import type { CertificateWithKey } from '../../certificates/certificate.ts';
 import { systemClock } from '../../runtime/clock.ts';
-import { loopback } from './free-port.ts';
+import { loopbackAddress } from './free-port.ts';
 
 export interface CertificateAndKeyPem {
   readonly certificate: string;
@@ -26,7 +26,7 @@ export interface CertificateAndKeyPem {
 }
 
 /** The CA certificate of the embedded control plane, and the administrator's certificate and key, all as PEM text. */
-export interface Credentials {
+export interface ControlPlaneCredentials {
   readonly authority: string;
   readonly admin: CertificateAndKeyPem;
 }
@@ -36,7 +36,7 @@ const dayMs = 86_400_000;
 export const credentialValiditySeconds = 30 * 86_400;
 
 /** Generates the keys and certificates, and writes those for etcd and kube-apiserver to `folder`, for this user only. */
-export async function createCredentials(folder: string): Promise<Credentials> {
+export async function createCredentials(folder: string): Promise<ControlPlaneCredentials> {
   const nowMs = systemClock().wallMs();
   // LIMIT: the certificates are backdated by a day, so that they stay valid if this machine's clock is set back.
   const validity = { notBeforeMs: nowMs - dayMs, notAfterMs: nowMs + credentialValiditySeconds * 1_000 };
@@ -45,7 +45,7 @@ export async function createCredentials(folder: string): Promise<Credentials> {
   const serving = await issue(authority, 'CN=lockwarden-sandbox', [
     new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
     new x509.SubjectAlternativeNameExtension([
-      { type: 'ip', value: loopback },
+      { type: 'ip', value: loopbackAddress },
       { type: 'dns', value: 'localhost' },
     ]),
   ]);
@@ -71,7 +71,7 @@ async function issue(
   name: string,
   extensions: x509.Extension[],
 ): Promise<CertificateAndKeyPem> {
-  const subject = await generateNamedKeyPair(name);
+  const subject = await generateKeyPairForDistinguishedName(name);
   const issuer = await loadAuthority(authority.certificate.pem, authority.keyPem);
   const usage = new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true);
   const { pem } = await signCertificate(subject, issuer, authority.certificate, [usage, ...extensions]);

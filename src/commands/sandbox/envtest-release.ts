@@ -27,7 +27,7 @@ const officialSource = {
   stallTimeoutMs: 15_000,
 };
 
-export interface DownloadOptions extends Pick<CommandOptions, 'env' | 'signal'> {
+export interface EnvtestDownloadOptions extends Pick<CommandOptions, 'env' | 'signal'> {
   readonly source?: typeof officialSource;
 }
 
@@ -35,7 +35,7 @@ export interface DownloadOptions extends Pick<CommandOptions, 'env' | 'signal'> 
 const goArch: Readonly<Record<string, string>> = { x64: 'amd64', ppc64: 'ppc64le' };
 
 /** Downloads the envtest archive for this machine, verifies its published digest, and unpacks the binaries into `folder`. */
-export async function downloadEnvtest(folder: string, options: DownloadOptions): Promise<void> {
+export async function downloadEnvtest(folder: string, options: EnvtestDownloadOptions): Promise<void> {
   const { indexUrl, archiveFolderUrl } = options.source ?? officialSource;
   const archive = `envtest-v${envtestVersion}-${process.platform}-${goArch[process.arch] ?? process.arch}.tar.gz`;
   const [, indexEntry = ''] = (await text(download(indexUrl, options))).split(`${archive}:`);
@@ -71,7 +71,7 @@ function useProxy(env: EnvironmentVariables): (() => void) | undefined {
   }
 }
 
-async function* download(url: string, options: DownloadOptions): AsyncGenerator<Uint8Array> {
+async function* download(url: string, options: EnvtestDownloadOptions): AsyncGenerator<Uint8Array> {
   const { source = officialSource, signal, env = process.env } = options;
   const { host } = new URL(url);
   const request = new AbortController();

@@ -2,13 +2,13 @@ import { once } from 'node:events';
 import { connect, createServer, type AddressInfo } from 'node:net';
 
 /** The address on which the embedded control plane and all other servers of the demo listen. */
-export const loopback = '127.0.0.1';
+export const loopbackAddress = '127.0.0.1';
 
 /**
  * Finds `count` distinct free TCP ports, and reserves each by leaving a closed connection on it in TIME_WAIT. For a minute, Linux then does
  * not give the port to a process that asks for any free port, but Node and Go programs can still listen on it explicitly.
  */
-export async function freePorts(count: number, address = loopback): Promise<number[]> {
+export async function freePorts(count: number, address = loopbackAddress): Promise<number[]> {
   const servers = Array.from({ length: count }, () =>
     createServer((socket) => socket.destroy()).listen(0, address),
   );

@@ -18,7 +18,7 @@ export interface GoProgram {
   readonly packagePath: string;
 }
 
-export interface BuildOptions extends ProgressOptions {
+export interface GoBuildOptions extends ProgressOptions {
   /** The environment of the Go build, which provides `PATH`, the location of lockwarden's cache, and Go's own settings. */
   readonly env?: NodeJS.ProcessEnv;
   readonly signal?: AbortSignal;
@@ -40,7 +40,7 @@ const hostSettings = { CGO_ENABLED: '0', GO111MODULE: 'on', GOOS: '', GOARCH: ''
  */
 export async function buildGoProgramIfNotCached(
   program: GoProgram,
-  options: BuildOptions = {},
+  options: GoBuildOptions = {},
 ): Promise<string> {
   const { name } = program;
   const make = async (folder: string): Promise<string> => {
@@ -62,7 +62,7 @@ export async function buildGoProgramIfNotCached(
  */
 export async function findGo(
   moduleDir: string,
-  { env = process.env, signal, advice = missingGoAdvice }: BuildOptions,
+  { env = process.env, signal, advice = missingGoAdvice }: GoBuildOptions,
 ): Promise<Record<'version' | 'buildCache' | 'moduleCache', string>> {
   const unusable = (problem: string): Error => new LockwardenError('ToolMissing', `${problem}; ${advice}`);
   const args = ['env', 'GOVERSION', 'GOCACHE', 'GOMODCACHE'];
@@ -87,7 +87,7 @@ export async function findGo(
 export async function goBuild(
   { name, moduleDir, packagePath, linkerFlags = '-s -w' }: GoProgram & { readonly linkerFlags?: string },
   folder: string,
-  { env = process.env, signal, advice = missingGoAdvice }: BuildOptions,
+  { env = process.env, signal, advice = missingGoAdvice }: GoBuildOptions,
 ): Promise<void> {
   const logFile = await resetBuildLogFile(env, name);
   const flags = ['-mod=readonly', '-trimpath', '-buildvcs=false', `-ldflags=${linkerFlags}`];

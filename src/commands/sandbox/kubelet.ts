@@ -9,7 +9,7 @@ import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textAt } from '../../core/locks/json.ts';
-import { loopback } from './free-port.ts';
+import { loopbackAddress } from './free-port.ts';
 
 export interface LogServingKubelet {
   readonly port: number;
@@ -46,7 +46,7 @@ export async function startLogServingKubelet(
       ).catch(() => undefined);
     }
   });
-  await once(server.listen(0, loopback), 'listening');
+  await once(server.listen(0, loopbackAddress), 'listening');
   return { port: (server.address() as AddressInfo).port, close: () => server.close().closeAllConnections() };
 }
 

@@ -1,7 +1,7 @@
 /** The flags of the embedded etcd and kube-apiserver. `folder` holds the control plane's certificates and keys. */
-import { resourcesByGroup } from '../../core/kind-names.ts';
+import { lockResourcesByApiGroup } from '../../core/kind-names.ts';
 import { lockKinds } from '../../core/lock.ts';
-import { loopback } from './free-port.ts';
+import { loopbackAddress } from './free-port.ts';
 
 /** The flags for a single-member etcd that accepts only clients with a certificate from the embedded control plane's CA. */
 export function etcdFlags(folder: string, clientUrl: string, peerUrl: string): string[] {
@@ -29,8 +29,8 @@ export function etcdFlags(folder: string, clientUrl: string, peerUrl: string): s
 /** The flags for a kube-apiserver with RBAC, client certificates and bound ServiceAccount tokens, but no controller manager. */
 export function apiserverFlags(folder: string, url: string, etcdUrl: string): string[] {
   return [
-    `--bind-address=${loopback}`,
-    `--advertise-address=${loopback}`,
+    `--bind-address=${loopbackAddress}`,
+    `--advertise-address=${loopbackAddress}`,
     `--secure-port=${new URL(url).port}`,
     // Do not maintain the Endpoints of the Service `kubernetes`: they may not hold a loopback address, and nothing in the embedded control
     // plane uses that Service.
@@ -65,6 +65,6 @@ omitStages: [RequestReceived]
 rules:
   - level: RequestResponse
     verbs: [create, update, patch, delete, deletecollection]
-    resources: ${JSON.stringify(resourcesByGroup(lockKinds))}
+    resources: ${JSON.stringify(lockResourcesByApiGroup(lockKinds))}
   - level: None
 `;

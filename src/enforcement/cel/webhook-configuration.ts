@@ -2,7 +2,7 @@
 import { collectionPath, objectPath } from '../../api-server/paths.ts';
 import type { LabelSelector, ResourceRule, Webhook, WebhookConfiguration } from '../../api-server/objects.ts';
 import { webhookConfigurations } from '../../api-server/resources.ts';
-import { resourcesByGroup } from '../../core/kind-names.ts';
+import { lockResourcesByApiGroup } from '../../core/kind-names.ts';
 import { lockKindApiInfo, annotationLockKinds, specLockKinds } from '../../core/lock.ts';
 import type { Enforcement } from '../../core/reasons.ts';
 import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../policy/api.ts';
@@ -18,8 +18,8 @@ import {
 } from './match-conditions.ts';
 import { hasSuspensionCheck } from './suspension.ts';
 
-export const configurationName = 'lockwarden';
-export const webhookConfigurationPlace = { ...webhookConfigurations, name: configurationName };
+export const ownWebhookConfigurationName = 'lockwarden';
+export const webhookConfigurationPlace = { ...webhookConfigurations, name: ownWebhookConfigurationName };
 export const webhookConfigurationsApiPath = collectionPath(webhookConfigurationPlace);
 export const ownWebhookConfigurationApiPath = objectPath(webhookConfigurationPlace);
 export const canaryLeaseWebhookName = 'canary.lockwarden.dev';
@@ -55,7 +55,7 @@ export interface WebhookCallSettingsByNamespace extends NamespacesByWebhookSetti
   readonly renewals: 'skip' | 'inspect';
 }
 
-export interface ConfigurationOptions {
+export interface WebhookConfigurationOptions {
   readonly address: WebhookAddress;
   /** The CAs for lockwarden's serving certificate, as PEM text. */
   readonly caBundle: string;
@@ -90,8 +90,8 @@ const kindsOf = { leases: specLockKinds, records: annotationLockKinds };
  * Builds lockwarden's ValidatingWebhookConfiguration. Every field that the API server would default is written out, so that the result can
  * be compared with the stored object.
  */
-export function desiredConfiguration(
-  options: ConfigurationOptions,
+export function desiredWebhookConfiguration(
+  options: WebhookConfigurationOptions,
 ): WebhookConfiguration & { readonly webhooks: readonly Webhook[] } {
   const { version, enforcement } = options;
   const labels = {
@@ -103,12 +103,12 @@ export function desiredConfiguration(
   return {
     apiVersion,
     kind: 'ValidatingWebhookConfiguration',
-    metadata: { name: configurationName, labels },
+    metadata: { name: ownWebhookConfigurationName, labels },
     webhooks: [...forLocks, policiesEntry(options), ...canaryEntries(options)],
   };
 }
 
-function lockEntries(group: keyof typeof kindsOf, options: ConfigurationOptions): readonly Webhook[] {
+function lockEntries(group: keyof typeof kindsOf, options: WebhookConfigurationOptions): readonly Webhook[] {
   const entry = (
     prefix: string,
     condition: LockMatchConditionName,
@@ -116,7 +116,7 @@ function lockEntries(group: keyof typeof kindsOf, options: ConfigurationOptions)
   ): Webhook => ({
     name: `${prefix}${group}.lockwarden.dev`,
     ...commonFields(options),
-    rules: resourcesByGroup(kindsOf[group]).map((each) => ruleFor(each.group, each.resources)),
+    rules: lockResourcesByApiGroup(kindsOf[group]).map((each) => ruleFor(each.group, each.resources)),
     matchConditions: lockMatchConditions(group, condition, options.notLocks, options.ownNamespace),
     namespaceSelector,
     failurePolicy: condition === 'fails-closed' ? 'Fail' : 'Ignore',
@@ -152,7 +152,7 @@ function conditionsOf({
  * The webhook that warns of mistakes in a LockPolicy, ClusterLockPolicy or LockFence when it is written. It fails open, so an outage of
  * lockwarden blocks no such write.
  */
-function policiesEntry(options: ConfigurationOptions): Webhook {
+function policiesEntry(options: WebhookConfigurationOptions): Webhook {
   const plurals = [
     lockPolicyKindDefinition.plural,
     clusterLockPolicyKindDefinition.plural,
@@ -176,7 +176,7 @@ function policiesEntry(options: ConfigurationOptions): Webhook {
  * open, and a second one fails closed for dry runs on a ConfigMap.
  * SOURCE: https://github.com/gardener/gardener/blob/master/pkg/gardenlet/operation/botanist/matchers/matcher.go
  */
-function canaryEntries(options: ConfigurationOptions): readonly Webhook[] {
+function canaryEntries(options: WebhookConfigurationOptions): readonly Webhook[] {
   const entry: Webhook = {
     name: canaryLeaseWebhookName,
     ...commonFields(options),
@@ -208,7 +208,7 @@ export function skipsCanaryWhileSuspended(configuration: WebhookConfiguration | 
   return hasSuspensionCheck(entry?.matchConditions ?? []);
 }
 
-function commonFields({ address, caBundle }: ConfigurationOptions): Webhook {
+function commonFields({ address, caBundle }: WebhookConfigurationOptions): Webhook {
   return {
     clientConfig: { ...addressOf(address), caBundle: Buffer.from(caBundle).toString('base64') },
     matchPolicy: 'Equivalent',

@@ -94,7 +94,7 @@ export function failureHeadlineOf(failure: ReplicaTaskFailure): string {
   return `${failure.replica === replicaNameForCommandDryRun ? replicaNameForCommandDryRun : 'a replica'} cannot ${failedTaskTraitsOf(failure).words}`;
 }
 
-export function findFailureThatBlocks(
+export function findFailureBlockingCallsOrProof(
   failures: readonly ReplicaTaskFailure[],
   what: 'calls' | 'proof',
 ): ReplicaTaskFailure | undefined {

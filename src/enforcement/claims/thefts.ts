@@ -17,7 +17,7 @@ import {
   emptyLockRecord,
   protectedLeaseDurationMaxMs,
   hasRecordInAnnotation,
-  syntheticManagedFieldsAt,
+  managedFieldsStampsForRenewalAt,
   type LockRecord,
   type LockRef,
   type LockState,
@@ -330,7 +330,7 @@ function writeOf(
       changed === 'stripped'
         ? { kind: 'none' }
         : { kind: 'record', record: changed === 'unstamped' ? record : changed },
-    stamps: syntheticManagedFieldsAt(
+    stamps: managedFieldsStampsForRenewalAt(
       changed === 'unstamped' || lacksManagedFields({ memory }) ? null : serverMs(atMs),
     ),
     createdAt: before?.createdAt ?? null,

@@ -42,7 +42,7 @@ export interface HolderRenewalTiming {
   readonly dueAt: number;
 }
 
-export function timingAfterRenewal(
+export function updatedHolderRenewalTiming(
   known: HolderRenewalTiming | null,
   before: ObservedStoredLock | null,
   renewed: ObservedStoredLock,

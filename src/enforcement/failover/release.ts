@@ -14,7 +14,7 @@ export async function releaseLease(
   version: ResourceVersion,
   atMs: number,
 ): Promise<void> {
-  await patch(client, lockApiLocation(lock), releasePatch(version, atMs), {
+  await patch(client, lockApiLocation(lock), leaseReleasePatch(version, atMs), {
     query: { fieldManager: 'lockwarden' },
     // The release is not retried after a 429: the holder's renewals may be throttled too, so it must be decided anew.
     isRepeated: false,
@@ -25,7 +25,7 @@ export async function releaseLease(
  * The JSON merge patch that releases one version of a Lease as client-go does, at the API server's time `atMs`. The holder is set to the
  * empty string: with null, the .NET client considers the Lease missing and never acquires it again.
  */
-export function releasePatch(version: ResourceVersion, atMs: number): Lease {
+export function leaseReleasePatch(version: ResourceVersion, atMs: number): Lease {
   const now = formatMicroTime(atMs);
   return {
     metadata: { resourceVersion: String(version) },

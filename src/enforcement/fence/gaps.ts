@@ -9,7 +9,7 @@ import { fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.
 import type { FenceLockHolder, FenceNamespaceLeases } from './lease-facts.ts';
 import { fencesConflictOverSameWrites } from './overlaps.ts';
 import { workloadHolderIdentityPattern, workloadNameLengthMax } from './pods.ts';
-import { describeResource, canFenceProtectResource, resourcesProtectedBy } from './resources.ts';
+import { kubectlResourceNameOf, canFenceProtectResource, resourcesProtectedBy } from './resources.ts';
 import type { ServedResources } from './served.ts';
 
 export interface FenceProtectionGap {
@@ -195,7 +195,7 @@ function resourceGaps(
         why: `it has no effect on \`${name}\`, which no fence protects`,
         suggestion: 'remove it',
       };
-    const names = groups.map((group) => `\`${describeResource(group, name)}\``).join(' or ');
+    const names = groups.map((group) => `\`${kubectlResourceNameOf(group, name)}\``).join(' or ');
     const known = groups.flatMap((group) => [...(served.get(group)?.keys() ?? [])]);
     const suggestion =
       didYouMean(name, known) ??

@@ -17,7 +17,7 @@ export interface FenceNamespaceLeases {
   /** The holder of the fence's lock. Null if nobody holds it, or that is not known. */
   readonly holder: FenceLockHolder | null;
   /** The Leases of the namespace that are held and have not expired. */
-  readonly liveLeases?: readonly LiveLease[];
+  readonly liveLeases?: readonly UnexpiredLease[];
 }
 
 export interface FenceLockHolder {
@@ -30,7 +30,7 @@ export interface FenceLockHolder {
   readonly expiredRenewal?: string | undefined;
 }
 
-export interface LiveLease {
+export interface UnexpiredLease {
   readonly name: string;
   readonly identity: string;
 }
@@ -42,14 +42,14 @@ export interface LeaseAgeEvidence {
 }
 
 /** LIMIT: the most Leases of a namespace that are searched for a fenced workload's second lock. Most namespaces have a handful. */
-export const leasesComparedPerFenceMax = 500;
+export const leasesSearchedForSecondLockMax = 500;
 
 /** Returns a list with the Lease's name and holder if it is held and not known to have expired, and an empty list otherwise. */
-export function leaseIfLive(
+export function leaseIfUnexpired(
   name: string,
   state: LockState,
   { observation, now }: LeaseAgeEvidence,
-): LiveLease[] {
+): UnexpiredLease[] {
   const expiry = expiryOf(state, observation, now, 0);
   return isLeaseWithDurationAndTime(expiry) && expiry.verdict !== 'expired'
     ? [{ name, identity: expiry.holder }]

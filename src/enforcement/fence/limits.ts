@@ -5,7 +5,7 @@
 import { listAt, objectAt } from '../../core/locks/json.ts';
 import type { FencedResourceRule, LockFence } from './api.ts';
 import { hasNamespaceOrLabelSelectors } from './objects.ts';
-import { describeResource, resourcesProtectedBy } from './resources.ts';
+import { kubectlResourceNameOf, resourcesProtectedBy } from './resources.ts';
 import type { ServedResources } from './served.ts';
 
 /** LIMIT: the most admission policy bindings for one namespace's fences. It fits two fences with the longest `writes` list. */
@@ -94,7 +94,7 @@ function reachOf(entries: readonly FencedResourceRule[], own: string, served: Se
     for (const { apiGroup, name, isNamespaced } of [...resourcesProtectedBy(entry, served), ...unknown]) {
       // A cluster-scoped resource other than Namespaces counts as covered everywhere, because no namespace selector restricts it.
       const covered = isNamespaced || (apiGroup === '' && name === 'namespaces') ? others : new Set(['']);
-      if (covered.size > 0) reach.set(describeResource(apiGroup, name), covered);
+      if (covered.size > 0) reach.set(kubectlResourceNameOf(apiGroup, name), covered);
     }
   }
   return reach;

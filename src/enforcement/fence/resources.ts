@@ -31,7 +31,7 @@ export function resourcesProtectedBy(
 }
 
 /** A resource's name as kubectl writes it: `configmaps`, `deployments.apps`. */
-export function describeResource(apiGroup: string, resource: string): string {
+export function kubectlResourceNameOf(apiGroup: string, resource: string): string {
   return apiGroup === '' ? resource : `${resource}.${apiGroup}`;
 }
 

@@ -3,7 +3,7 @@
  * Pure.
  */
 import { joinAsEnglishList } from '../../text/print/words.ts';
-import { describeResource, canFenceProtectResource } from './resources.ts';
+import { kubectlResourceNameOf, canFenceProtectResource } from './resources.ts';
 import { suggestFenceForResources, isBuiltInApiGroup, type FenceProposal } from './suggested-entries.ts';
 
 export interface CandidatePodWrite {
@@ -67,7 +67,9 @@ export function suggestFenceFromObservedWrites(
 
 function usesOf(writes: readonly CandidatePodWrite[]): readonly Use[] {
   const protectable = writes.filter(({ apiGroup, resource }) => canFenceProtectResource(apiGroup, resource));
-  const byName = Map.groupBy(protectable, ({ apiGroup, resource }) => describeResource(apiGroup, resource));
+  const byName = Map.groupBy(protectable, ({ apiGroup, resource }) =>
+    kubectlResourceNameOf(apiGroup, resource),
+  );
   return [...byName].map(([name, each]) => {
     const { apiGroup = '', resource = '' } = each[0] ?? {};
     // Dry runs and failed writes, other than conflicts, are not counted: they do not show that the resource exists, and a fence that names

@@ -8,7 +8,7 @@ import { canaryLeasePolicySettings, isDryRunTakeoverOfCanary } from '../../core/
 import { whoEndedLeaseAfterPodLookup, decide, processLookupForEarlyTakeover } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { DecisionFacts, HolderProcessLookup } from '../../core/facts.ts';
-import { withReleasersGroup } from '../../core/identity.ts';
+import { withForcedReleaseUserGroup } from '../../core/identity.ts';
 import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
 import type { HolderProcessState } from '../../core/process.ts';
 import { holderPodInSharedFacts } from '../../core/second-pod.ts';
@@ -19,7 +19,7 @@ import type { LockUpdateWaiter, PendingAdmissionRequest } from './update-waiter.
 import type { LockMemories } from './lock-memories.ts';
 import { PodLookupRateLimiter } from './lookup-limiter.ts';
 
-export function resolvedProcessLookup(state: HolderProcessState): HolderProcessLookupResult {
+export function resolvedHolderProcessLookup(state: HolderProcessState): HolderProcessLookupResult {
   const given = Promise.resolve(state);
   return { soon: given, late: given };
 }
@@ -83,7 +83,7 @@ export class Judge {
    */
   judge(given: LockWrite, bytes = 0): Decision | null | Promise<Decision> {
     const { memories, monotonicNow, settingsFor, isReleaser, processOf, waits } = this.#ports;
-    const write = isReleaser?.(given) === true ? withReleasersGroup(given) : given;
+    const write = isReleaser?.(given) === true ? withForcedReleaseUserGroup(given) : given;
     const isCanary = this.isCanary(write);
     const settings = isCanary ? canaryLeasePolicySettings : settingsFor(write.lock);
     if (settings === null) return null;

@@ -19,7 +19,7 @@ import type { SharedLockFacts } from '../../core/shared-facts.ts';
 import { holderPodsOf, type ObservedStoredLock } from '../../core/stored.ts';
 import type { Interval, MonotonicMs } from '../../core/time.ts';
 import { LockTable, type LockEntry } from './lock-table.ts';
-import { PauseDetector } from './pauses.ts';
+import { ProcessPauseDetector } from './pauses.ts';
 
 /**
  * LIMIT: the most locks that a replica remembers: enough for 5,000 nodes, with twenty elections a node and the nodes' own Leases. Beyond
@@ -61,7 +61,7 @@ export interface LockMemoriesOptions {
 export type LockWatchGroup = LockKind | 'NodeLease';
 
 export class LockMemories<Notes = unknown> extends LockTable<Notes> {
-  readonly pauses = new PauseDetector();
+  readonly pauses = new ProcessPauseDetector();
   #onFacts: (lock: LockRef, facts: SharedLockFacts) => void = () => undefined;
   readonly #shownListeners: ((
     lock: LockRef,

@@ -5,7 +5,7 @@
 import type { MonotonicMs } from '../../core/time.ts';
 
 /** How often a timer must note that this process is running, so that a pause of the process is noticed. */
-export const pauseCheckEveryMs = 1_000;
+export const processPauseCheckEveryMs = 1_000;
 /**
  * LIMIT: a shorter pause of this process is ignored. The API server waits this long for the webhook before it stores an unchecked write.
  */
@@ -13,7 +13,7 @@ const pauseMinMs = 2_000;
 /** LIMIT: admission requests read this soon after a pause may have arrived during it. Reading that backlog takes less time. */
 const backlogMs = 1_000;
 
-export class PauseDetector {
+export class ProcessPauseDetector {
   #ranAt: MonotonicMs | null = null;
   #last: { readonly from: MonotonicMs; readonly until: MonotonicMs } | null = null;
 

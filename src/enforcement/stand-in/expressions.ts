@@ -22,7 +22,7 @@ import {
   type FieldOwnershipCelBuilder,
 } from '../cel/lease-cel.ts';
 import { clockSkewAnnotationKey, clockSkewAnnotationPattern } from './server-report.ts';
-import { enforcesRuleCel, isLockCoveredCel, toleranceMsCel } from './tables.ts';
+import { enforcesRuleCel, isLockCoveredCel, takeoverToleranceMsCel } from './tables.ts';
 
 /** A CEL test for an old Lease that the stand-in can protect: it has a holder, a duration, a renew time and managedFields. */
 const isPromise = all(
@@ -282,7 +282,7 @@ export const standInMatchConditionCel = all(
  */
 export const standInCelVariables = {
   isCovered: isLockCoveredCel,
-  toleranceMs: toleranceMsCel,
+  toleranceMs: takeoverToleranceMsCel,
   clockSkew,
   isSmall: all(oldLeaseCel.hasFewEntries, newLeaseCel.hasFewEntries),
   touched: `variables.isSmall ? ${touched} : []`,

@@ -30,7 +30,7 @@ const noteSchema = z.array(z.string().max(40).nullable()).max(frozenLeaseViewsMa
  * Reads from the heartbeat Lease's annotation the renew times at which the Lease caches of API servers are frozen. The annotation stays
  * while lockwarden is down, and earlier lockwarden versions keep it.
  */
-export function frozenLeaseViewsNotedIn(heartbeat: Lease | null): readonly CachedHeartbeatRenewTime[] {
+export function readFrozenLeaseViewsAnnotation(heartbeat: Lease | null): readonly CachedHeartbeatRenewTime[] {
   return noteSchema.safeParse(parseJson(heartbeat?.metadata?.annotations?.[noteKey] ?? '')).data ?? [];
 }
 

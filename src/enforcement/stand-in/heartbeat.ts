@@ -39,7 +39,7 @@ import {
   type WebhookCallFailureSeries,
 } from './failed-calls.ts';
 import {
-  frozenLeaseViewsNotedIn,
+  readFrozenLeaseViewsAnnotation,
   withFrozenLeaseViewsAnnotation,
   type CachedHeartbeatRenewTime,
 } from './frozen-view.ts';
@@ -186,7 +186,7 @@ export class HeartbeatLeaseRenewer {
    * an annotation on that Lease.
    */
   get frozenViews(): readonly CachedHeartbeatRenewTime[] {
-    return frozenLeaseViewsNotedIn(this.#lastObject);
+    return readFrozenLeaseViewsAnnotation(this.#lastObject);
   }
 
   /** Whether any replica has found that calls of the webhook fail on and off. */

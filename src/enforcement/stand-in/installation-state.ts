@@ -60,7 +60,7 @@ export function installationStateOf(facts: InstallationStateInput): Installation
   const hasUncalled = (servers?.uncalled.length ?? 0) > 0 || facts.isIntermittent === true;
   const isProven = hasUncalled ? false : facts.isProven;
   const skew = servers?.clockSkewMs ?? { min: 0, max: 0 };
-  const isAsleep = isHeartbeatLive(heartbeat, nowMs);
+  const isAsleep = isHeartbeatLeaseUnexpired(heartbeat, nowMs);
   const stored = configuration === 'unread' ? null : configuration;
   const entries = stored?.webhooks ?? [];
   // A renewal of the heartbeat Lease proves that API servers call the webhook only if the renewal came after the webhook configuration was
@@ -123,7 +123,7 @@ function isFor(
 }
 
 /** Whether the heartbeat Lease is held, and recent enough to keep the stand-in inactive. */
-export function isHeartbeatLive(heartbeat: LeaseRecord | null, nowMs: number): boolean {
+export function isHeartbeatLeaseUnexpired(heartbeat: LeaseRecord | null, nowMs: number): boolean {
   const renewedMs =
     heartbeat === null || heartbeat.holder === '' ? null : parseTimestampMs(heartbeat.renewTime);
   return renewedMs !== null && Math.abs(nowMs - renewedMs) <= heartbeatLeaseDurationSeconds * 1_000;

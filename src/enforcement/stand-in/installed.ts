@@ -7,12 +7,12 @@ import { z } from 'zod';
 import type { AdmissionPolicySpec } from '../../api-server/objects.ts';
 import { isBinding, isAdmissionPolicy, type AdmissionObject } from '../cel/admission-paths.ts';
 import { parseJson } from '../../core/locks/json.ts';
-import { noOpStandInObjects, standInNames } from './policies.ts';
+import { noOpStandInObjects, standInAdmissionPolicyNames } from './policies.ts';
 import type { StandInNamespaceCoverage, StandInScope, StandInSettings } from './scope.ts';
 
 /** The stand-in's admission policy against thefts, and its binding, in the no-op form that the manifests install. */
 export const standInTheftPolicyAndBinding = noOpStandInObjects.filter(
-  (object) => object.metadata?.name === standInNames.locks,
+  (object) => object.metadata?.name === standInAdmissionPolicyNames.locks,
 );
 
 const texts = z.array(z.string());
@@ -28,7 +28,7 @@ export function installedStandInScope(objects: readonly (AdmissionObject | null)
   const rejects =
     (policy.validations ?? []).length > 0 &&
     (binding.validationActions ?? []).includes('Deny') &&
-    binding.policyName === standInNames.locks &&
+    binding.policyName === standInAdmissionPolicyNames.locks &&
     (binding.paramRef?.name ?? '') !== '';
   if (!rejects) return null;
   const numbers = tableOf(policy, 'number', z.number());

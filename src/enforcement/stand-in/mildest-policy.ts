@@ -2,7 +2,7 @@
  * Finds the fields of a lock policy that affect the stand-in, and merges several policies into one with the mildest value of each field.
  * Pure.
  */
-import { fieldsWithTrait, type FieldWithTrait } from '../../policy/field-traits.ts';
+import { policyFieldsWithTrait, type PolicyFieldWithTrait } from '../../policy/field-traits.ts';
 import type { ValuesSetByOnePolicy, Policy } from '../../policy/policy.ts';
 import { PolicyLockMatcher } from '../../policy/scope.ts';
 import { mergeExemptions } from './scope.ts';
@@ -14,7 +14,7 @@ const enforcementFields = [
   'rules[StrippedTiming]',
   'rules[EvidenceTampered]',
 ] as const;
-const fields = [...enforcementFields, ...fieldsWithTrait('relaxes')];
+const fields = [...enforcementFields, ...policyFieldsWithTrait('relaxes')];
 
 export function policyAffectsStandIn({ spec, layer }: Policy): boolean {
   return spec.floor !== undefined || fields.some((field) => layer[field] !== undefined);
@@ -42,7 +42,7 @@ function mildestLayer(policies: readonly Policy[]): ValuesSetByOnePolicy {
     profile: valuesOf('profile')[0],
     tolerance: tolerances.length > 0 ? Math.max(...tolerances) : undefined,
     exempt: exempt.length > 0 ? mergeExemptions(exempt) : undefined,
-  } satisfies Record<Exclude<FieldWithTrait<'relaxes'>, 'enforcement'>, unknown>;
+  } satisfies Record<Exclude<PolicyFieldWithTrait<'relaxes'>, 'enforcement'>, unknown>;
   for (const field of enforcementFields)
     if (valuesOf(field).some((value) => value !== 'Deny')) layer[field] = 'Warn';
   return layer;

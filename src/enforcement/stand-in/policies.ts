@@ -68,7 +68,10 @@ export interface StandInOptions {
  * The names of the stand-in's two admission policies, and of their bindings: `locks` rejects thefts, and `heartbeat` protects lockwarden's own
  * heartbeat Lease.
  */
-export const standInNames = { locks: 'lockwarden-switch', heartbeat: 'lockwarden-guard' } as const;
+export const standInAdmissionPolicyNames = {
+  locks: 'lockwarden-switch',
+  heartbeat: 'lockwarden-guard',
+} as const;
 
 /**
  * LIMIT: the selector of the stand-in's policy binding excludes at most this many namespaces, because the API server parses it again on
@@ -133,8 +136,8 @@ export function objectsValidateNothing(objects: readonly AdmissionObject[]): boo
 }
 
 function objectsWith(contents: Contents): readonly [AdmissionPolicy, ...AdmissionObject[]] {
-  const locks = admissionMetadataOf('switch', standInNames.locks);
-  const heartbeat = admissionMetadataOf('switch', standInNames.heartbeat);
+  const locks = admissionMetadataOf('switch', standInAdmissionPolicyNames.locks);
+  const heartbeat = admissionMetadataOf('switch', standInAdmissionPolicyNames.heartbeat);
   // A deletecollection is admitted once per object, without a request name, so DELETE cannot use `resourceNames`.
   const heartbeatRules = [
     { ...leases('CREATE', 'UPDATE'), resourceNames: [heartbeatLeaseName] },
@@ -148,9 +151,13 @@ function objectsWith(contents: Contents): readonly [AdmissionPolicy, ...Admissio
       ...contents.locks,
     }),
     admissionPolicy(heartbeat, { ...inertSpec(heartbeatRules), ...contents.heartbeat }),
-    admissionBinding(locks, { policyName: standInNames.locks, validationActions, ...contents.locksBinding }),
+    admissionBinding(locks, {
+      policyName: standInAdmissionPolicyNames.locks,
+      validationActions,
+      ...contents.locksBinding,
+    }),
     admissionBinding(heartbeat, {
-      policyName: standInNames.heartbeat,
+      policyName: standInAdmissionPolicyNames.heartbeat,
       validationActions,
       ...contents.heartbeatBinding,
     }),
@@ -235,7 +242,7 @@ function heartbeatPolicy(username: string): AdmissionPolicySpec {
       {
         expression: any(isOwn, all("request.operation == 'DELETE'", isSystem), onlyLabels),
         reason: 'Forbidden',
-        message: `${heartbeatLeaseName} says whether lockwarden is asked, and is for lockwarden alone; to remove lockwarden, delete the binding ${standInNames.heartbeat} first`,
+        message: `${heartbeatLeaseName} says whether lockwarden is asked, and is for lockwarden alone; to remove lockwarden, delete the binding ${standInAdmissionPolicyNames.heartbeat} first`,
       },
     ],
   };
@@ -258,7 +265,7 @@ function inNamespaces(operator: 'In' | 'NotIn', names: readonly string[]): Admis
 
 const messageStart = "'lease/' + request.namespace + '/' + request.name + ': '";
 
-const howToStop = `to stop such rejections: lockwarden suspend, or kubectl delete validatingadmissionpolicybinding ${standInNames.locks}`;
+const howToStop = `to stop such rejections: lockwarden suspend, or kubectl delete validatingadmissionpolicybinding ${standInAdmissionPolicyNames.locks}`;
 
 function messageEnd(rule: string): string {
   return celString(`${howToStop}; [lockwarden ${rule}, switch]`);

@@ -142,7 +142,7 @@ export function scopeLookupCelVariables({ unguarded, others, classes }: StandInS
   ];
 }
 
-export const toleranceMsCel = 'variables.isCovered ? int(variables.settings[0][0]) : 0';
+export const takeoverToleranceMsCel = 'variables.isCovered ? int(variables.settings[0][0]) : 0';
 
 const user = 'request.userInfo';
 const isNamedIn = (patterns: string): string => `request.name.matches('^(' + ${patterns} + ')$')`;

@@ -4,14 +4,14 @@
  */
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { EffectivePolicy } from '../effective.ts';
-import { fieldsWithTrait, type FieldWithTrait } from '../field-traits.ts';
+import { policyFieldsWithTrait, type PolicyFieldWithTrait } from '../field-traits.ts';
 import type { Policy } from '../policy.ts';
 import { describePolicy } from '../policy-ref.ts';
 import type { LintRemark } from './finding.ts';
 import { joinFirstFewItems } from './values.ts';
 
 export function mayDropInheritedValues(policy: Policy, other: Policy): boolean {
-  return fieldsWithTrait('hasParts').some(
+  return policyFieldsWithTrait('hasParts').some(
     (field) => policy.layer[field] !== undefined && droppedParts(field, other, policy).length > 0,
   );
 }
@@ -39,7 +39,7 @@ export function* lintDroppedInheritedValues(
 }
 
 function droppedParts(
-  field: FieldWithTrait<'hasParts'>,
+  field: PolicyFieldWithTrait<'hasParts'>,
   { spec: inherited }: Policy,
   { spec: own }: Policy,
 ): readonly string[] {

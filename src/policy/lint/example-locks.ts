@@ -13,7 +13,7 @@ import {
   type PolicyNamespaceSelector,
   type LabelSelectorRequirement,
 } from '../selector.ts';
-import { exampleNameForPattern, type LockOrNamespace } from './names.ts';
+import { exampleNameForPattern, type LockOrNamespaceNameKind } from './names.ts';
 
 export interface LintContext {
   readonly ownNamespace: string;
@@ -97,7 +97,10 @@ export function mapsDisagreeOnSomeKey(a: Labels = {}, b: Labels = {}): boolean {
   return false;
 }
 
-function exampleNames(kind: LockOrNamespace, lists: readonly (readonly string[])[]): ReadonlySet<string> {
+function exampleNames(
+  kind: LockOrNamespaceNameKind,
+  lists: readonly (readonly string[])[],
+): ReadonlySet<string> {
   const shared = lists.reduce(sharedPatterns, ['*']);
   // Also make an example name with each `*` replaced by `x`. The shortest name that matches `orders*` is `orders`, which a policy may
   // exclude or select by its exact name.

@@ -5,7 +5,7 @@ import type { RuleFinding } from '../../core/finding.ts';
 import { isExempt } from '../../core/identity.ts';
 import {
   describeLock,
-  syntheticManagedFieldsAt,
+  managedFieldsStampsForRenewalAt,
   type LockRecord,
   type LockRef,
   type LockState,
@@ -22,7 +22,7 @@ import { violationReasonDescriptions, type ViolationReason } from '../../core/re
 import { responsiblePolicyFor, floorAndOwnSettings, type Settings } from '../../core/settings.ts';
 import { serverMs } from '../../core/time.ts';
 import type { EffectivePolicy } from '../effective.ts';
-import { fieldsWithTrait, rulesConfiguredByField, type FieldWithTrait } from '../field-traits.ts';
+import { policyFieldsWithTrait, rulesConfiguredByField, type PolicyFieldWithTrait } from '../field-traits.ts';
 import { conditionDependsOnRequester, type Policy } from '../policy.ts';
 
 export interface LockRecordWithHolderUser {
@@ -40,7 +40,7 @@ export type HolderReelectionVerdict =
       readonly why: string;
     };
 
-const restrictingFields = fieldsWithTrait('locksOut');
+const restrictingFields = policyFieldsWithTrait('locksOut');
 
 /** The rules that can reject a candidate even after the lease has expired. */
 const lasting: readonly ViolationReason[] = [
@@ -60,7 +60,7 @@ export function mayRejectTakeoverOfExpiredLock(settings: Settings): boolean {
 
 function hasLastingRule(settings: Settings): boolean {
   const { leaseDurationMs, conditions, enforcement } = settings;
-  const isRestrictedBy: Record<FieldWithTrait<'locksOut'> | 'conditions', boolean> = {
+  const isRestrictedBy: Record<PolicyFieldWithTrait<'locksOut'> | 'conditions', boolean> = {
     candidates: asksWho(settings) || settings.candidates.holderCondition !== null,
     leaseDuration: (leaseDurationMs.min ?? leaseDurationMs.max) !== null,
     conditions: conditions.length > 0,
@@ -174,7 +174,7 @@ function stateOf(record: LockRecord, atMs: number): LockState {
     uid: '',
     version: null,
     reading,
-    stamps: syntheticManagedFieldsAt(time.at),
+    stamps: managedFieldsStampsForRenewalAt(time.at),
     createdAt: null,
     terminating: false,
   };

@@ -1,24 +1,26 @@
 /** Validates Kubernetes names, and makes up a valid name that matches a wildcard pattern. */
 
 /** The kind of name to validate: a lock's name must be a DNS subdomain, and a namespace's name a DNS label. */
-export type LockOrNamespace = 'lock' | 'namespace';
+export type LockOrNamespaceNameKind = 'lock' | 'namespace';
 
 /**
  * The syntax and maximum length of object names (DNS subdomain) and of namespace names (DNS label).
  * SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/
  */
-const forms: Readonly<Record<LockOrNamespace, { readonly form: RegExp; readonly lengthMax: number }>> = {
+const forms: Readonly<
+  Record<LockOrNamespaceNameKind, { readonly form: RegExp; readonly lengthMax: number }>
+> = {
   lock: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/, lengthMax: 253 },
   namespace: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/, lengthMax: 63 },
 };
 
-export function isValidName(name: string, kind: LockOrNamespace): boolean {
+export function isValidName(name: string, kind: LockOrNamespaceNameKind): boolean {
   const { form, lengthMax } = forms[kind];
   return name.length <= lengthMax && form.test(name);
 }
 
 /** Makes up a valid Kubernetes name that matches a wildcard pattern. Null if no valid name matches the pattern. */
-export function exampleNameForPattern(pattern: string, kind: LockOrNamespace): string | null {
+export function exampleNameForPattern(pattern: string, kind: LockOrNamespaceNameKind): string | null {
   const shortest = pattern.replaceAll(/\*+/g, (_, at: number) => {
     const before = pattern[at - 1] ?? '';
     const after = /[^*]/.exec(pattern.slice(at))?.[0] ?? '';

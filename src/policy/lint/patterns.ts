@@ -5,7 +5,7 @@ import { matchesEveryName, isPatternSubsetOf, matchesPattern, patternsOverlap } 
 import type { Policy } from '../policy.ts';
 import { labelsSatisfyingSelectors } from './example-locks.ts';
 import { quotedList, type LintRemark } from './finding.ts';
-import { exampleNameForPattern, type LockOrNamespace } from './names.ts';
+import { exampleNameForPattern, type LockOrNamespaceNameKind } from './names.ts';
 
 export function* lintNamePatterns(policy: Policy, ownNamespace: string): Generator<LintRemark> {
   for (const kind of ['lock', 'namespace'] as const) {
@@ -32,7 +32,10 @@ function matchesNothing(pathInMatch: YamlFieldPath, message: string, suggestion:
   return { rule: 'MatchesNothing', path: ['spec', 'match', ...pathInMatch], message, suggestion };
 }
 
-function* impossibleNames({ spec: { match = {} } }: Policy, kind: LockOrNamespace): Generator<LintRemark> {
+function* impossibleNames(
+  { spec: { match = {} } }: Policy,
+  kind: LockOrNamespaceNameKind,
+): Generator<LintRemark> {
   for (const field of fields[kind])
     for (const [index, pattern] of (match[field] ?? []).entries()) {
       const message = `no ${kind} can have a name that \`${pattern}\` matches`;
@@ -41,7 +44,7 @@ function* impossibleNames({ spec: { match = {} } }: Policy, kind: LockOrNamespac
     }
 }
 
-function* exclusions({ spec: { match = {} } }: Policy, kind: LockOrNamespace): Generator<LintRemark> {
+function* exclusions({ spec: { match = {} } }: Policy, kind: LockOrNamespaceNameKind): Generator<LintRemark> {
   const [field, excludeField] = fields[kind];
   const { [field]: included, [excludeField]: excluded = [] } = match;
   for (const [index, pattern] of (included ?? []).entries()) {

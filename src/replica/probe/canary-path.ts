@@ -32,7 +32,7 @@ export const failedProbesToBlameApiServer = 2;
  * That rules out a hanging replica, which fails calls from every API server. By chance, so many calls miss the hanging replica once in
  * 65,000 times with two replicas, and once in 650 with three.
  */
-export const passedProbesToRuleOutReplica = 16;
+export const passedProbesToRuleOutHangingReplica = 16;
 
 /**
  * LIMIT: the timeout of a probe exceeds the API server's own waits: two seconds for the webhook and, since Kubernetes 1.38, three seconds

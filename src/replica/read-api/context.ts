@@ -5,7 +5,7 @@ import type { LockDisplayState } from '../../enforcement/judge/lock-view.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { Log } from '../../reports/records/logger.ts';
 import type { RecentRejectionsStore } from '../../reports/records/recent-rejections.ts';
-import type { ReadLimits } from './limits.ts';
+import type { ReadApiLimits } from './limits.ts';
 
 export interface ReadApiDependencies {
   readonly client: Pick<KubeClient, 'request'>;
@@ -22,5 +22,5 @@ export interface ReadApiDependencies {
   /** Returns this replica's best estimate of the API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;
   readonly log: Log;
-  readonly limits: ReadLimits;
+  readonly limits: ReadApiLimits;
 }

@@ -1,9 +1,9 @@
 /** The size, rate and time limits of the read API, which serves locks and recent rejections. Each limit states its reason. */
 import type { ConnectionLimits } from '../webhook/limits.ts';
 
-export type ReadLimits = Readonly<typeof readLimits>;
+export type ReadApiLimits = Readonly<typeof readApiLimits>;
 
-export const readLimits = {
+export const readApiLimits = {
   // LIMIT: a request's path and query, with the longest namespace, a continue token and all parameters, are below 1 KiB.
   targetLengthMax: 2_048,
   // LIMIT: a ServiceAccount token is 1 to 2 KiB, and Node accepts 16 KiB of headers in all.
@@ -44,7 +44,7 @@ export const readLimits = {
   queuedMax: 1_000,
 };
 
-export const readConnectionLimits: ConnectionLimits = {
+export const readApiConnectionLimits: ConnectionLimits = {
   keepAliveTimeout: 30_000,
   headersTimeout: 5_000,
   requestTimeout: 10_000,

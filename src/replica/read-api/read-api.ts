@@ -6,7 +6,7 @@ import { HttpsListener } from '../webhook/https.ts';
 import { createRouter } from '../webhook/router.ts';
 import type { ReadApiDependencies } from './context.ts';
 import { ReadApiRequestHandler } from './handler.ts';
-import { readConnectionLimits, readLimits } from './limits.ts';
+import { readApiConnectionLimits, readApiLimits } from './limits.ts';
 import { readApiResourceNames } from './query.ts';
 import { StatusError } from './status-error.ts';
 
@@ -20,11 +20,11 @@ const graceMs = 2_000;
 export class ReadApi extends HttpsListener {
   readonly #handler: ReadApiRequestHandler;
 
-  constructor({ metrics, ...options }: ReadApiOptions, limits = readLimits) {
+  constructor({ metrics, ...options }: ReadApiOptions, limits = readApiLimits) {
     const handler = new ReadApiRequestHandler({ ...options, metrics: metrics.readApi, limits });
     super({
       handler: routesOf(handler),
-      limits: readConnectionLimits,
+      limits: readApiConnectionLimits,
       metrics: metrics.webhook,
       errorBody: (code, message) => {
         metrics.readApi.requests.inc({ resource: 'other', code: String(code) });

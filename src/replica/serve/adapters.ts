@@ -12,7 +12,10 @@ import { lockDisplayStateOf } from '../../enforcement/judge/lock-view.ts';
 import { defaultDeadHolderSettings } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { ReadApi } from '../read-api/read-api.ts';
-import { DecisionReporter, type DecisionReporterOptions } from '../../reports/records/decision-reporter.ts';
+import {
+  AdmissionDecisionReporter,
+  type AdmissionDecisionReporterOptions,
+} from '../../reports/records/decision-reporter.ts';
 import type { RecentRejectionsStore } from '../../reports/records/recent-rejections.ts';
 import type { ReplicaDependencies } from './context.ts';
 import { FenceLeaseStateReader } from './fence-leases.ts';
@@ -64,7 +67,7 @@ export function createFailoverAndRenewalTracker(
   return { renewals, failover };
 }
 
-export function createFenceKeeper(
+export function createFenceReconciler(
   context: ReplicaDependencies,
   store: PolicyStore,
   checks: PolicyMistakeChecker,
@@ -82,11 +85,14 @@ export function createFenceKeeper(
   });
 }
 
-type Outputs = Pick<DecisionReporterOptions, 'policies' | 'recent' | 'events' | 'summary'>;
+type Outputs = Pick<AdmissionDecisionReporterOptions, 'policies' | 'recent' | 'events' | 'summary'>;
 
-export function createDecisionReporter(context: ReplicaDependencies, outputs: Outputs): DecisionReporter {
+export function createDecisionReporter(
+  context: ReplicaDependencies,
+  outputs: Outputs,
+): AdmissionDecisionReporter {
   const [instance, dropped] = [context.config.replicaName, context.metrics.reviewsDropped];
-  return new DecisionReporter({ ...context, ...outputs, instance, dropped, log: context.logger });
+  return new AdmissionDecisionReporter({ ...context, ...outputs, instance, dropped, log: context.logger });
 }
 
 export function createReadApi(

@@ -16,7 +16,7 @@ import {
 } from '../../enforcement/claims/failures.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import { printable } from '../../text/print/text.ts';
-import { classifyOwnObjectRequest, requestOutcomeOf } from '../../stored/own-objects.ts';
+import { classifyOwnObjectRequest, ownObjectRequestOutcomeOf } from '../../stored/own-objects.ts';
 
 /** LIMIT: a transient error counts as a task failure only after this time. A retry after a lost request succeeds sooner. */
 const lastingMs = 4_000;
@@ -86,7 +86,7 @@ export class TaskFailureTracker {
     return withRequestOutcomeListener(client, (request, error) => {
       const access = classifyOwnObjectRequest(request, this.#config.namespace);
       if (access === null || (access.task === 'StandIn' && !this.#config.standIn)) return;
-      const outcome = requestOutcomeOf(request, error);
+      const outcome = ownObjectRequestOutcomeOf(request, error);
       if (outcome === 'worked') this.worked(access.task, access.part);
       if (outcome === 'failed') this.failed(access.task, error, access.part, access.lastsMs);
     });

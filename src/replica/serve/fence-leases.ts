@@ -8,10 +8,10 @@ import type { LockRef } from '../../core/lock.ts';
 import type { LockFence } from '../../enforcement/fence/api.ts';
 import {
   podServiceAccountInfoOf,
-  leasesComparedPerFenceMax,
+  leasesSearchedForSecondLockMax,
   fenceLockHolderOf,
   holderPodNamedInIdentity,
-  leaseIfLive,
+  leaseIfUnexpired,
   type FenceNamespaceLeases,
   type PodServiceAccountInfo,
 } from '../../enforcement/fence/lease-facts.ts';
@@ -36,10 +36,10 @@ export class FenceLeaseStateReader {
     const at = clock.monotonicMs();
     const now = memories.serverTimeAt(at);
     const liveLeases = this.#locksIn(namespace)
-      .slice(0, leasesComparedPerFenceMax)
+      .slice(0, leasesSearchedForSecondLockMax)
       .flatMap((each) => {
         const shown = each.kind === 'Lease' ? memories.shown(each, at) : null;
-        return shown === null ? [] : leaseIfLive(each.name, shown.state, { ...shown, now });
+        return shown === null ? [] : leaseIfUnexpired(each.name, shown.state, { ...shown, now });
       });
     // The Lease's state and last renewal are read together, before the request for the pod, so that they describe one moment.
     const [memory, observation] = [memories.memoryOf(lock), memories.shown(lock, at)?.observation ?? null];

@@ -14,7 +14,7 @@ import { lockFlappingEventReason } from '../../reports/records/holder-changes.ts
 import { setInLruMap } from '../../reports/records/lru.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from './context.ts';
-import type { LockChange } from './tracked-lock.ts';
+import type { TrackedLockChange } from './tracked-lock.ts';
 
 const losing: readonly LeadershipTermEndKind[] = ['expired', 'taken', 'freed', 'replaced'];
 /** LIMIT: the recent holder changes of one lock take about 300 bytes. */
@@ -44,7 +44,7 @@ export class FlappingLockReporter {
     this.#options = options;
   }
 
-  changed({ lock, after, tracked, leads }: LockChange): void {
+  changed({ lock, after, tracked, leads }: TrackedLockChange): void {
     const [change] = leads === null ? [] : tracked.history.changes;
     if (change === undefined || after === null || !losing.includes(change.how)) return;
     const key = describeLock(lock);

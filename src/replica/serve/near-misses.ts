@@ -17,7 +17,7 @@ import {
 } from '../../reports/records/near-miss.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from './context.ts';
-import type { LockChange, LongRenewalGap } from './tracked-lock.ts';
+import type { TrackedLockChange, LongRenewalGap } from './tracked-lock.ts';
 
 /**
  * LIMIT: reports of nearly expired leases are rate-limited, because one stall of etcd delays the renewals of every lock. A few reports show
@@ -37,7 +37,7 @@ export class NearlyExpiredLeaseReporter {
     this.#options = options;
   }
 
-  changed({ lock, before, after, tracked }: LockChange): void {
+  changed({ lock, before, after, tracked }: TrackedLockChange): void {
     if (before !== null && after !== null && isSameRenewal(before, after)) return;
     // The interval between two renewals is measured only if the later one came in a watch event, which sets `stampedAt`. If it came in a
     // relist, renewals in between may have been missed.

@@ -20,10 +20,13 @@ import {
   type LockLeadershipHistory,
 } from '../../reports/history/history.ts';
 import type { LeadershipTerm } from '../../reports/history/term.ts';
-import { timingAfterRenewal, type LocksTrackedForEarlyRelease } from '../../enforcement/failover/holding.ts';
+import {
+  updatedHolderRenewalTiming,
+  type LocksTrackedForEarlyRelease,
+} from '../../enforcement/failover/holding.ts';
 import type { LockMemories } from '../../enforcement/judge/lock-memories.ts';
 import { isPlainRenewal } from '../../core/locks/renewal.ts';
-import { TrackedLock, type NonHolderReleaseOrDeletion, type LockChange } from './tracked-lock.ts';
+import { TrackedLock, type NonHolderReleaseOrDeletion, type TrackedLockChange } from './tracked-lock.ts';
 
 export interface RenewalTrackerOptions {
   readonly memories: Pick<LockMemories<TrackedLock>, 'entries' | 'entryOf' | 'holderPod'>;
@@ -42,7 +45,7 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
   readonly covered = new Set<TrackedLock>();
   lastLeaseWriteAt = -Infinity;
   readonly #options: RenewalTrackerOptions;
-  readonly #listeners: ((change: LockChange) => void)[] = [];
+  readonly #listeners: ((change: TrackedLockChange) => void)[] = [];
   #onWrite: (tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock) => void = () =>
     undefined;
   /**
@@ -56,7 +59,7 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
     this.#options = options;
   }
 
-  onChange(listener: (change: LockChange) => void): void {
+  onChange(listener: (change: TrackedLockChange) => void): void {
     this.#listeners.push(listener);
   }
 
@@ -128,14 +131,14 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
     const isCovered = after?.holder != null && this.#options.isCovered(tracked.lock);
     if (isCovered) this.covered.add(tracked);
     else if (tracked.pace !== null) this.covered.delete(tracked);
-    tracked.pace = isCovered ? timingAfterRenewal(tracked.pace, before, after) : null;
+    tracked.pace = isCovered ? updatedHolderRenewalTiming(tracked.pace, before, after) : null;
   }
 
   #followTerm(
     tracked: TrackedLock,
     before: ObservedStoredLock | null,
     after: ObservedStoredLock,
-  ): LockChange['leads'] {
+  ): TrackedLockChange['leads'] {
     const { lock, term: known } = tracked;
     const { ownNamespace, isTested, nowMs } = this.#options;
     const event = lockWriteEventFromWatch(before, after, nowMs);

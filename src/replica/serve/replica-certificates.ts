@@ -16,12 +16,18 @@ import {
   certificateSourceFromSecret,
 } from '../../certificates/external-source.ts';
 import { StartupCaPropagationWait } from '../../certificates/first-trust.ts';
-import { caFingerprintsNeededByReplica, authoritiesRequiredBySource } from '../../certificates/needs.ts';
+import {
+  caFingerprintsNeededByReplica,
+  authoritiesNeededByCertificateSource,
+} from '../../certificates/needs.ts';
 import { TrustStateObserver, type ObservedTrustState } from '../../certificates/observed-bundle.ts';
 import type { CertificateSourceContent, ServingCertificateSource } from '../../certificates/source.ts';
 import type { RotationPlan } from '../../certificates/plan.ts';
-import { authoritySecretName, CaSecretStore } from '../../certificates/secret-store.ts';
-import { ServingCertificate, type CertificateServer } from '../../certificates/serving-certificate.ts';
+import { caSecretName, CaSecretStore } from '../../certificates/secret-store.ts';
+import {
+  ServingCertificateReloader,
+  type ReloadableTlsServer,
+} from '../../certificates/serving-certificate.ts';
 import { describeCertificate, firstToExpireInChain } from '../../certificates/verify.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
@@ -40,7 +46,7 @@ interface Options extends PickDependencies<
   CommonDependencyKeys | 'failures' | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'serverTime',
   'certificates' | 'namespace' | 'webhookUrl'
 > {
-  readonly servers: readonly CertificateServer[];
+  readonly servers: readonly ReloadableTlsServer[];
   readonly leadership: Pick<Leadership, 'leads' | 'wakeTasks'>;
   readonly roster: Pick<ReplicaRoster, 'living' | 'unheard' | 'report'>;
   readonly events: KubernetesEventSink;
@@ -48,7 +54,7 @@ interface Options extends PickDependencies<
 }
 
 export class ReplicaCertificates implements LeaderTask {
-  readonly serving: ServingCertificate;
+  readonly serving: ServingCertificateReloader;
   readonly #options: Options;
   readonly #version = ownVersion();
   readonly #view: TrustStateObserver;
@@ -78,7 +84,7 @@ export class ReplicaCertificates implements LeaderTask {
       unheard: () => roster.unheard(),
     });
     [this.#source, this.#rotator] = this.#createSource();
-    this.serving = new ServingCertificate({
+    this.serving = new ServingCertificateReloader({
       source: this.#source,
       view: this.#view,
       servers,
@@ -206,7 +212,7 @@ export class ReplicaCertificates implements LeaderTask {
     offer: CertificateSourceContent,
     facts: ObservedTrustState,
   ): void {
-    const required = pemOf(authoritiesRequiredBySource(offer, facts.nowMs));
+    const required = pemOf(authoritiesNeededByCertificateSource(offer, facts.nowMs));
     const isWaiting = problem !== null || served?.certificate.pem !== offer.leaf?.certificate.pem;
     this.#repair.check(isWaiting && !isCaInEveryBundle(facts.bundles, required) ? required : null);
     if (served !== null) return;
@@ -237,7 +243,7 @@ export class ReplicaCertificates implements LeaderTask {
     metrics.certificates.steps.inc({ step });
     if (isStandalone) return;
     this.#options.events.record({
-      regarding: { apiVersion: 'v1', kind: 'Secret', namespace: config.namespace, name: authoritySecretName },
+      regarding: { apiVersion: 'v1', kind: 'Secret', namespace: config.namespace, name: caSecretName },
       type: step === 'replaceBroken' ? 'Warning' : 'Normal',
       reason: 'CertificateRotation',
       action: `${step.charAt(0).toUpperCase()}${step.slice(1)}`,

@@ -10,13 +10,13 @@ import type { PickDependencies } from './context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from './publisher.ts';
 import type { Leadership } from './leadership.ts';
 import {
-  nextOwnReportTimes,
+  nextLastReplicaReportAndOutage,
   replicaLivenessReferenceTimeMs,
   recentlyReportingReplicas,
   replicasConfigMapLabels,
   replicasConfigMapName,
   readReplicaReports,
-  type OwnReportTimes,
+  type LastReplicaReportAndOutage,
   type ReplicaReport,
   type ReplicaState,
 } from '../../stored/presence.ts';
@@ -47,7 +47,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
    * server cannot list itself again, but may still be running.
    */
   #lost: readonly ReplicaReport[] = [];
-  #reports: OwnReportTimes | null = null;
+  #reports: LastReplicaReportAndOutage | null = null;
   /** The latest periodic write of this replica's key in the ConfigMap of replicas. A shutdown waits for that write. */
   #reporting: Promise<unknown> = Promise.resolve();
   #isLeaving = false;
@@ -170,7 +170,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     const line = this.#line();
     if (line === null) return intervalMs;
     await this.write(line, signal);
-    this.#reports = nextOwnReportTimes(this.#reports, this.#nowMs);
+    this.#reports = nextLastReplicaReportAndOutage(this.#reports, this.#nowMs);
     return intervalMs;
   }
 

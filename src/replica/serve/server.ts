@@ -8,7 +8,7 @@ import type { ServeConfig } from '../config.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { DecisionListener } from '../../enforcement/judge/handler.ts';
 import type { ObservedLock } from '../../enforcement/judge/lock-table.ts';
-import { pauseCheckEveryMs } from '../../enforcement/judge/pauses.ts';
+import { processPauseCheckEveryMs } from '../../enforcement/judge/pauses.ts';
 import type { Protection } from '../../enforcement/claims/protection.ts';
 import { Metrics } from '../metrics/metrics.ts';
 import type { Log } from '../../reports/records/logger.ts';
@@ -46,8 +46,8 @@ import { PolicyStatusWriter } from './policies/policy-status.ts';
 import { ServiceAccountNameWatch } from './policies/service-accounts.ts';
 import { LocksUnderPolicyTest } from './policies/tested-locks.ts';
 import { SharedHolderIdentityReporter } from './shared-identities.ts';
-import { shutdownDeadline, takeOutOfService } from './shutdown.ts';
-import { SummaryConfigMapWriter } from './summary/writer.ts';
+import { shutdownDeadline, takeReplicaOutOfService } from './shutdown.ts';
+import { ActivitySummaryConfigMapWriter } from './summary/writer.ts';
 import { SuspensionWatch } from './suspension-watch.ts';
 import { WebhookConfigDeletionDetector } from './turn-off-watch.ts';
 import { RivalWorkloadReporter } from './two-workloads.ts';
@@ -72,7 +72,9 @@ function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManag
     const { bounds } = serverTime;
     if (bounds !== null) metrics.serverClockWidthSeconds.set((bounds.max - bounds.min) / 1000);
   });
-  const pulse = periodicTask(pauseCheckEveryMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
+  const pulse = periodicTask(processPauseCheckEveryMs, sleep, () =>
+    memories.pauses.runs(clock.monotonicMs()),
+  );
   for (const each of [context.sync, sweep, pulse]) add('background', each);
   // Two Event recorders have separate queues, so that a flood of rejections cannot displace the Events about lockwarden itself.
   const events = add('background', adapters.createEventRecorder(context));
@@ -163,7 +165,7 @@ function addTasks(
   );
   const heartbeat = config.standIn ? new HeartbeatLeaseRenewer(context) : null;
   const standInKeeper = lead(new StandInReconciler({ ...context, heartbeat }, store));
-  if (config.fences) lead(adapters.createFenceKeeper(context, store, checks));
+  if (config.fences) lead(adapters.createFenceReconciler(context, store, checks));
   const { renewals, failover } = adapters.createFailoverAndRenewalTracker(
     context,
     store,
@@ -176,7 +178,7 @@ function addTasks(
   add('service', { start: () => (started = heartbeat)?.start() });
   add('service', { start: () => leadership.start(leaderTasks) });
   const stop = (hurry: AbortSignal) =>
-    takeOutOfService(
+    takeReplicaOutOfService(
       { ...context, leadership, roster, webhookWriter, standInKeeper, webhook, heartbeat: started },
       hurry,
     );
@@ -216,7 +218,7 @@ function addReports(
 ): void {
   const { lockEvents: events, locks, policies, store, recent, tested, onDecision } = state;
   const { roster, webhookWriter, renewals, canary, protection } = tasks;
-  const summary = add('background', new SummaryConfigMapWriter({ ...context, canary, roster }));
+  const summary = add('background', new ActivitySummaryConfigMapWriter({ ...context, canary, roster }));
   const decisions = add(
     'reporting',
     adapters.createDecisionReporter(context, { policies, recent, events, summary }),

@@ -21,7 +21,7 @@ import {
   sharedIdentityEventReason,
   sharedIdentityRemedy,
   sharedIdentityEvidenceMaxAgeMs,
-  evidenceOfPodsRenewingInTurn,
+  evidenceThatTwoPodsShareIdentity,
   type SharedIdentityEvidence,
 } from '../../reports/records/shared-identity.ts';
 import type { KubernetesEventSink, PickDependencies } from './context.ts';
@@ -72,7 +72,7 @@ export class SharedHolderIdentityReporter {
         this.#report(
           lock,
           after,
-          evidenceOfPodsRenewingInTurn(to.record?.holder ?? '', podNameOf(from), podNameOf(to)),
+          evidenceThatTwoPodsShareIdentity(to.record?.holder ?? '', podNameOf(from), podNameOf(to)),
         );
   }
 

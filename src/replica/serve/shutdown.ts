@@ -65,7 +65,7 @@ export async function shutdownDeadline(options: Shared, hurry: AbortSignal): Pro
  * Announces the shutdown, gives up the leadership and drains the webhook's connections. This may take long if the API server hangs.
  * @throws the first error of any step, after all other steps have ended
  */
-export async function takeOutOfService(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
+export async function takeReplicaOutOfService(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
   const { isStandalone, leadership } = options;
   // On a second termination signal, the drain is called again, which closes all remaining connections at once.
   void untilAborted(hurry).then(() => drain(options));

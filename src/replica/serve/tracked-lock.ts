@@ -60,7 +60,7 @@ export class TrackedLock implements LockTrackedForEarlyRelease {
 }
 
 /** A change of a lock, for the renewal tracker's listeners. `before` or `after` is null if the lock is absent or unknown. */
-export interface LockChange {
+export interface TrackedLockChange {
   readonly lock: LockRef;
   readonly before: ObservedStoredLock | null;
   readonly after: ObservedStoredLock | null;

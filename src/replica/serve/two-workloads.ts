@@ -8,7 +8,10 @@ import type { Pod } from '../../api-server/objects.ts';
 import { readPodByName, watchRunningPods } from '../../api-server/pod-reports.ts';
 import { describeLock } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
-import { holdsLockFactFromLockState, workloadKeyFromPodName } from '../../reports/diagnosis/abandoned.ts';
+import {
+  factThatWorkloadHoldsLockFromState,
+  workloadKeyFromPodName,
+} from '../../reports/diagnosis/abandoned.ts';
 import { findCandidatesByLock, podWithWorkloadAndState } from '../../reports/diagnosis/candidates.ts';
 import type { LockAcquisition, DiagnosisFact, LockLoss } from '../../reports/diagnosis/evidence.ts';
 import {
@@ -33,7 +36,7 @@ import { Loop } from '../../runtime/loop.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 import type { RenewalTracker } from './renewal-tracker.ts';
-import type { LockChange, TrackedLock } from './tracked-lock.ts';
+import type { TrackedLockChange, TrackedLock } from './tracked-lock.ts';
 
 /**
  * LIMIT: the pods are checked this long after a lock has moved to another workload. A pod that released the lock in order to terminate is
@@ -87,7 +90,7 @@ export class RivalWorkloadReporter extends Loop {
     this.#options = options;
   }
 
-  changed({ tracked, leads }: LockChange): void {
+  changed({ tracked, leads }: TrackedLockChange): void {
     const { loss = null, renewed } = leads ?? {};
     if (loss?.holder == null || renewed === undefined || loss.holder === loss.next?.holder) return;
     // If no admission request has named the former holder's pod, as for a lock that the webhook does not cover, the pod name is guessed
@@ -178,7 +181,7 @@ export class RivalWorkloadReporter extends Loop {
       const { lock, latest } = tracked;
       const holder = lock.namespace === namespace ? (this.#liveTermOf(tracked)?.pod ?? null) : null;
       if (latest !== null && holder !== null && workloadKeyFromPodName(holder) === workload)
-        yield* holdsLockFactFromLockState(lock, latest.state, holder);
+        yield* factThatWorkloadHoldsLockFromState(lock, latest.state, holder);
     }
   }
 

@@ -8,7 +8,7 @@ import { HolderProcessChecker } from '../../api-server/holder-processes.ts';
 import { suspendedSettings } from '../../enforcement/judge/suspension.ts';
 import type { Log } from '../../reports/records/logger.ts';
 import { requestLimits } from '../webhook/limits.ts';
-import type { DecisionReporter } from '../../reports/records/decision-reporter.ts';
+import type { AdmissionDecisionReporter } from '../../reports/records/decision-reporter.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { replicaFailuresAsWarnings } from '../../stored/failures.ts';
 import type { CommonDependencyKeys, PickDependencies } from './context.ts';
@@ -26,7 +26,7 @@ type Options = PickDependencies<
 export function createWebhookServer(
   options: Options,
   store: PolicyStore,
-  reporter: Pick<DecisionReporter, 'report'>,
+  reporter: Pick<AdmissionDecisionReporter, 'report'>,
   createListener = createHttpsListener,
   checks?: PolicyMistakeChecker,
   tested?: LocksUnderPolicyTest,
@@ -80,7 +80,7 @@ export function createWebhookServer(
  * Defers the report of an admission decision until the next tick, when the response has been written. A longer delay would keep the request
  * in memory, and under load many requests would survive the garbage collector's young generation.
  */
-function reportAfterAnswer(reporter: Pick<DecisionReporter, 'report'>, log: Log): DecisionListener {
+function reportAfterAnswer(reporter: Pick<AdmissionDecisionReporter, 'report'>, log: Log): DecisionListener {
   return (write, decision, reviewUid) =>
     process.nextTick(() => {
       try {

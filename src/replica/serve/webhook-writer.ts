@@ -14,9 +14,9 @@ import { ObjectReconciler, type ObjectReconcileResult } from '../../api-server/o
 import { Loop } from '../../runtime/loop.ts';
 import { untilAborted } from '../../runtime/ports.ts';
 import {
-  configurationName,
+  ownWebhookConfigurationName,
   webhookConfigurationPlace,
-  desiredConfiguration,
+  desiredWebhookConfiguration,
 } from '../../enforcement/cel/webhook-configuration.ts';
 import { webhookDrift } from '../../enforcement/cel/webhook-drift.ts';
 import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
@@ -45,7 +45,7 @@ const tickMs = 1_000;
 /** LIMIT: a failing write of the webhook configuration succeeds within this time after its cause is fixed. */
 const retryCapMs = 3_000;
 
-const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: repeat the command that installed lockwarden to have locks protected, or let it create one`;
+const missingReason = `the ValidatingWebhookConfiguration \`${ownWebhookConfigurationName}\` does not exist: repeat the command that installed lockwarden to have locks protected, or let it create one`;
 
 /**
  * Computes the part of the webhook configuration that depends on policies: for which locks and writes API servers call the webhook, and
@@ -89,7 +89,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
     this.#calls = new RateLimitedPolicyComputation(options.store, options.clock, () => callsOf(options));
     this.#observed = new SingleObjectWatch(webhookConfigurationPlace, {
       ...options,
-      what: `validatingwebhookconfiguration/${configurationName}`,
+      what: `validatingwebhookconfiguration/${ownWebhookConfigurationName}`,
       onChange: () => this.#changed(),
       onLost: (reason, retryInMs) => {
         if (this.#loop !== null)
@@ -183,7 +183,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
       await this.#kept.keep({ ...ours[0], webhooks: [] }, { signal, writeTimeoutMs, mayCreate: false });
     }
     this.#setRegistered(false);
-    this.#options.logger.info({ configuration: configurationName }, 'webhook removed');
+    this.#options.logger.info({ configuration: ownWebhookConfigurationName }, 'webhook removed');
   }
 
   get #desired(): WebhookConfiguration | null {
@@ -227,7 +227,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
   #configurationFor(caBundle: string, calls: Calls): WebhookConfiguration {
     if (this.#built?.caBundle === caBundle && this.#built.calls === calls) return this.#built.configuration;
     const { config, identity } = this.#options;
-    const configuration = desiredConfiguration({
+    const configuration = desiredWebhookConfiguration({
       address: webhookAddress(config, identity.port),
       caBundle,
       ownNamespace: config.namespace,
@@ -242,7 +242,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
 
   #report(result: ObjectReconcileResult, caBundle: string): void {
     const { logger } = this.#options;
-    const configuration = configurationName;
+    const configuration = ownWebhookConfigurationName;
     if (result.kind === 'missing') {
       const reason = `${missingReason} (${result.rejection?.message ?? ''})`;
       if (!this.#isMissing) logger.error({ reason }, 'webhook configuration missing');

@@ -43,7 +43,7 @@ export interface HttpsOptions {
   readonly onUnauthenticated?: (code: string) => void;
 }
 
-export interface DrainTimes {
+export interface ConnectionDrainTimes {
   /**
    * The minimum time for which a stopping listener keeps accepting connections. Callers go on opening new connections until this replica is
    * removed from the Service's Endpoints.
@@ -140,7 +140,7 @@ export class HttpsListener {
    * after its next response. Resolves when no connection is left, or the grace period is over. A second call closes all connections at
    * once.
    */
-  async drain({ settleMs, graceMs }: DrainTimes): Promise<void> {
+  async drain({ settleMs, graceMs }: ConnectionDrainTimes): Promise<void> {
     this.#options.readiness?.set('serving', false, 'draining');
     this.#retireConnections();
     if (this.#phase === 'serving') this.#phase = 'settling';

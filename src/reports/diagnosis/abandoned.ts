@@ -65,7 +65,7 @@ export function arePodsOfDifferentReplicaSets(a: string, b: string): boolean {
 }
 
 /** Builds the evidence that `pod`'s workload holds an unexpired lock; empty if the pod's name suggests no workload. */
-export function workloadHoldsLockFact(
+export function factThatWorkloadHoldsLock(
   pod: string | null,
   known: Pick<DiagnosisFactOfKind<'holds'>, 'lock' | 'atMs' | 'earlierPods'>,
 ): readonly DiagnosisFactOfKind<'holds'>[] {
@@ -73,13 +73,17 @@ export function workloadHoldsLockFact(
   return pod === null || workload === null ? [] : [{ kind: 'holds', workload, holderPod: pod, ...known }];
 }
 
-export function holdsLockFactFromLockState(
+export function factThatWorkloadHoldsLockFromState(
   lock: LockRef,
   state: LockState,
   pod: string | null,
 ): readonly DiagnosisFactOfKind<'holds'>[] {
   const earlierPods = lockRecordOf(state)?.transitions === 0 ? [] : null;
-  return workloadHoldsLockFact(pod, { lock: describeLock(lock), atMs: state.createdAt ?? 0, earlierPods });
+  return factThatWorkloadHoldsLock(pod, {
+    lock: describeLock(lock),
+    atMs: state.createdAt ?? 0,
+    earlierPods,
+  });
 }
 
 /**

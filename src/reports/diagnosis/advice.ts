@@ -159,7 +159,7 @@ function previousLog({ loss, end }: LockLossCircumstances): string {
 }
 
 /** Whether the only evidence of an API server outage is a pause in an audit log, which may just be a missing piece of the log. */
-export function isOutageOnlyAuditLogSilence({
+export function isAuditLogGapOnlyEvidenceOfOutage({
   outage,
   failures,
   othersFailed,
@@ -176,7 +176,7 @@ function checkControlPlane(around: LockLossCircumstances): string {
     return 'etcd is full. Compact and defragment it, and then disarm its alarm.';
   if (loss.ending === 'blocked')
     return 'Check the API server and etcd at that time, and the address that the candidate calls.';
-  if (isOutageOnlyAuditLogSilence(around))
+  if (isAuditLogGapOnlyEvidenceOfOutage(around))
     return 'Either the API server was away, or a piece of the audit log is missing. If the log is complete, check the API server and etcd at that time.';
   const isEtcd =
     logLineShowingControlPlaneFault(around)?.about === 'etcd' ||

@@ -18,7 +18,7 @@ import {
 } from '../history/history.ts';
 import { hasLeaseOfTermExpiredAt, lateRenewalThresholdMs, type LeadershipTerm } from '../history/term.ts';
 import { setInLruMap } from '../records/lru.ts';
-import { workloadHoldsLockFact } from './abandoned.ts';
+import { factThatWorkloadHoldsLock } from './abandoned.ts';
 import { ApiServerAvailability } from './contact.ts';
 import { mayBeElectionLock } from './elections.ts';
 import {
@@ -43,7 +43,7 @@ import { usualDeadlineMs, usualLeaseMs } from './timing.ts';
 
 type Failure = DiagnosisFactOfKind<'failed'>;
 
-export interface AuditedRequestTimes {
+export interface RequestTimingInAuditLog {
   readonly arrivedMs: number;
   readonly doneMs: number;
   /** How long the request spent in the API server's queue, in webhooks and in etcd. Audit logs have this only for slow requests. */
@@ -57,7 +57,7 @@ interface WrittenLock {
   readonly history: LockLeadershipHistory;
 }
 
-export interface FailedLockRequestInAuditLog extends AuditedRequestTimes {
+export interface FailedLockRequestInAuditLog extends RequestTimingInAuditLog {
   readonly lock: LockRef;
   readonly client: ClientInAuditLog;
   readonly status: number;
@@ -168,7 +168,7 @@ export class AuditLogEvidenceCollector {
    * Records that the API server stored a write to any lock or liveness Lease, as evidence that the API server worked at that time. Call
    * this method before passing the same write to the method `wrote`.
    */
-  stored(times: AuditedRequestTimes): void {
+  stored(times: RequestTimingInAuditLog): void {
     this.#timed(times);
     // Only fast writes count as evidence that the API server worked: a write that took seconds does not show that a leader could have
     // renewed in time.
@@ -295,7 +295,7 @@ export class AuditLogEvidenceCollector {
     followed.blind.writes += 1;
   }
 
-  #timed({ spentMs: { etcd }, doneMs }: AuditedRequestTimes): void {
+  #timed({ spentMs: { etcd }, doneMs }: RequestTimingInAuditLog): void {
     if (etcd < slowMs || doneMs - this.#slowEtcdMs < slowMs) return;
     this.#slowEtcdMs = doneMs;
     const message = `etcd took ${formatDurationInSeconds(etcd)} for one request`;
@@ -335,7 +335,7 @@ function holdingAtEnd(
 ): readonly DiagnosisFact[] {
   const term = mostRecentlyRenewedTerm(history);
   if (term?.release !== null || !hasLease(term) || hasLeaseOfTermExpiredAt(term, endMs)) return [];
-  return workloadHoldsLockFact(pods.at(-1) ?? null, {
+  return factThatWorkloadHoldsLock(pods.at(-1) ?? null, {
     lock,
     atMs: createdMs,
     earlierPods: pods.slice(0, -1),

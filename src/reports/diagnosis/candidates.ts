@@ -79,7 +79,7 @@ export function isLockWantedByCandidate(
  * Returns the candidate that one piece of evidence reveals: a pod that waits for the lock, or whose request failed. A conflict and the
  * rejection of a second pod with the holder's identity are ignored, because both occur in a working election.
  */
-export function candidateShownByFact(fact: DiagnosisFact): readonly ElectionCandidatePod[] {
+export function candidatePodFromDiagnosisFact(fact: DiagnosisFact): readonly ElectionCandidatePod[] {
   if (fact.kind === 'stands')
     return [{ ...signOf(fact.pod ?? '', 'waited', fact.atMs), waitsFor: fact.waitsFor }];
   const hasFailed =
@@ -168,7 +168,7 @@ function candidatesOf(evidence: LockEvidence, census: Census): readonly Election
 function signsIn(evidence: LockEvidence): readonly ElectionCandidatePod[] {
   const { losses, taken, facts } = evidence;
   const past = [
-    ...facts.flatMap(candidateShownByFact),
+    ...facts.flatMap(candidatePodFromDiagnosisFact),
     ...taken.map(({ pod, atMs, untilMs }) => signOf(pod ?? '', 'held', untilMs ?? atMs)),
     ...losses.map(({ pod, ending, atMs, next }) => {
       const did = ending === 'blocked' ? 'failed' : ending === 'waiting' ? 'waited' : 'held';

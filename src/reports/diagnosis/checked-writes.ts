@@ -112,7 +112,7 @@ function isStepOfTheft(record: LoggedViolatingWrite): boolean {
  * Tells whether a logged violation is a release (`stranger`) or a deletion (`deleter`) of another client's lock that lockwarden let
  * through. Null for rejected writes, dry runs and other violations.
  */
-export function foreignReleaserOrDeleterKind({
+export function classifyReleaseOrDeleteByNonHolder({
   reason,
   enforcement,
   dryRun,
@@ -126,7 +126,7 @@ export function addEvidenceFromViolation(
   record: LoggedViolatingWrite,
 ): void {
   facts.push(...failedRequestsFromRejection(record));
-  const releaser = foreignReleaserOrDeleterKind(record);
+  const releaser = classifyReleaseOrDeleteByNonHolder(record);
   if (releaser === null) return;
   const atMs = Date.parse(record.firstSeen);
   const known = { lock: lockNameInLogRecord(record), holder: record.holder, atMs, releasedMs: atMs };

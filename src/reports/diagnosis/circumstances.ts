@@ -6,7 +6,7 @@ import {
   workloadKeyFromPodName,
   type AbandonedLockFact,
 } from './abandoned.ts';
-import { candidateShownByFact, isLockWantedByCandidate } from './candidates.ts';
+import { candidatePodFromDiagnosisFact, isLockWantedByCandidate } from './candidates.ts';
 import type { DiagnosisFact, DiagnosisFactOfKind, LockLoss } from './evidence.ts';
 import { wasRejectedForDuplicateIdentity } from './failure.ts';
 import { wasRequestDelayedInApiServer } from './meanwhile.ts';
@@ -235,7 +235,7 @@ export class DiagnosisFactIndex {
   ): Pick<LockLossCircumstances, 'abandonment' | 'isBlocked'> {
     if (loss.next !== null || loss.vacantMs === null) return { abandonment: null, isBlocked: false };
     const candidates = [this.#of('failed', loss.lock), this.#of('stands', loss.lock)].flatMap((facts) =>
-      facts.near(Infinity, nearMax).flatMap(candidateShownByFact),
+      facts.near(Infinity, nearMax).flatMap(candidatePodFromDiagnosisFact),
     );
     const sinceMs = Math.max(loss.atMs, loss.vacantMs - backOffMs);
     const workload = workloadKeyFromPodName(loss.pod) ?? '';

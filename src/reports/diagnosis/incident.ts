@@ -6,7 +6,7 @@ import { describeWhyLockIsAbandoned } from './abandoned.ts';
 import {
   nameOfBlockingWebhookOrPolicy,
   adviceByLockLossCause,
-  isOutageOnlyAuditLogSilence,
+  isAuditLogGapOnlyEvidenceOfOutage,
 } from './advice.ts';
 import { lockLossesFromWebhookBypasses } from './bypassed-losses.ts';
 import { DiagnosisFactIndex, type LockLossCircumstances } from './circumstances.ts';
@@ -302,7 +302,7 @@ function wordsOf(
   // workload needs the lock any more.
   const hasWorkedOn = site.hasWorkedOn?.(around.loss) === true;
   const hasRemedy = around.bypass === null && around.abandonment === null && !hasWorkedOn;
-  const isInDoubt = cause === 'ControlPlaneUnavailable' && isOutageOnlyAuditLogSilence(around);
+  const isInDoubt = cause === 'ControlPlaneUnavailable' && isAuditLogGapOnlyEvidenceOfOutage(around);
   const remedy = hasRemedy && !isInDoubt ? remedyForLockLoss(cause, around, site) : null;
   return {
     group: groupOf(cause, around),

@@ -13,7 +13,7 @@ import { evidenceTextMaxLength, type DiagnosisEvidence, type ObservedCandidateLo
 import type { LockLossIncident, FailedRequestsOutsideIncidents } from './incident.ts';
 import { mayBeSameLock } from './lock-names.ts';
 
-export function lockoutFromReplicaReport(
+export function toObservedCandidateLockout(
   lockout: Lockout,
   endedAtMs: number | null,
 ): ObservedCandidateLockout {
@@ -121,7 +121,7 @@ function incidentOf(lockout: ObservedCandidateLockout): LockLossIncident {
   };
 }
 
-export function areFailuresExplainedByLockout(
+export function didRequestsFailInCandidateLockout(
   { lock, message }: FailedRequestsOutsideIncidents,
   lockouts: readonly LockLossIncident[],
 ): boolean {

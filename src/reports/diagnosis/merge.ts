@@ -2,7 +2,7 @@
  * Merges what several sources of evidence say about the same lost lock, and infers the losses that show only in a new holder's acquisition.
  * Pure.
  */
-import { periodSpanningAll } from '../records/coverage.ts';
+import { smallestPeriodContainingAll } from '../records/coverage.ts';
 import { arePodsOfDifferentDeployments } from './abandoned.ts';
 import {
   lockLossWithDefaults,
@@ -250,7 +250,7 @@ function join(a: LockLoss, b: LockLoss): LockLoss {
     process: best.process ?? other.process,
     failing:
       best.failing && other.failing
-        ? periodSpanningAll([best.failing, other.failing])
+        ? smallestPeriodContainingAll([best.failing, other.failing])
         : (best.failing ?? other.failing),
     releaserPod: best.releaserPod ?? other.releaserPod,
     // If either report says that lockwarden released the lock, that wins, because lockwarden's releases are also logged as releases by a

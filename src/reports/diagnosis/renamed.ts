@@ -5,7 +5,7 @@
 import { arePodsOfDifferentReplicaSets } from './abandoned.ts';
 
 /** A pod that holds locks, with the pods of the same workload that held those locks before it. */
-export interface HolderPodWithPredecessors {
+export interface HolderPodWithEarlierHolders {
   readonly pod: string;
   readonly earlierPods: readonly string[];
 }
@@ -14,10 +14,13 @@ export interface HolderPodWithPredecessors {
  * Whether a rollout has renamed a lock: the two holders belong to different revisions of a Deployment, and neither revision has held the
  * other's lock. Shards, in contrast, hand their locks on from one revision to the next.
  */
-export function wasLockRenamedByRollout(a: HolderPodWithPredecessors, b: HolderPodWithPredecessors): boolean {
+export function wasLockRenamedByRollout(
+  a: HolderPodWithEarlierHolders,
+  b: HolderPodWithEarlierHolders,
+): boolean {
   const keepsOut = (
-    { earlierPods }: HolderPodWithPredecessors,
-    { pod }: HolderPodWithPredecessors,
+    { earlierPods }: HolderPodWithEarlierHolders,
+    { pod }: HolderPodWithEarlierHolders,
   ): boolean => earlierPods.every((each) => arePodsOfDifferentReplicaSets(each, pod));
   return arePodsOfDifferentReplicaSets(a.pod, b.pod) && keepsOut(a, b) && keepsOut(b, a);
 }

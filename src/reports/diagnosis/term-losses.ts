@@ -2,7 +2,7 @@
  * Converts the ends of leadership terms in a lock's history into records of lost locks, which replicas store and the CLI diagnoses. Pure.
  */
 import { printable } from '../../text/print/text.ts';
-import { classifyReleaseByAuthor, type LeadershipTermChange } from '../history/change.ts';
+import { classifyReleaseAsByHolderOrOther, type LeadershipTermChange } from '../history/change.ts';
 import type { ClientInAuditLog } from '../history/event.ts';
 import {
   hasLeaseOfTermExpiredAt,
@@ -52,7 +52,7 @@ export function lockLossIfStillLeaderless(
   const { release, record, leaseMs } = term;
   if (leaseMs === Infinity || (release === null && !hasLeaseOfTermExpiredAt(term, nowMs))) return null;
   const unrenewed = record === null ? 'silent' : 'expired';
-  const ending = release === null ? unrenewed : classifyReleaseByAuthor(term);
+  const ending = release === null ? unrenewed : classifyReleaseAsByHolderOrOther(term);
   return { ...lockLossFromEndedTerm(lock, term, ending), vacantMs: nowMs };
 }
 

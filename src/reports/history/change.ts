@@ -109,12 +109,12 @@ function mayBeReleased({ fromMs, writes, leaseMs }: LeadershipTerm): boolean {
 function endingAfterRelease(term: LeadershipTerm, event: LockWriteEvent): LeadershipTermEndKind {
   const by = term.release?.by;
   const isForced = by === 'deleter' || (by === 'stranger' && event.isNext);
-  if (!isForced || !isLiveAt(term, event.atMs)) return classifyReleaseByAuthor(term);
+  if (!isForced || !isLiveAt(term, event.atMs)) return classifyReleaseAsByHolderOrOther(term);
   // If the same holder takes its lock back after another client cleared or deleted it, no leader was lost.
   return isSameHolder(term, event) ? 'passed' : 'taken';
 }
 
-export function classifyReleaseByAuthor({ release }: LeadershipTerm): 'released' | 'freed' {
+export function classifyReleaseAsByHolderOrOther({ release }: LeadershipTerm): 'released' | 'freed' {
   return release?.by === 'holder' ? 'released' : 'freed';
 }
 

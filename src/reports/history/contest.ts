@@ -7,7 +7,7 @@ import {
   termChangesFromLateRenewal,
   changeEndingLeadershipTerm,
   classifyLateRenewal,
-  classifyReleaseByAuthor,
+  classifyReleaseAsByHolderOrOther,
   type LeadershipTermEndKind,
   type LeadershipTermChange,
 } from './change.ts';
@@ -47,7 +47,7 @@ const rivalsMax = 7;
 /** LIMIT: a holder has missed a renewal after this multiple of its usual renewal interval. */
 const missedGaps = 1.5;
 
-export function applyWriteToCompetingTerms(
+export function applyWriteToTermsOfAllLockWriters(
   holder: LeadershipTerm,
   rivals: readonly LeadershipTerm[],
   event: LockWriteEvent,
@@ -180,7 +180,7 @@ function oustingOf(
 }
 
 function oustedAs(term: LeadershipTerm, by: LeadershipTerm, atMs: number): LeadershipTermEndKind {
-  if (term.release !== null) return classifyReleaseByAuthor(term);
+  if (term.release !== null) return classifyReleaseAsByHolderOrOther(term);
   // A candidate that was writing before the holder's last renewal did not take the lock from it, so no leader was lost.
   const wasBeside = by.seenMs < term.renewedMs && by.renewals > 0 && isSameUser(term.client, by.client);
   if (wasBeside) return 'passed';

@@ -13,7 +13,11 @@ import {
   noLeadershipTermChanges,
   type LeadershipTermChange,
 } from './change.ts';
-import { applyWriteToCompetingTerms, minWritesToCountAsLeader, mayOtherWriterBeLeader } from './contest.ts';
+import {
+  applyWriteToTermsOfAllLockWriters,
+  minWritesToCountAsLeader,
+  mayOtherWriterBeLeader,
+} from './contest.ts';
 import {
   isSameClient,
   isSameUser,
@@ -66,7 +70,7 @@ export function applyWriteToLeadershipHistory(
   if (beginsTerm(last, event)) return taken(history, last, event);
   if (isEdit(history, last, event)) return edited(history, last, event);
   if (history.contest === null && isOfHolder(last, event)) return renewed(last, event);
-  const { holder, rivals, changes } = applyWriteToCompetingTerms(
+  const { holder, rivals, changes } = applyWriteToTermsOfAllLockWriters(
     history.term ?? last,
     history.contest?.rivals ?? [],
     event,

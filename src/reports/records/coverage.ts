@@ -61,7 +61,7 @@ export function computeReportTimeCoverage(
 }
 
 /** Returns the period that spans all given periods, or null if there are none. A report without `--since` covers this span. */
-export function periodSpanningAll(periods: readonly TimePeriod[]): TimePeriod | null {
+export function smallestPeriodContainingAll(periods: readonly TimePeriod[]): TimePeriod | null {
   const all = mergeOverlappingPeriods(periods);
   const [first, last] = [all[0], all.at(-1)];
   return first === undefined || last === undefined ? null : { fromMs: first.fromMs, toMs: last.toMs };

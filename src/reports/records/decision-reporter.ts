@@ -22,7 +22,7 @@ import type { RejectionRecord } from './record-schema.ts';
 import { kubernetesEventForViolation } from './rejection-event.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 
-export interface DecisionReporterOptions {
+export interface AdmissionDecisionReporterOptions {
   readonly instance: string;
   readonly clock: MonotonicClock;
   readonly sleep: Sleep;
@@ -66,8 +66,8 @@ const changingLocksMax = 10_000;
 const creationsKeptMs = 600_000;
 const creationsMax = 1_000;
 
-export class DecisionReporter {
-  readonly #options: DecisionReporterOptions;
+export class AdmissionDecisionReporter {
+  readonly #options: AdmissionDecisionReporterOptions;
   readonly #violations = new ViolationDeduplicator();
   readonly #changes = new TokenBucket(changesInTotal);
   readonly #changesByLock = new Map<string, TokenBucket>();
@@ -78,7 +78,7 @@ export class DecisionReporter {
   readonly #creations = new Map<number, RejectionRecord>();
   readonly #stopping = new AbortController();
 
-  constructor(options: DecisionReporterOptions) {
+  constructor(options: AdmissionDecisionReporterOptions) {
     this.#options = options;
   }
 

@@ -42,7 +42,7 @@ export interface SharedIdentityEvidence {
   readonly isProven: boolean;
 }
 
-export function evidenceOfPodsRenewingInTurn(
+export function evidenceThatTwoPodsShareIdentity(
   holder: string,
   podA: string,
   podB: string,

@@ -44,7 +44,7 @@ export function unreadableFileError(
   code: 'UsageInvalid' | 'StorageFailed' = 'UsageInvalid',
 ): LockwardenError {
   const name = path === '-' ? displayNameOfInputFile(path) : `\`${path}\``;
-  return new LockwardenError(code, `${name} cannot be read: ${whyUnreadable(error)}`, { cause: error });
+  return new LockwardenError(code, `${name} cannot be read: ${whyFileIsUnreadable(error)}`, { cause: error });
 }
 
 const explanations: Readonly<Partial<Record<string, string>>> = {
@@ -56,7 +56,7 @@ const explanations: Readonly<Partial<Record<string, string>>> = {
   Z_DATA_ERROR: 'it is compressed and damaged; copy it again',
 };
 
-export function whyUnreadable(error: unknown): string {
+export function whyFileIsUnreadable(error: unknown): string {
   const code = systemErrorCodeOf(error) ?? '';
   if (code.startsWith('ZSTD_')) return explanations['Z_DATA_ERROR'] ?? code;
   return explanations[code] ?? messageOf(error);

@@ -59,7 +59,7 @@ const textMax = 4_096;
 export const emptyInputMessage = 'it is empty; check how it was saved';
 
 /** Tracks whether an input file has any log record of the expected kind, and otherwise guesses what the file is. */
-export class FormatDetector {
+export class WrongFileFormatDetector {
   readonly #expected: ExpectedLogKind;
   #hasRecords = false;
   #hasLongLines = false;
@@ -103,7 +103,7 @@ const emptyList = /\bitems"?\s*:\s*\[\]/;
  * Throws a helpful error for input files in which no policy was found, unless they are kubectl's export of a cluster that has no policies.
  * @throws LockwardenError `UsageInvalid`
  */
-export function throwUnlessEmptyPolicyList(files: readonly SourceFile[]): void {
+export function throwUnlessExportOfNoPolicies(files: readonly SourceFile[]): void {
   if (files.some(({ text }) => emptyList.test(text))) return;
   const names = files.map(({ name }) => `\`${name}\``).join(', ');
   const format = formatOf(files[0]?.text.slice(0, textMax) ?? '');

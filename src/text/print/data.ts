@@ -8,12 +8,12 @@ import { parseYamlScalarLikeKubectl } from '../input/kubectl-scalars.ts';
 export type DataFormat = 'json' | 'yaml';
 
 export function formatAsJsonOrYaml(data: unknown, format: DataFormat): string {
-  return format === 'json' ? `${json(data, 2)}\n` : printYaml(data);
+  return format === 'json' ? `${json(data, 2)}\n` : formatAsYaml(data);
 }
 
 /** Formats one item of streamed output, as with `--watch`: as a line of JSON, or as a YAML document that starts with `---`. */
 export function formatJsonOrYamlStreamItem(data: unknown, format: DataFormat): string {
-  return format === 'json' ? `${json(data)}\n` : `---\n${printYaml(data)}`;
+  return format === 'json' ? `${json(data)}\n` : `---\n${formatAsYaml(data)}`;
 }
 
 /** Matches the invisible characters that must be escaped in JSON and YAML output. The formats themselves use line feeds and tabs. */
@@ -39,7 +39,7 @@ function needsQuotes(text: string): boolean {
 }
 
 /** All commands format their YAML with this function, which makes sure that kubectl reads the same values back. */
-export function printYaml(data: unknown, { lineWidth = 0, aliasDuplicateObjects = true } = {}): string {
+export function formatAsYaml(data: unknown, { lineWidth = 0, aliasDuplicateObjects = true } = {}): string {
   const document = new Document(data, { aliasDuplicateObjects });
   visit(document, {
     Scalar: (_, scalar) => {

@@ -25,7 +25,7 @@ export function printableLines(text: string): string {
  * `##vso[` anywhere.
  * SOURCE: https://github.com/actions/runner/blob/main/src/Runner.Common/ActionCommand.cs
  */
-export function withoutCiCommands(line: string): string {
+export function escapeCiWorkflowCommands(line: string): string {
   return line.replace(/^(\s*):(?=:)/, '$1\\u{3a}').replaceAll(/(?<=#)#(?=(?:vso)?\[)/g, '\\u{23}');
 }
 

@@ -7,13 +7,13 @@ import type { KubeClient } from '../../../src/api-server/client.ts';
 import { objectPath } from '../../../src/api-server/paths.ts';
 import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { caBundlesInConfiguration } from '../../../src/certificates/observed-bundle.ts';
-import { authoritySecretPlace, rotateAnnotation } from '../../../src/certificates/secret-store.ts';
+import { caSecretApiLocation, rotationRequestAnnotation } from '../../../src/certificates/secret-store.ts';
 import { failureOf } from '../../unit/api-server/support/cluster.ts';
 import { configurationPath, getObject, mergePatch, ownNamespace } from './requests.ts';
 
 export { configurationPath };
 
-export const secretPath = objectPath(authoritySecretPlace(ownNamespace));
+export const secretPath = objectPath(caSecretApiLocation(ownNamespace));
 
 /** LIMIT: a rotation takes about ten seconds if the leader dies during it, and three times as long on a busy machine. */
 const patience = { timeout: 60_000, interval: 50 };
@@ -65,7 +65,7 @@ export class ClusterAuthority {
   async rotate(what: 'leaf' | 'authority'): Promise<Rotation> {
     this.#tokens += 1;
     const token = `test-${this.#tokens}`;
-    const annotations = { [rotateAnnotation]: `${what}:${token}` };
+    const annotations = { [rotationRequestAnnotation]: `${what}:${token}` };
     await mergePatch(this.#client, secretPath, { metadata: { annotations } });
     return {
       token,

@@ -1,14 +1,14 @@
 /** Measures the heap of another Node process after garbage collection. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { loopback } from '../../../src/commands/sandbox/free-port.ts';
+import { loopbackAddress } from '../../../src/commands/sandbox/free-port.ts';
 
 /** LIMIT: the inspector normally listens within milliseconds of the signal. */
 const patienceMs = 10_000;
 
 /** Node flags that make a process silently open its inspector on `port` when it receives SIGUSR1. */
 export const inspectable = (port: number): readonly string[] => [
-  `--inspect-port=${loopback}:${port}`,
+  `--inspect-port=${loopbackAddress}:${port}`,
   '--inspect-publish-uid=http',
 ];
 
@@ -34,7 +34,7 @@ async function inspectorOf(port: number): Promise<string> {
   const deadline = AbortSignal.timeout(patienceMs);
   while (!deadline.aborted) {
     try {
-      const response = await fetch(`http://${loopback}:${port}/json/list`);
+      const response = await fetch(`http://${loopbackAddress}:${port}/json/list`);
       const [target] = (await response.json()) as readonly { readonly webSocketDebuggerUrl: string }[];
       if (target !== undefined) return target.webSocketDebuggerUrl;
     } catch {

@@ -23,7 +23,7 @@ import {
   type HolderProcessLookupResult,
 } from '../../../src/api-server/holder-processes.ts';
 import { ServerTimeSampler } from '../../../src/api-server/server-time.ts';
-import { desiredConfiguration } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import { desiredWebhookConfiguration } from '../../../src/enforcement/cel/webhook-configuration.ts';
 import { testContext, untilListed } from '../../unit/replica/serve/context.ts';
 import { loopbackCertificate } from './https.ts';
 
@@ -159,7 +159,7 @@ export async function startRouter(
   server.keepAliveTimeout = 0;
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
-  const desired = desiredConfiguration({
+  const desired = desiredWebhookConfiguration({
     address: { kind: 'url', url: `https://127.0.0.1:${port}/validate` },
     caBundle: certificate.caPem,
     ownNamespace: 'lockwarden-system',

@@ -7,7 +7,7 @@ import { createKubeClient } from '../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
 import { createControlPlaneComponent } from '../../../src/commands/sandbox/component.ts';
 import type { ControlPlane } from '../../../src/commands/sandbox/control-plane.ts';
-import { freePorts, loopback } from '../../../src/commands/sandbox/free-port.ts';
+import { freePorts, loopbackAddress } from '../../../src/commands/sandbox/free-port.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';
 
 export interface LateApiServer extends AsyncDisposable {
@@ -27,7 +27,7 @@ export async function startLateApiServer(
   const config = loadKubeconfig({ file: plane.kubeconfig });
   config.clusters = config.clusters.map((each) => ({
     ...each,
-    server: `https://${loopback}:${port}`,
+    server: `https://${loopbackAddress}:${port}`,
   }));
   const client = createKubeClient(config);
   const apiserver = createControlPlaneComponent({
@@ -36,7 +36,7 @@ export async function startLateApiServer(
     args: [
       ...plane.apiserverFlags,
       `--secure-port=${port}`,
-      `--etcd-servers-overrides=coordination.k8s.io/leases#https://${loopback}:${proxy.port}`,
+      `--etcd-servers-overrides=coordination.k8s.io/leases#https://${loopbackAddress}:${proxy.port}`,
     ],
     cwd: dirname(plane.kubeconfig),
     env: process.env,

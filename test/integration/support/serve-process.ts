@@ -11,7 +11,7 @@ import { lockApiLocation } from '../../../src/api-server/lock-resources.ts';
 import { objectPath } from '../../../src/api-server/paths.ts';
 import { objectAt } from '../../../src/core/locks/json.ts';
 import { leaseRecordFromSpec } from '../../../src/election/record.ts';
-import { isHeartbeatLive } from '../../../src/enforcement/stand-in/installation-state.ts';
+import { isHeartbeatLeaseUnexpired } from '../../../src/enforcement/stand-in/installation-state.ts';
 import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
 import { writeRejectedLogMessage } from '../../../src/reports/records/record.ts';
 import { killProcessOnExit } from '../../../src/commands/sandbox/parent-watch.ts';
@@ -225,7 +225,10 @@ export async function untilInCharge(client: KubeClient): Promise<void> {
     lockApiLocation({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName }),
   );
   while (
-    !isHeartbeatLive(leaseRecordFromSpec(objectAt(await findObject(client, path), 'spec')), Date.now())
+    !isHeartbeatLeaseUnexpired(
+      leaseRecordFromSpec(objectAt(await findObject(client, path), 'spec')),
+      Date.now(),
+    )
   ) {
     if (deadline.aborted) throw new Error('the stand-in does not sleep');
     await sleep(pollMs);

@@ -19,7 +19,7 @@ import {
 import type { AdmissionReviewResponse } from '../../../src/enforcement/judge/response.ts';
 import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { formatMicroTime } from '../../../src/core/locks/recorded-time.ts';
-import { withMetadata } from '../../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../../src/commands/policy-tests/model/json.ts';
 import { collectionPath } from './resources.ts';
 
 export interface Subject {
@@ -301,7 +301,7 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
         'UPDATE from open to warned',
       ]);
       // The conflict is found before the webhook is asked.
-      const stale = withMetadata(lease('hooked', 'refused'), { resourceVersion: versionOf(created) });
+      const stale = withMetadataChanges(lease('hooked', 'refused'), { resourceVersion: versionOf(created) });
       expect(await failureOf(send('PUT', `${leases}/hooked`, stale))).toMatchObject({ kind: 'conflict' });
     });
 

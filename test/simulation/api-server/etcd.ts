@@ -1,6 +1,6 @@
 /** The stored objects, one counter for their versions, and the recent changes. Stored objects are never modified. */
 import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { withMetadata } from '../../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../../src/commands/policy-tests/model/json.ts';
 
 export interface Change {
   readonly version: bigint;
@@ -109,7 +109,7 @@ export class Etcd {
 
   #write(given: JsonObject, isDeletion: boolean): JsonObject {
     const version = (this.#version += 1n);
-    const object = withMetadata(given, { resourceVersion: String(version) });
+    const object = withMetadataChanges(given, { resourceVersion: String(version) });
     const kind = textAt(object, 'kind');
     const { objects, history } = this.#table(kind);
     const key = keyOf(object);

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { lockKinds } from '../../../src/core/lock.ts';
 import { jsonValueAt, listAt, objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
-import { withMetadata } from '../../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../../src/commands/policy-tests/model/json.ts';
 import { managedFieldsAfterWrite } from '../../../src/commands/policy-tests/model/managed-fields.ts';
 import { decodeLikeApiServer } from '../../../src/commands/policy-tests/model/typed.ts';
 import { namespaceNameLabel } from '../../../src/policy/selector.ts';
@@ -36,7 +36,7 @@ export function objectToStore(body: JsonObject, old: JsonObject | null, write: W
     old === null
       ? { uid: write.newUid(), creationTimestamp: formatMetaV1Time(nowMs) }
       : objectAt(old, 'metadata');
-  const object = withMetadata(typed, {
+  const object = withMetadataChanges(typed, {
     namespace: resource.isNamespaced ? namespace : undefined,
     uid: own['uid'],
     creationTimestamp: own['creationTimestamp'],
@@ -54,7 +54,7 @@ export function objectToStore(body: JsonObject, old: JsonObject | null, write: W
     lockKind === undefined && kind !== 'Secret' && kind !== 'ValidatingWebhookConfiguration'
       ? []
       : managedFieldsAfterWrite(old, object, { manager, apiVersion, nowMs });
-  const stamped = withMetadata(object, { managedFields: stamps.length === 0 ? undefined : stamps });
+  const stamped = withMetadataChanges(object, { managedFields: stamps.length === 0 ? undefined : stamps });
   return old !== null && isSame(old, stamped) ? old : stamped;
 }
 
@@ -79,7 +79,7 @@ function generationOf(object: JsonObject, old: JsonObject | null): number {
 function isSame(old: JsonObject, object: JsonObject): boolean {
   if (jsonValueAt(old, 'spec', 'renewTime') !== jsonValueAt(object, 'spec', 'renewTime')) return false;
   const withoutTimes = (each: JsonObject): JsonObject =>
-    withMetadata(each, {
+    withMetadataChanges(each, {
       managedFields: listAt(each, 'metadata', 'managedFields').map((stamp) => ({
         ...objectAt(stamp),
         time: null,

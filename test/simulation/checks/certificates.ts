@@ -1,6 +1,6 @@
 /** The API server trusts every certificate that it is served, and rotations come to an end. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { authoritySecretName, rotateAnnotation } from '../../../src/certificates/secret-store.ts';
+import { caSecretName, rotationRequestAnnotation } from '../../../src/certificates/secret-store.ts';
 import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
@@ -38,10 +38,10 @@ export class Certificates {
       return replicas.some(({ certPem }) => certPem?.startsWith(brought.leafPem) !== true)
         ? ['a replica serves another leaf']
         : [];
-    const secret = api.etcd.get('Secret', ownNamespace, authoritySecretName);
+    const secret = api.etcd.get('Secret', ownNamespace, caSecretName);
     const text = (key: string): string => atob(textAt(secret, 'data', key));
     const state = objectAt(parseJson(text('state.json')));
-    const request = textAt(secret, 'metadata', 'annotations', rotateAnnotation);
+    const request = textAt(secret, 'metadata', 'annotations', rotationRequestAnnotation);
     const known = text('ca.crt') + text('retired-ca.crt');
     const [webhook] = listAt(api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden'), 'webhooks');
     const trusted = pemsIn(atob(textAt(webhook, 'clientConfig', 'caBundle')));

@@ -1,9 +1,9 @@
 /** A rotation keeps its waits (docs/certificates.md). They protect API servers and replicas that are behind, which few runs have. */
 import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { configurationName } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationName } from '../../../src/enforcement/cel/webhook-configuration.ts';
 import { parseCaSecret } from '../../../src/certificates/read-authority.ts';
-import { authoritySecretName } from '../../../src/certificates/secret-store.ts';
+import { caSecretName } from '../../../src/certificates/secret-store.ts';
 import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
 import { replicasConfigMapName } from '../../../src/stored/presence.ts';
 import type { Cluster } from '../cluster.ts';
@@ -30,7 +30,7 @@ export class Rotations implements Check {
   eachSecond(): void {
     const { api, scheduler, replicas } = this.#cluster;
     if (replicas.every(({ certPem }) => certPem === null)) this.#unservedAt = scheduler.now;
-    for (const pem of authoritiesIn(api.etcd.get('Secret', ownNamespace, authoritySecretName), 'ca.crt'))
+    for (const pem of authoritiesIn(api.etcd.get('Secret', ownNamespace, caSecretName), 'ca.crt'))
       this.#usedAt.set(pem, scheduler.now);
   }
 
@@ -52,17 +52,17 @@ export class Rotations implements Check {
     const { scheduler, api } = this.#cluster;
     const isOfData =
       object === null || !isDeepStrictEqual(objectAt(object, 'data'), objectAt(oldObject, 'data'));
-    this.#isSecretHurt ||= actor.role === 'administrator' && name === authoritySecretName && isOfData;
+    this.#isSecretHurt ||= actor.role === 'administrator' && name === caSecretName && isOfData;
     if (actor.role !== 'lockwarden') return;
-    const isConfiguration = resource.kind === 'ValidatingWebhookConfiguration' && name === configurationName;
+    const isConfiguration =
+      resource.kind === 'ValidatingWebhookConfiguration' && name === ownWebhookConfigurationName;
     if (isConfiguration)
       for (const pem of trustedBy(object))
         if (!this.#publishedAt.has(pem)) this.#publishedAt.set(pem, scheduler.now);
     if (name === replicasConfigMapName) this.#checkRoster(oldObject, object, actor.identity);
     if (isConfiguration)
       for (const pem of lacking(trustedBy(oldObject), trustedBy(object))) this.#dropped(pem);
-    if (resource.kind !== 'Secret' || name !== authoritySecretName || isDamaged(oldObject, api.nowMs()))
-      return;
+    if (resource.kind !== 'Secret' || name !== caSecretName || isDamaged(oldObject, api.nowMs())) return;
     const kept = (secret: unknown): readonly string[] => authoritiesIn(secret, 'ca.crt', 'retired-ca.crt');
     for (const pem of lacking(kept(oldObject), kept(object))) this.#retired(pem);
     const [old] = authoritiesIn(oldObject, 'ca.crt');

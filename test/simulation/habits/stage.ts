@@ -4,7 +4,7 @@ import type { KubeError } from '../../../src/api-server/errors.ts';
 import type { ProtectionState } from '../../../src/enforcement/claims/protection.ts';
 import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
-import { withMetadata } from '../../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../../src/commands/policy-tests/model/json.ts';
 import { collectionPath } from '../api-server/resources.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { heldRecord, leaseDialects, readingOf, releasedRecord, withRecord } from '../dialects.ts';
@@ -169,7 +169,7 @@ export class Stage {
   }
 
   setStamps(writer: Writer, managedFields: readonly unknown[], answer: Answer): Promise<void> {
-    const body = withMetadata(this.stored ?? {}, { managedFields });
+    const body = withMetadataChanges(this.stored ?? {}, { managedFields });
     return this.#send(writer, { method: 'PUT', path: this.#path, body }, answer, 'replaces the stamps');
   }
 

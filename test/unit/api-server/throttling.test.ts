@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { withRetryAfter } from '../../../src/api-server/client.ts';
+import { withRetryOnThrottling } from '../../../src/api-server/client.ts';
 import { kubeErrorFromStatus, type KubeError } from '../../../src/api-server/errors.ts';
 import { retryThrottled } from '../../../src/api-server/throttling.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
@@ -50,7 +50,10 @@ test('a request that is aborted while it waits is not repeated', async () => {
 test('a request that must not be repeated is sent once', async () => {
   const send = vi.fn(() => Promise.reject(kubeErrorFromStatus(429, {}, 1_000)));
   const time = { clock: { monotonicMs: () => monotonicMs(0) }, sleep: () => Promise.resolve() };
-  const client = withRetryAfter({ server: '', request: send, stream: send, close: () => undefined }, time);
+  const client = withRetryOnThrottling(
+    { server: '', request: send, stream: send, close: () => undefined },
+    time,
+  );
   await expect(client.request({ method: 'PATCH', path: '/', isRepeated: false })).rejects.toThrow();
   expect(send).toHaveBeenCalledOnce();
 });

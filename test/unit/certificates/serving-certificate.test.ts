@@ -2,7 +2,10 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
 import { chainPemOfLeaf } from '../../../src/certificates/certificate.ts';
 import { TrustStateObserver } from '../../../src/certificates/observed-bundle.ts';
-import { ServingCertificate, type CertificateServer } from '../../../src/certificates/serving-certificate.ts';
+import {
+  ServingCertificateReloader,
+  type ReloadableTlsServer,
+} from '../../../src/certificates/serving-certificate.ts';
 import {
   unusableCertificateSource,
   type CertificateSourceContent,
@@ -28,7 +31,7 @@ const first = await stable();
 const switched = await rotated(first);
 const replacement = await step(null, 'replaceBroken', t0, { serveAtOnce: false });
 const problemLine = 'error serving certificate not in order';
-const reload = vi.fn<CertificateServer['reload']>();
+const reload = vi.fn<ReloadableTlsServer['reload']>();
 const source = { start: vi.fn(), stop: vi.fn(), read: vi.fn<() => CertificateSourceContent | null>() };
 const time = new ManualTime();
 
@@ -36,14 +39,14 @@ let events: string[];
 let nowMs: number;
 let logger: RecordingLogger;
 let view: TrustStateObserver;
-let serving: ServingCertificate;
+let serving: ServingCertificateReloader;
 
 beforeEach(async () => {
   events = [];
   nowMs = t0;
   logger = new RecordingLogger();
   view = new TrustStateObserver({ clock: time, hosts, lifetimes, nowMs: () => nowMs, replicas: () => [] });
-  serving = new ServingCertificate({
+  serving = new ServingCertificateReloader({
     issuer: webCryptoIssuer,
     source,
     view,

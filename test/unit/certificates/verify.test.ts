@@ -22,9 +22,9 @@ import {
 } from '@peculiar/x509';
 import { describe, expect, it } from 'vitest';
 import {
-  generateNamedKeyPair,
+  generateKeyPairForDistinguishedName,
   signCertificate,
-  type NamedKeyPair,
+  type DistinguishedNameAndKeyPair,
 } from '../../../src/certificates/authority.ts';
 import { caBundleOfSecretState, type CaSecretState } from '../../../src/certificates/authority-state.ts';
 import { chainPemOfLeaf, type LeafCertificate } from '../../../src/certificates/certificate.ts';
@@ -35,7 +35,7 @@ import {
 } from '../../../src/certificates/verify.ts';
 import { bundle, day, hosts, hour, rotated, stable, t0 } from './support/rotation.ts';
 
-type Issued = NamedKeyPair & LeafCertificate & { readonly pem: string };
+type Issued = DistinguishedNameAndKeyPair & LeafCertificate & { readonly pem: string };
 
 const validity = { notBeforeMs: t0 - hour, notAfterMs: t0 + day };
 
@@ -43,9 +43,9 @@ const validity = { notBeforeMs: t0 - hour, notAfterMs: t0 + day };
 async function make(
   name: string,
   extensions: readonly Extension[],
-  by: NamedKeyPair | null,
+  by: DistinguishedNameAndKeyPair | null,
 ): Promise<Issued> {
-  const identity = await generateNamedKeyPair(`CN=${name}`);
+  const identity = await generateKeyPairForDistinguishedName(`CN=${name}`);
   const certificate = await signCertificate(identity, by ?? identity, validity, extensions);
   return { ...identity, certificate, pem: certificate.pem, intermediates: [] };
 }
@@ -147,7 +147,7 @@ describe('a leaf', () => {
   });
 
   it('is not verified by an authority that has expired', async () => {
-    const root = await generateNamedKeyPair('CN=root');
+    const root = await generateKeyPairForDistinguishedName('CN=root');
     const { pem } = await signCertificate(root, root, { ...validity, notAfterMs: t0 }, ca());
     const leaf = await make('leaf', [san()], root);
     expect([verify(leaf, pem, t0 - 1000), verify(leaf, pem, t0)]).toEqual([

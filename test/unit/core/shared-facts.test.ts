@@ -5,7 +5,7 @@ import type { LockState } from '../../../src/core/lock.ts';
 import {
   lockStateFromDeletionFact,
   deletionFactOf,
-  mergeFacts,
+  mergeSharedLockFacts,
   lastIdentityOfPod,
   leastSuspiciousDeleter,
   noSharedLockFacts,
@@ -63,16 +63,18 @@ const oneFact: fc.Arbitrary<SharedLockFacts> = fc.oneof(
 );
 const someFacts = fc
   .array(oneFact, { maxLength: 30 })
-  .map((facts) => facts.reduce((a, b) => mergeFacts(a, b), noSharedLockFacts));
+  .map((facts) => facts.reduce((a, b) => mergeSharedLockFacts(a, b), noSharedLockFacts));
 
 describe('facts of one lock', () => {
   it('merge commutatively, associatively and idempotently', () =>
     fc.assert(
       fc.property(someFacts, someFacts, someFacts, (a, b, c) => {
-        expect(mergeFacts(a, b)).toEqual(mergeFacts(b, a));
-        expect(mergeFacts(mergeFacts(a, b), c)).toEqual(mergeFacts(a, mergeFacts(b, c)));
-        expect(mergeFacts(a, a)).toBe(a);
-        expect(mergeFacts(mergeFacts(a, b), b)).toEqual(mergeFacts(a, b));
+        expect(mergeSharedLockFacts(a, b)).toEqual(mergeSharedLockFacts(b, a));
+        expect(mergeSharedLockFacts(mergeSharedLockFacts(a, b), c)).toEqual(
+          mergeSharedLockFacts(a, mergeSharedLockFacts(b, c)),
+        );
+        expect(mergeSharedLockFacts(a, a)).toBe(a);
+        expect(mergeSharedLockFacts(mergeSharedLockFacts(a, b), b)).toEqual(mergeSharedLockFacts(a, b));
       }),
     ));
 
@@ -81,21 +83,25 @@ describe('facts of one lock', () => {
       asserted: Array.from({ length: 20 }, (_, i) => assertionOf(i + 1, 'a', `p${i}`)),
       deleted: null,
     };
-    expect(mergeFacts(noSharedLockFacts, many).asserted.map(({ version }) => version)).toEqual(
+    expect(mergeSharedLockFacts(noSharedLockFacts, many).asserted.map(({ version }) => version)).toEqual(
       Array.from({ length: 16 }, (_, i) => i + 5),
     );
-    expect(mergeFacts(noSharedLockFacts, many, 2).asserted.map(({ version }) => version)).toEqual([19, 20]);
-    const full = mergeFacts(noSharedLockFacts, many);
-    expect(mergeFacts(full, { asserted: [assertionOf(1, 'b', 'z')], deleted: null })).toBe(full);
+    expect(mergeSharedLockFacts(noSharedLockFacts, many, 2).asserted.map(({ version }) => version)).toEqual([
+      19, 20,
+    ]);
+    const full = mergeSharedLockFacts(noSharedLockFacts, many);
+    expect(mergeSharedLockFacts(full, { asserted: [assertionOf(1, 'b', 'z')], deleted: null })).toBe(full);
   });
 
   it('keep the later of two deletions, and the less suspicious of two attempts', () => {
     const at = (each: LockDeletionFact): SharedLockFacts => ({ asserted: [], deleted: each });
     const later = deleted('other', { version: 9, uid: 'uid-2' });
-    expect(mergeFacts(at(deleted('holder')), at(later)).deleted).toBe(later);
-    expect(mergeFacts(at(later), at(deleted('holder'))).deleted).toBe(later);
-    expect(mergeFacts(at(deleted('other')), at(deleted('unknown'))).deleted?.attribution).toBe('unknown');
-    const spent = mergeFacts(
+    expect(mergeSharedLockFacts(at(deleted('holder')), at(later)).deleted).toBe(later);
+    expect(mergeSharedLockFacts(at(later), at(deleted('holder'))).deleted).toBe(later);
+    expect(mergeSharedLockFacts(at(deleted('other')), at(deleted('unknown'))).deleted?.attribution).toBe(
+      'unknown',
+    );
+    const spent = mergeSharedLockFacts(
       at(deleted('other', { spentBy: serverMs(2) })),
       at(deleted('other', { spentBy: serverMs(1) })),
     );

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { z } from 'zod';
 import { clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../../src/policy/api.ts';
-import { crdOf } from '../../../src/policy/crd.ts';
+import { buildCrd } from '../../../src/policy/crd.ts';
 import type { JsonSchema } from '../../../src/text/input/json-schema.ts';
 import { editorSchemaOf, structuralSchemaOf } from '../../../src/policy/json-schema.ts';
 import { parsePolicy } from '../../../src/policy/policy.ts';
@@ -50,7 +50,7 @@ describe('the generated output', () => {
 
   it.each(kinds)('contains the CRD of $kind', async (policyKind) => {
     const text = (await generated()).get(`manifests/crds/lockwarden.dev_${policyKind.plural}.yaml`);
-    expect(parse(text ?? '')).toEqual(crdOf(policyKind));
+    expect(parse(text ?? '')).toEqual(buildCrd(policyKind));
   });
 });
 

@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
 import { compileExpression } from '../../../src/policy/expression.ts';
 import type { UnvalidatedPolicy } from '../../../src/policy/policy.ts';
-import { whyNotInForce } from '../../../src/policy/status.ts';
+import { describeWhyPolicyNotInForce } from '../../../src/policy/status.ts';
 import { local, lock, ownNamespace, storeWith, team } from './policies.ts';
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
@@ -42,7 +42,7 @@ describe('the LockPolicies of a namespace', () => {
     expect(store.policiesFor('team').map(({ ref }) => ref)).toEqual(
       range(count).map((index) => policyOf(index, spec).ref),
     );
-    expect(whyNotInForce(store.get(policyOf(count, spec).ref)!)).toContain(
+    expect(describeWhyPolicyNotInForce(store.get(policyOf(count, spec).ref)!)).toContain(
       `no effect: a namespace may have ${limit}`,
     );
     expect(store.policiesFor('other')).toHaveLength(1);

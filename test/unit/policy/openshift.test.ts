@@ -1,7 +1,7 @@
 /** The namespaces of OpenShift are spared like kube-system: by the store, the webhook configuration, the stand-in and `lint` alike. */
 import { describe, expect, it } from 'vitest';
 import { lint } from '../../../src/policy/lint/lint.ts';
-import { whyExcluded } from '../../../src/policy/built-in.ts';
+import { describeWhyLockIsExcluded } from '../../../src/policy/built-in.ts';
 import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import { standInScopeFromPolicies } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
@@ -43,7 +43,7 @@ describe('a namespace of OpenShift', () => {
   it('is spared by a stand-in that has never seen it', () => {
     const lock = { kind: 'Lease', namespace: scheduler, name: 'leader' } as const;
     expect(standInSettingsFor(standInScopeFromPolicies(storeWith(), ownNamespace), lock)).toBeNull();
-    expect(whyExcluded(lock, ownNamespace)).toContain('ClusterLockPolicy');
+    expect(describeWhyLockIsExcluded(lock, ownNamespace)).toContain('ClusterLockPolicy');
   });
 
   it.each(['openshift', 'openshifty', 'my-openshift-app'])('is not %s', (namespace) =>

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { AllowedWritesComparer, webhookBypassCheckIntervalMs } from '../../../src/stored/bypass-lists.ts';
+import { WebhookBypassListComparer, webhookBypassCheckIntervalMs } from '../../../src/stored/bypass-lists.ts';
 
 const atMs = 1_800_000_000_000;
 const bypass = { lock: 'lease/shop/orders', change: 'takeover', holder: 'a', newHolder: 'b', atMs } as const;
 
 /** The reports of one replica about a write, after the other has allowed `keys` and has then died. */
 function reportsAfter(keys: readonly string[], isTheft: boolean) {
-  const [own, other] = [new AllowedWritesComparer('own'), new AllowedWritesComparer('other')];
+  const [own, other] = [new WebhookBypassListComparer('own'), new WebhookBypassListComparer('other')];
   for (const key of keys) other.allowed(key, atMs, true);
   const entries = new Map([['other', other.entry(atMs, 0)!]]);
   own.stored({

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockRef } from '../../../src/core/lock.ts';
 import {
-  mergeFacts,
+  mergeSharedLockFacts,
   noSharedLockFacts,
   type HolderPodFact,
   type LockDeletionFact,
@@ -83,7 +83,7 @@ describe('a line', () => {
           fc.constantFrom(deleted(), deleted({ holderPod: null, stampedAt: null, attribution: 'holder' })),
         ),
         (ref, asserted, deletion) => {
-          const facts = mergeFacts(
+          const facts = mergeSharedLockFacts(
             noSharedLockFacts,
             { asserted, deleted: deletion },
             storedHolderPodFactsMax,

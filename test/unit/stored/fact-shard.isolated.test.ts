@@ -8,7 +8,7 @@ import {
   buildFactsConfigMap,
   factsConfigMapNameOf,
   mergeFactsIntoLines,
-  withoutObsoleteLines,
+  withoutFactLinesOfGoneLocks,
   type FactLinesByLock,
 } from '../../../src/stored/fact-shard.ts';
 import { heapKeptBy } from '../../support/heap.ts';
@@ -122,7 +122,14 @@ describe('the lines of a ConfigMap', () => {
       encodeLockFactsLine(three, facts(5)),
     ].join('\n');
     const left = (at: number, serverTimeMs: number): readonly string[] =>
-      textOf(withoutObsoleteLines(read(text).lines, ({ name }) => name !== three.name, ms(at), serverTimeMs));
+      textOf(
+        withoutFactLinesOfGoneLocks(
+          read(text).lines,
+          ({ name }) => name !== three.name,
+          ms(at),
+          serverTimeMs,
+        ),
+      );
     expect(left(59_999, t0)).toHaveLength(3);
     expect(left(60_000, t0)).toEqual([
       encodeLockFactsLine(two, deleted),

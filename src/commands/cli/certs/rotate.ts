@@ -14,9 +14,9 @@ import type { KubeClient } from '../../../api-server/client.ts';
 import { isKubeErrorOfKind } from '../../../api-server/errors.ts';
 import { patch } from '../../../api-server/requests.ts';
 import {
-  authoritySecretName,
-  authoritySecretPlace,
-  rotateAnnotation,
+  caSecretName,
+  caSecretApiLocation,
+  rotationRequestAnnotation,
 } from '../../../certificates/secret-store.ts';
 import { printable } from '../../../text/print/text.ts';
 import { showProgress } from '../../../text/print/progress.ts';
@@ -99,10 +99,10 @@ async function requestRotation(
   { what, token }: RotationRequest,
 ): Promise<void> {
   try {
-    const metadata = { annotations: { [rotateAnnotation]: `${what}:${token}` } };
+    const metadata = { annotations: { [rotationRequestAnnotation]: `${what}:${token}` } };
     await patch(
       client,
-      authoritySecretPlace(namespace),
+      caSecretApiLocation(namespace),
       { metadata },
       { query: { fieldManager: 'lockwarden-cli' } },
     );
@@ -140,6 +140,6 @@ function follow(
 
 function noAuthority(namespace: string): LockwardenError {
   return rotationFailedError(
-    `there is no authority to rotate: \`secret/${authoritySecretName}\` in \`${namespace}\` does not exist; the leader creates it, unless it runs with --tls-secret or --tls-dir, or without --leader-elect`,
+    `there is no authority to rotate: \`secret/${caSecretName}\` in \`${namespace}\` does not exist; the leader creates it, unless it runs with --tls-secret or --tls-dir, or without --leader-elect`,
   );
 }

@@ -1,10 +1,10 @@
 /** `lockwarden lint`: reports mistakes in policies, with file and line. */
 import { usageError } from '../../../runtime/errors.ts';
 import { lintFences } from '../../../enforcement/fence/lint.ts';
-import { throwUnlessEmptyPolicyList } from '../../../text/input/looks-like.ts';
+import { throwUnlessExportOfNoPolicies } from '../../../text/input/looks-like.ts';
 import { lint as lintFiles } from '../../../policy/lint/lint.ts';
 import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
-import { printable, withoutCiCommands } from '../../../text/print/text.ts';
+import { printable, escapeCiWorkflowCommands } from '../../../text/print/text.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
 import { parseFlagChoice } from '../choice.ts';
 import { processIo, type CommandIo } from '../io.ts';
@@ -33,7 +33,7 @@ export async function runLintCommand(options: LintOptions, io: CommandIo = proce
   const findings = [...inPolicies, ...inFences];
   const errors = findings.filter(({ severity }) => severity === 'error').length;
   const warnings = findings.filter(({ severity }) => severity === 'warning').length;
-  if (policies + fences + errors === 0) throwUnlessEmptyPolicyList(files);
+  if (policies + fences + errors === 0) throwUnlessExportOfNoPolicies(files);
 
   if (format === 'json') {
     io.stdout.write(
@@ -46,7 +46,7 @@ export async function runLintCommand(options: LintOptions, io: CommandIo = proce
     for (const { file, line, column, severity, rule, message, suggestion } of findings) {
       const title = `${file}:${line}:${column}: ${severity}: ${message} [${rule}]`;
       for (const line of [title, `  ${suggestion}`])
-        io.stdout.write(`${withoutCiCommands(printable(line))}\n`);
+        io.stdout.write(`${escapeCiWorkflowCommands(printable(line))}\n`);
     }
   }
   return errors === 0 ? 0 : 1;

@@ -1,6 +1,6 @@
 /** `lockwarden render`: prints the stand-in's ValidatingAdmissionPolicies, for users who apply them with GitOps. */
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
-import { throwUnlessEmptyPolicyList } from '../../../text/input/looks-like.ts';
+import { throwUnlessExportOfNoPolicies } from '../../../text/input/looks-like.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { loadPoliciesFromFiles } from '../../../policy/lint/lint.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
@@ -50,7 +50,7 @@ async function storeOfFiles({ files, namespace }: RenderCommandOptions, io: Comm
     const { file, line, message, suggestion } = first;
     throw usageError(`${file}:${line}: ${message}: ${suggestion}; \`lockwarden lint\` lists all errors`);
   }
-  if ([...store.policies].length === 0) throwUnlessEmptyPolicyList(read);
+  if ([...store.policies].length === 0) throwUnlessExportOfNoPolicies(read);
   for (const ref of byLabels) {
     const warning = 'selects namespaces by labels: it applies only to the Namespaces in these files';
     io.stderr.write(`lockwarden: ${printable(describePolicy(ref))} ${warning}\n`);

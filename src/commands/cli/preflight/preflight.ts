@@ -18,7 +18,7 @@ import { runPreflightOnAuditLogs } from '../../inspect/preflight/read-logs.ts';
 import { runPreflightByWatchingLocks } from '../../inspect/preflight/watch-cluster.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../io.ts';
 import { ProgressLine } from '../progress.ts';
-import { printSkippedWrites, auditLogSourceWithLevelWarning } from '../shared/audit-logs.ts';
+import { printUncheckedWritesAndCaveats, auditLogSourceWarningIfMetadataOnly } from '../shared/audit-logs.ts';
 import { throwIfOutputFolderExists, writeRecommendedPolicyFiles } from './policy-files.ts';
 import { renderPreflightReport } from './table.ts';
 
@@ -109,10 +109,10 @@ async function fromLogs(
   io: CommandIo,
 ): Promise<PreflightReport> {
   const { report, read, history } = await runPreflightOnAuditLogs(
-    auditLogSourceWithLevelWarning(files, io),
+    auditLogSourceWarningIfMetadataOnly(files, io),
     scope,
   );
-  printSkippedWrites(read, history, output, io);
+  printUncheckedWritesAndCaveats(read, history, output, io);
   return report;
 }
 

@@ -6,7 +6,7 @@ import { parseNamespace } from '../../../replica/config.ts';
 import { enforcementActions } from '../../../core/reasons.ts';
 import { usageError } from '../../../runtime/errors.ts';
 import { displayNameOfInputFile } from '../../../text/input/files.ts';
-import { throwUnlessEmptyPolicyList } from '../../../text/input/looks-like.ts';
+import { throwUnlessExportOfNoPolicies } from '../../../text/input/looks-like.ts';
 import { loadPoliciesFromFiles } from '../../../policy/lint/lint.ts';
 import type { LintRule } from '../../../policy/lint/finding.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
@@ -16,7 +16,7 @@ import { parseFlagChoiceList } from '../choice.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../io.ts';
 import { readPolicyFilesAndFolders } from '../shared/policy-files.ts';
 import { checkAndDiagnoseAuditLogs, throwIfAuditLogIsInconclusive } from '../../history/check-logs.ts';
-import { printSkippedWrites, auditLogSourceWithLevelWarning } from '../shared/audit-logs.ts';
+import { printUncheckedWritesAndCaveats, auditLogSourceWarningIfMetadataOnly } from '../shared/audit-logs.ts';
 import { formatViolationAsLogLine, renderReplayReport } from './table.ts';
 import type { RejectionOutputFormat } from '../shared/rejection-table.ts';
 import { supportsColour, terminalWidthOrDefault } from '../../../text/print/terminal.ts';
@@ -57,7 +57,7 @@ export async function runReplayCommand(options: ReplayOptions, io: CommandIo = p
   const store = await loadPolicies(options.policies, ownNamespace, io);
   const history = new PastWriteChecker({ store, ownNamespace, namespace, onlyViolations: true });
   const { read, incidents } = await checkAndDiagnoseAuditLogs(
-    auditLogSourceWithLevelWarning(options.files, io),
+    auditLogSourceWarningIfMetadataOnly(options.files, io),
     history,
   );
   if (failOn.length > 0) throwIfAuditLogIsInconclusive(options.files, read, history);
@@ -74,7 +74,7 @@ export async function runReplayCommand(options: ReplayOptions, io: CommandIo = p
   const format = options.records ? 'records' : options.output;
   // The note about unchecked writes goes to standard error, unless a terminal has just shown the report, which says the same.
   if (stdout.isTTY !== true || !['table', 'wide'].includes(format))
-    printSkippedWrites(read, history, format, io);
+    printUncheckedWritesAndCaveats(read, history, format, io);
   return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitCodeForFindings : 0;
 }
 
@@ -93,7 +93,7 @@ async function loadPolicies(
   }
   // Policy files with only Namespaces are accepted, because that is what a cluster without policies exports.
   if (files.length > 0 && [...store.namespaces, ...store.policies].length === 0)
-    throwUnlessEmptyPolicyList(files);
+    throwUnlessExportOfNoPolicies(files);
   return store;
 }
 

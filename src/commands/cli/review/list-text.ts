@@ -33,7 +33,7 @@ export function rejectionListText(list: RejectionList, layout: TableLayout): str
   ]);
 }
 
-export function verdictAndLogCoverageLines(list: RejectionList): readonly string[] {
+export function headlineAndLogCoverageLines(list: RejectionList): readonly string[] {
   return [headline(list), ...seenLines(list)];
 }
 

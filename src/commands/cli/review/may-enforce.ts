@@ -3,7 +3,7 @@ import { formatTimeSpan } from '../../../core/span.ts';
 import { formatPolicyAsYaml } from '../../history/exception.ts';
 import {
   isLogCoverageSufficient,
-  policyEnforcingNamespace,
+  policyToEnforceInNamespace,
   type EnforcementReadinessReport,
   type SettingsPreventingEnforcement,
   type WritesThatWouldBeRejected,
@@ -80,7 +80,7 @@ export function renderEnforcementReadinessReport(
 function policiesOf({ answer, namespace, heldBackBy }: EnforcementReadinessReport): string {
   const isDue =
     answer === 'yes' && namespace !== null && !isExcludedNamespace(namespace) && !isEnforcing(heldBackBy);
-  return isDue ? formatPolicyAsYaml(policyEnforcingNamespace(namespace)) : '';
+  return isDue ? formatPolicyAsYaml(policyToEnforceInNamespace(namespace)) : '';
 }
 
 export function enforcementReadinessHeadline({

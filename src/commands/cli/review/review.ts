@@ -12,7 +12,7 @@ import { checkEnforcementReadiness } from '../../inspect/review/may-enforce.ts';
 import { keptLogEntriesMax, NewestLogEntries } from '../../inspect/logs/newest.ts';
 import {
   clusterMayHaveFences,
-  requestedNamespaceIfMissing,
+  findMissingRequestedNamespace,
   readLogEntriesOfPeriod,
 } from '../../inspect/review/read-period.ts';
 import { mergeRepeatedRejections } from '../../inspect/logs/rejections.ts';
@@ -34,12 +34,12 @@ import {
 } from '../shared/rejection-table.ts';
 import {
   processIoForReviewCommand,
-  ioForReadingLogSources,
+  logReaderIoPrintingCaveats,
   logSourcesFromFlags,
   type ReviewCommandIo,
   type ReviewCommandSourceFlags,
 } from '../shared/review-io.ts';
-import { verdictAndLogCoverageLines, rejectionListText, type RejectionList } from './list-text.ts';
+import { headlineAndLogCoverageLines, rejectionListText, type RejectionList } from './list-text.ts';
 import { renderEnforcementReadinessReport, enforcementReadinessHeadline } from './may-enforce.ts';
 
 export interface ReviewCommandOptions extends ReviewCommandSourceFlags {
@@ -108,7 +108,7 @@ async function list(
   };
   // `--fail-on` also reads the logs of previous containers, so that a CI check does not miss rejections from before a restart.
   const sources = { ...logSourcesFromFlags(options), previous: options.previous || failOn.length > 0 };
-  const reading = await readLogEntriesOfPeriod(sources, ioForReadingLogSources(io), {
+  const reading = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {
     onEntry(entry) {
       if (entry.kind !== 'rejection' || !isMatch(entry)) return;
       newest.add(entry);
@@ -120,7 +120,7 @@ async function list(
   const shown = matches.slice(-limit);
   const leftOut = matches.length - shown.length + newest.leftOut;
   const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;
-  const missingNamespace = matches.length === 0 ? await requestedNamespaceIfMissing(sources) : null;
+  const missingNamespace = matches.length === 0 ? await findMissingRequestedNamespace(sources) : null;
   const mayMissFences = matches.length === 0 && (await clusterMayHaveFences(sources));
   printList(
     { matches, shown, leftOut, reading, source, missingNamespace, mayMissFences },
@@ -153,7 +153,7 @@ function printList(list: RejectionList, output: RejectionOutputFormat, io: Revie
   io.stdout.write(output === 'csv' ? rejectionsCsv(shown) : formatAsJsonOrYaml(data, output));
   // CSV and an empty list cannot say which part of the period the logs cover, so that goes to standard error.
   if (shown.length === 0 || (output === 'csv' && !isWholePeriodCovered(reading.coverage)))
-    io.stderr.write(`lockwarden: ${verdictAndLogCoverageLines(list).join('\n')}\n`);
+    io.stderr.write(`lockwarden: ${headlineAndLogCoverageLines(list).join('\n')}\n`);
 }
 
 function layoutOf(output: 'table' | 'wide', { stdout, env }: ReviewCommandIo): TableLayout {
@@ -168,7 +168,7 @@ async function answer(options: ReviewCommandOptions, io: ReviewCommandIo): Promi
   if (output === 'csv') throw usageError('--may-enforce has no CSV: give -o json');
   if (options.files.length > 0) throw usageError('--may-enforce asks a cluster: give no files');
   const sources = logSourcesFromFlags({ ...options, since, cluster: true });
-  const result = await checkEnforcementReadiness(sources, ioForReadingLogSources(io));
+  const result = await checkEnforcementReadiness(sources, logReaderIoPrintingCaveats(io));
   if (output === 'policies') {
     io.stdout.write(result.policies);
     io.stderr.write(`lockwarden: ${enforcementReadinessHeadline(result)}\n`);
@@ -208,7 +208,7 @@ async function follow(options: ListOptions, matches: Filter, io: ReviewCommandIo
   const timer = setInterval(flush, batchMs);
   await followLogEntries(
     logSourcesFromFlags(options),
-    ioForReadingLogSources(io),
+    logReaderIoPrintingCaveats(io),
     new LogEntryCollector(onEntry),
     stop.signal,
   ).finally(() => {

@@ -7,7 +7,7 @@ import { createTextStyler, supportsColour } from '../../../text/print/terminal.t
 import { capitalised } from '../../../text/print/words.ts';
 import {
   processIoForReviewCommand,
-  ioForReadingLogSources,
+  logReaderIoPrintingCaveats,
   logSourcesFromFlags,
   type ReviewCommandIo,
   type ReviewCommandSourceFlags,
@@ -48,7 +48,7 @@ export async function runReviewShowCommand(
   const { rejection, ofLock, ...wayOut } = await findRejectionByUid(
     uid,
     logSourcesFromFlags(options),
-    ioForReadingLogSources(io),
+    logReaderIoPrintingCaveats(io),
   );
   const found = { ...explainRejection(rejection, ofLock), ...wayOut };
   if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);

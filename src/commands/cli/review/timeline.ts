@@ -8,7 +8,7 @@ import { renderTimelineHtmlPage } from '../shared/drawing/html.ts';
 import { renderTimelineForTerminal } from '../shared/drawing/text.ts';
 import {
   processIoForReviewCommand,
-  ioForReadingLogSources,
+  logReaderIoPrintingCaveats,
   logSourcesFromFlags,
   type ReviewCommandSourceFlags,
 } from '../shared/review-io.ts';
@@ -41,7 +41,7 @@ export async function runReviewTimelineCommand(
   const sources = logSourcesFromFlags({ ...options, namespace: lock.namespace });
   const newest = new NewestLogEntries();
   const observed: LockLossWithFacts[] = [];
-  const { coverage, rejections } = await readLogEntriesOfPeriod(sources, ioForReadingLogSources(io), {
+  const { coverage, rejections } = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {
     // The timeline needs logs, because the statistics that replicas store in the cluster only count the changes of holder.
     logsOnly: true,
     onEntry(entry) {

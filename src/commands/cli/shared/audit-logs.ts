@@ -22,7 +22,7 @@ export function auditLogSourceWithProgress(
  * Prepares audit log files for reading, with an early warning if the log records Leases only at the audit level Metadata, which is too
  * little to check their writes. Only a user at a terminal gets the warning, because the final report says the same.
  */
-export function auditLogSourceWithLevelWarning(files: readonly string[], io: CommandIo): AuditLogSource {
+export function auditLogSourceWarningIfMetadataOnly(files: readonly string[], io: CommandIo): AuditLogSource {
   const note = `so far, the log has Leases without their objects, which cannot be checked. ${managedClusterAuditLogAdvice}`;
   const onMetadataOnly = (): void => {
     if (io.stderr.isTTY === true) io.stderr.write(`\nlockwarden: ${note}\n`);
@@ -34,7 +34,7 @@ export function auditLogSourceWithLevelWarning(files: readonly string[], io: Com
  * Prints to standard error how many writes in the audit log could not be checked, and why. The other caveats about the log are added unless
  * the output is a table, which already contains them.
  */
-export function printSkippedWrites(
+export function printUncheckedWritesAndCaveats(
   read: AuditLogReadStatistics,
   history: PastWriteChecker,
   format: string,

@@ -17,7 +17,7 @@ import {
 } from '../../../reports/records/coverage.ts';
 import { formatFirstFindingsPerCode } from './finding-text.ts';
 import { formatLockLossesByCause, describeLockLossCounts, formatTimeOfLockLoss } from './incident-text.ts';
-import { concurrentPodWorkParagraphs, concurrentPodWorkHeadline } from './work-text.ts';
+import { concurrentPodWritesParagraphs, concurrentPodWritesHeadline } from './work-text.ts';
 
 /** LIMIT: each list in the diagnosis shows at most this many lines, which is enough to see a pattern. `-o json` has all. */
 const linesMax = 10;
@@ -38,7 +38,7 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
   const remedied = lastRemedies(incidents);
   const stepped = isWide ? remedied : remedied.slice(-1);
   const hasTwoLeaders = work?.concurrent.some(({ isTwoLeaders }) => isTwoLeaders) === true;
-  const ofWork = concurrentPodWorkParagraphs(work, colour);
+  const ofWork = concurrentPodWritesParagraphs(work, colour);
   // Incidents in which two pods led under one holder identity come first, because the long advice for other incidents would bury them.
   const { shared = [], lost = [] } = Object.groupBy(incidents, ({ cause }) =>
     cause === 'SharedIdentity' ? 'shared' : 'lost',
@@ -129,7 +129,7 @@ function firstLine(
   const place = namespace === null ? '' : ` in ${namespace}`;
   const scope = `${place}${sinceMs === null ? '' : ` since ${formatRfc3339Seconds(sinceMs)}`}`;
   const failed = otherFailures.reduce((sum, { count }) => sum + count, 0);
-  const atOnce = concurrentPodWorkHeadline(work?.concurrent ?? [], scope);
+  const atOnce = concurrentPodWritesHeadline(work?.concurrent ?? [], scope);
   if (atOnce !== '')
     return `${atOnce}${hasFault(incidents) ? ` ${describeLockLossCounts(incidents)}.` : ''} Times are UTC.`;
   if (hasFault(incidents))

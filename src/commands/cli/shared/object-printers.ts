@@ -1,5 +1,5 @@
 import type { JsonObject } from '../../../core/locks/json.ts';
-import { formatAsJsonOrYaml, printYaml } from '../../../text/print/data.ts';
+import { formatAsJsonOrYaml, formatAsYaml } from '../../../text/print/data.ts';
 
 /** Functions that format a list of Kubernetes objects as YAML or JSON, ready for `kubectl apply -f -`. */
 export const manifestFormatters: Readonly<
@@ -7,7 +7,7 @@ export const manifestFormatters: Readonly<
 > = {
   yaml: (objects) =>
     objects
-      .map((object) => printYaml(object, { lineWidth: 110, aliasDuplicateObjects: false }))
+      .map((object) => formatAsYaml(object, { lineWidth: 110, aliasDuplicateObjects: false }))
       .join('---\n'),
   json: (items) => formatAsJsonOrYaml({ apiVersion: 'v1', kind: 'List', items }, 'json'),
 };

@@ -49,6 +49,6 @@ export function logSourcesFromFlags({ since, ...options }: ReviewCommandSourceFl
 }
 
 /** Warnings about incomplete logs go to standard error, so that users see them with every output format. */
-export function ioForReadingLogSources(io: ReviewCommandIo): LogReaderIo {
+export function logReaderIoPrintingCaveats(io: ReviewCommandIo): LogReaderIo {
   return { ...io, onCaveat: (sentence) => io.stderr.write(`lockwarden: ${printable(sentence)}\n`) };
 }

@@ -9,7 +9,7 @@ import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../..
 const [paragraphsMax, resourcesMax] = [10, 5];
 
 /** Returns the headline that counts the cases in which two candidate pods worked at once. Empty if there were none. */
-export function concurrentPodWorkHeadline(
+export function concurrentPodWritesHeadline(
   cases: readonly ConcurrentPodWritesReport[],
   scope: string,
 ): string {
@@ -27,7 +27,7 @@ export function concurrentPodWorkHeadline(
 }
 
 /** Describes each case of two pods working at once, certain split brains first. Without any, says which writes were compared. */
-export function concurrentPodWorkParagraphs(
+export function concurrentPodWritesParagraphs(
   work: SplitBrainWritesReport | null,
   colour: boolean,
 ): readonly string[] {

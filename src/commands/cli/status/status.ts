@@ -6,7 +6,7 @@ import { showProgress } from '../../../text/print/progress.ts';
 import { supportsColour, terminalWidthOrDefault } from '../../../text/print/terminal.ts';
 import { shouldStatusCommandFail } from '../../inspect/cluster/assessment.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { readPendingWaitCondition, readStatusReport } from '../../inspect/status/read-status.ts';
+import { readWhatStatusWaitsFor, readStatusReport } from '../../inspect/status/read-status.ts';
 import { processIo, type CommandIo } from '../io.ts';
 import { parseTimeoutFlagMs, waitUntil } from '../wait.ts';
 import { statusTable } from './table.ts';
@@ -33,7 +33,7 @@ export async function runStatusCommand(options: StatusOptions, io: CommandIo = p
     const scope = { client, clock: io.clock, namespace: null, ownNamespace };
     if (options.wait) {
       const shown = showProgress(io.stderr);
-      await waitUntil(() => readPendingWaitCondition(scope, enforcing), { ...io, shown, timeoutMs }).finally(
+      await waitUntil(() => readWhatStatusWaitsFor(scope, enforcing), { ...io, shown, timeoutMs }).finally(
         shown.done,
       );
     }

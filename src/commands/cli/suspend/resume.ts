@@ -2,7 +2,7 @@
 import { parseNamespace } from '../../../replica/config.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { readStatusReport } from '../../inspect/status/read-status.ts';
-import { endSuspension, readPendingResumeCondition } from '../../inspect/suspend/suspension.ts';
+import { endSuspension, readWhatResumeWaitsFor } from '../../inspect/suspend/suspension.ts';
 import { showProgress } from '../../../text/print/progress.ts';
 import { printable } from '../../../text/print/text.ts';
 import { processIo, type CommandIo } from '../io.ts';
@@ -26,7 +26,7 @@ export async function runResumeCommand(options: ResumeOptions, io: CommandIo = p
     const wasSuspended = await endSuspension(client, namespace);
     if (wasSuspended) say('The suspension has ended.');
     const shown = showProgress(io.stderr);
-    const waiting = waitUntil(() => readPendingResumeCondition(scope), { ...io, shown, timeoutMs });
+    const waiting = waitUntil(() => readWhatResumeWaitsFor(scope), { ...io, shown, timeoutMs });
     const missing = await waiting.finally(shown.done);
     const status = await readStatusReport(scope);
     const { headline, next } = status.summary;

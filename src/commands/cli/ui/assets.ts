@@ -1,7 +1,7 @@
 /** The CSS and the browser script of the web pages that `lockwarden ui` serves. */
 import { timelineCss } from '../shared/drawing/html.ts';
 
-export const pageStyle = `${timelineCss}
+export const uiPageCss = `${timelineCss}
 :root { --accent: #2f6f9f; } @media (prefers-color-scheme: dark) { :root { --accent: #7db7e0; } }
 * { box-sizing: border-box; } a { color: var(--accent); text-decoration: none; } a:hover { text-decoration: underline; }
 :focus-visible { outline: 2px solid var(--accent); outline-offset: 2px; border-radius: 4px; }
@@ -56,7 +56,7 @@ code, pre { font: 13px/1.5 ui-monospace, monospace; background: var(--stripe); b
  * The browser script, which fetches the current page every two seconds and replaces the content if it has changed. Updates pause while text
  * is selected, so that users can copy it. Without the script, the page works but does not update.
  */
-export const pageScript = `
+export const uiPageRefreshScript = `
 const [live, status, protection, form] = ['#live', '#status', '#protection', 'form'].map((each) => document.querySelector(each));
 let answeredAt = new Date();
 async function refresh() {

@@ -1,7 +1,7 @@
 /** Computes the time range that the timelines of `lockwarden ui` show, without any I/O. */
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 import type { TimePeriod } from '../../../reports/records/coverage.ts';
-import { historyWindowMs, type LockShownInUi } from '../../inspect/ui/live-locks.ts';
+import { uiLogHistoryWindowMs, type LockShownInUi } from '../../inspect/ui/live-locks.ts';
 
 /** The periods that a timeline can show, keyed by their name in the URL. `auto` shows the last hour from its oldest event on. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
@@ -10,12 +10,12 @@ export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number
   '15m': [900_000, 'Last 15 minutes'],
   '1h': [3_600_000, 'Last hour'],
   '6h': [21_600_000, 'Last 6 hours'],
-  '24h': [historyWindowMs, 'Last 24 hours'],
+  '24h': [uiLogHistoryWindowMs, 'Last 24 hours'],
 };
 export const defaultTimeWindow = 'auto';
 
 export const timeWindowLengthMs = (window: string): number =>
-  selectableTimeWindows[window]?.[0] ?? historyWindowMs;
+  selectableTimeWindows[window]?.[0] ?? uiLogHistoryWindowMs;
 
 /** LIMIT: the timelines advance at this interval, because a drawing that moves more often is distracting. */
 export const redrawEveryMs = 5_000;

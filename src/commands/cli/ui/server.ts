@@ -5,12 +5,12 @@ import { messageOf } from '../../../runtime/errors.ts';
 import { printable } from '../../../text/print/text.ts';
 import { listenOn } from '../../../replica/webhook/listen.ts';
 import {
-  ioForReadingLogSources,
+  logReaderIoPrintingCaveats,
   logSourcesFromFlags,
   type ReviewCommandIo,
   type ReviewCommandSourceFlags,
 } from '../shared/review-io.ts';
-import { pageScript, pageStyle } from './assets.ts';
+import { uiPageRefreshScript, uiPageCss } from './assets.ts';
 import { LiveUiDataSource } from '../../inspect/ui/live-locks.ts';
 import { renderLockDetailPage, renderLockListPage, notFoundPage } from './page.ts';
 
@@ -34,7 +34,7 @@ export async function serveUi(
   const cluster = options.files.length === 0 && options.live !== true;
   const locks = await LiveUiDataSource.start(
     logSourcesFromFlags({ ...options, cluster, previous: false }),
-    ioForReadingLogSources(io),
+    logReaderIoPrintingCaveats(io),
   );
   const server = createServer((request, response) => {
     answer(locks, request).then(
@@ -82,8 +82,8 @@ async function answer(locks: LiveUiDataSource, request: IncomingMessage): Promis
     return [403, 'plain', 'this page is for the machine that serves it: open it by a loopback address\n'];
   if (request.method !== 'GET' && request.method !== 'HEAD') return [405, 'plain', 'use GET\n'];
   const [path = '/', query = ''] = (request.url ?? '/').split('?', 2);
-  if (path === '/style.css') return [200, 'css', pageStyle];
-  if (path === '/live.js') return [200, 'javascript', pageScript];
+  if (path === '/style.css') return [200, 'css', uiPageCss];
+  if (path === '/live.js') return [200, 'javascript', uiPageRefreshScript];
   const params = new URLSearchParams(query);
   const content = await locks.content();
   const page =

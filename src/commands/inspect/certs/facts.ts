@@ -25,7 +25,7 @@ import {
 } from '../cluster/installation.ts';
 
 /** One webhook of lockwarden's webhook configuration, with its CA bundle (PEM) and the host name that the API server calls. */
-export type WebhookEntry = Readonly<Record<'name' | 'bundle' | 'host', string>>;
+export type WebhookHostAndCaBundle = Readonly<Record<'name' | 'bundle' | 'host', string>>;
 
 /**
  * The certificates, webhooks and replicas of a lockwarden installation, as read from the cluster. A field is null if its object does not
@@ -37,7 +37,7 @@ export interface InstallationCertsInfo extends Pick<
 > {
   /** One error message for each object of the installation that RBAC did not let the user read. */
   readonly rejections: readonly string[];
-  readonly entries: readonly WebhookEntry[] | null;
+  readonly entries: readonly WebhookHostAndCaBundle[] | null;
   /**
    * Where an externally issued serving certificate comes from. Null if lockwarden issues its own; only then can the fields about its own CA
    * (`authority`, `state`, `phase`) be set.
@@ -100,7 +100,11 @@ function parse<From, To>(result: ObjectReadResult<From>, parser: (object: From |
   return parser(foundObjectOrNull(result));
 }
 
-function storedPhase(authority: CaSecretReadResult | null, entries: WebhookEntry[] | null, nowMs: number) {
+function storedPhase(
+  authority: CaSecretReadResult | null,
+  entries: WebhookHostAndCaBundle[] | null,
+  nowMs: number,
+) {
   if (authority === null || (authority.kind === 'state' && entries === null)) return null;
   return rotationPhaseOf({ authority, bundles: entries?.map(({ bundle }) => bundle) ?? [], nowMs });
 }
@@ -114,7 +118,7 @@ function reportedPhase(leading: ReplicaReport | null): RotationPhase | null {
  * SOURCE: the host name by which the API server calls a webhook's Service:
  * https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#service-reference
  */
-function entryOf(entry: Webhook): WebhookEntry {
+function entryOf(entry: Webhook): WebhookHostAndCaBundle {
   const { url = '', service } = entry.clientConfig ?? {};
   const host =
     URL.parse(url)?.hostname.replace(/^\[(.*)\]$/u, '$1') ??

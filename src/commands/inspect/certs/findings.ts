@@ -3,12 +3,12 @@ import { caBundleOfSecretState, type CaSecretState } from '../../../certificates
 import { authoritiesMissingFrom, replicasNotServingLeaf, splitBundle } from '../../../certificates/bundle.ts';
 import { commonNameOf } from '../../../certificates/certificate.ts';
 import { whyLeafWouldBeRejected } from '../../../certificates/verify.ts';
-import { configurationName } from '../../../enforcement/cel/webhook-configuration.ts';
-import { findFailureThatBlocks, describeFailure } from '../../../enforcement/claims/failures.ts';
+import { ownWebhookConfigurationName } from '../../../enforcement/cel/webhook-configuration.ts';
+import { findFailureBlockingCallsOrProof, describeFailure } from '../../../enforcement/claims/failures.ts';
 import { ownElectionLeaseName } from '../../../stored/names.ts';
 import { replicasConfigMapName, type ReplicaReport } from '../../../stored/presence.ts';
-import { authoritySecretName } from '../../../certificates/secret-store.ts';
-import type { InstallationCertsInfo, WebhookEntry } from './facts.ts';
+import { caSecretName } from '../../../certificates/secret-store.ts';
+import type { InstallationCertsInfo, WebhookHostAndCaBundle } from './facts.ts';
 import { formatTimeSpan } from '../../../core/span.ts';
 import { quotedList, shortFingerprint } from './words.ts';
 import { formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/words.ts';
@@ -60,7 +60,7 @@ export function certsInstallationStateOf({
   return alive.length === 0 ? 'Down' : 'Running';
 }
 
-function isRegisteredByUrl({ host, bundle }: WebhookEntry): boolean {
+function isRegisteredByUrl({ host, bundle }: WebhookHostAndCaBundle): boolean {
   return bundle !== '' && !host.endsWith('.svc');
 }
 
@@ -93,7 +93,7 @@ export function* certificateProblemsIn(facts: InstallationCertsInfo): Generator<
 function* aboutTrust({ entries, external, state, nowMs }: InstallationCertsInfo): Generator<string> {
   if (entries === null) return;
   if (entries.length === 0) {
-    yield `the webhook configuration \`${configurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, repeat the command that installed lockwarden`;
+    yield `the webhook configuration \`${ownWebhookConfigurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, repeat the command that installed lockwarden`;
   }
   const advice =
     external === null
@@ -113,7 +113,7 @@ function* aboutTrust({ entries, external, state, nowMs }: InstallationCertsInfo)
 
 function* aboutAuthority(facts: InstallationCertsInfo): Generator<string> {
   const { authority, state, namespace, nowMs } = facts;
-  const secret = `\`secret/${authoritySecretName}\` in \`${namespace}\``;
+  const secret = `\`secret/${caSecretName}\` in \`${namespace}\``;
   if (authority?.kind === 'missing') yield `${secret} does not exist: a replica that leads makes a new one`;
   if (authority?.kind === 'broken')
     yield `${secret} cannot be used (${authority.why}): a replica that leads replaces it`;
@@ -166,7 +166,7 @@ function* aboutReplicas(facts: InstallationCertsInfo): Generator<string> {
 }
 
 function* aboutOwn(replica: ReplicaReport, facts: InstallationCertsInfo): Generator<string> {
-  const failure = findFailureThatBlocks(replica.failures ?? [], 'calls');
+  const failure = findFailureBlockingCallsOrProof(replica.failures ?? [], 'calls');
   const problem = replicaProblem(replica, facts);
   const isHindered = problem !== null || facts.authority?.kind === 'missing';
   const why = isHindered && failure !== undefined ? describeFailure(failure) : problem;
@@ -185,7 +185,7 @@ function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string
     const advice = isRejected ? '' : '; it serves the last good one, so correct that before any restart';
     yield `cannot use the certificate from ${source}: ${failure.reason}${advice}`;
   } else if (isRejected) {
-    const blocker = findFailureThatBlocks(failures, 'calls');
+    const blocker = findFailureBlockingCallsOrProof(failures, 'calls');
     const why =
       blocker === undefined ? (hesitates ?? 'it has not read one yet') : `it ${describeFailure(blocker)}`;
     yield `has no certificate from ${source} that API servers accept: ${why}`;
@@ -226,7 +226,7 @@ function* aboutRotation({ leading, state, phase, alive, nowMs }: InstallationCer
 }
 
 /** Merges webhooks with the same host and CA bundle, so that a problem is reported once. Each `name` describes the group. */
-function grouped(entries: readonly WebhookEntry[]): readonly WebhookEntry[] {
+function grouped(entries: readonly WebhookHostAndCaBundle[]): readonly WebhookHostAndCaBundle[] {
   const groups = Map.groupBy(entries, ({ host, bundle }) => `${host}\n${bundle}`);
   return [...groups.values()].flatMap((group) => {
     const names = quotedList(group.map(({ name }) => name));

@@ -4,7 +4,7 @@ import { authoritiesMissingFrom, splitBundle } from '../../../certificates/bundl
 import { commonNameOf, type Certificate } from '../../../certificates/certificate.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import type { ReplicaReport } from '../../../stored/presence.ts';
-import type { InstallationCertsInfo, WebhookEntry } from './facts.ts';
+import type { InstallationCertsInfo, WebhookHostAndCaBundle } from './facts.ts';
 import { certificateProblemsIn, certsInstallationStateOf, type CertsInstallationState } from './findings.ts';
 
 /**
@@ -99,7 +99,7 @@ function leafOf(certificate: Certificate, nowMs: number) {
   return { ...certificateOf(certificate, nowMs), hosts };
 }
 
-function entryOf({ name, bundle }: WebhookEntry, { state, nowMs }: InstallationCertsInfo) {
+function entryOf({ name, bundle }: WebhookHostAndCaBundle, { state, nowMs }: InstallationCertsInfo) {
   const known = state && authoritiesOf(state, nowMs);
   const trusts = splitBundle(bundle).map((certificate) => {
     const found = known?.find(({ fingerprint }) => fingerprint === certificate.fingerprint);

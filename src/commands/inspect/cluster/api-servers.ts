@@ -10,7 +10,7 @@ import { CanaryLeaseClient } from '../../../stored/canary-lease.ts';
 import {
   ApiServerProbeConnection,
   isFailedWebhookCall,
-  passedProbesToRuleOutReplica,
+  passedProbesToRuleOutHangingReplica,
   clockSkewOf,
   type CanaryLeaseTheftAttempt,
 } from '../../../replica/probe/canary-path.ts';
@@ -68,7 +68,7 @@ async function askAll(
   const failed = answers.filter(({ outcome }) => isFailedWebhookCall(outcome));
   const proven = answers.find(({ outcome }) => outcome === 'proven');
   if (proven === undefined) return failed.length > 0 && failed.length === answers.length ? 'uncalled' : null;
-  for (let proofs = 0; failed.length > 0 && proofs < passedProbesToRuleOutReplica; proofs += 1) {
+  for (let proofs = 0; failed.length > 0 && proofs < passedProbesToRuleOutHangingReplica; proofs += 1) {
     const { outcome } = await proven.connection.probe(attempt);
     if (outcome !== 'proven') return 'intermittent';
   }

@@ -122,7 +122,7 @@ export function protectedLockCountCaveat(
   causes: readonly ClusterProblem[],
   counts: ProtectionCounts,
 ): string {
-  return counts.Enforcing > 0 && worstProblemForAllLocks(causes) !== null
+  return counts.Enforcing > 0 && worstProblemAffectingAllLocks(causes) !== null
     ? ', going by the settings alone'
     : '';
 }
@@ -136,7 +136,7 @@ export function worstNonTheftProblem(causes: readonly ClusterProblem[]): Cluster
  * The worst problem of the cluster that weakens the protection of all locks, or null. Problems of single locks are skipped, because
  * commands show them with each lock.
  */
-export function worstProblemForAllLocks(causes: readonly ClusterProblem[]): ClusterProblem | null {
+export function worstProblemAffectingAllLocks(causes: readonly ClusterProblem[]): ClusterProblem | null {
   return (
     causes.find(({ answer, kind }) => answer !== null && kind !== 'MildDefault' && kind !== 'Exposed') ?? null
   );

@@ -5,7 +5,7 @@
  */
 import { describeLock } from '../../../core/lock.ts';
 import {
-  findFailureThatBlocks,
+  findFailureBlockingCallsOrProof,
   describeFailure,
   failureHeadlineOf,
   replicaNameForCommandDryRun,
@@ -182,7 +182,7 @@ function notCalled(evidence: ClusterProblemInputs): Found {
     kind === 'Starting' ? failures.find(({ replica }) => replica === replicaNameForCommandDryRun) : undefined;
   const mayBeBlocked = kind === 'Starting' || kind === 'Down';
   const blocker = mayBeBlocked
-    ? (findFailureThatBlocks(failures, isUnprovable ? 'proof' : 'calls') ?? tried)
+    ? (findFailureBlockingCallsOrProof(failures, isUnprovable ? 'proof' : 'calls') ?? tried)
     : undefined;
   return {
     ...(blocker === undefined
@@ -412,7 +412,7 @@ function noHeartbeat({ snapshot }: ClusterProblemInputs): Found {
     remedy,
     ...(isReleased && { awaited: `the first heartbeat of a replica${firstFailure(failures)}` }),
   });
-  const blocker = findFailureThatBlocks(failures, 'proof');
+  const blocker = findFailureBlockingCallsOrProof(failures, 'proof');
   if (blocker !== undefined) return but(failureHeadlineOf(blocker), failureRemedy);
   return lastProof === null || isReleased
     ? but(

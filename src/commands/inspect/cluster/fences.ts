@@ -19,10 +19,10 @@ import { readLock } from '../../../core/locks/registry.ts';
 import type { LockFence } from '../../../enforcement/fence/api.ts';
 import {
   podServiceAccountInfoOf,
-  leasesComparedPerFenceMax,
+  leasesSearchedForSecondLockMax,
   fenceLockHolderOf,
   holderPodNamedInIdentity,
-  leaseIfLive,
+  leaseIfUnexpired,
   type FenceNamespaceLeases,
 } from '../../../enforcement/fence/lease-facts.ts';
 import { fencePolicyNamePrefix } from '../../../enforcement/fence/objects.ts';
@@ -56,7 +56,10 @@ export async function readLeaseInfoForFenceCheck(
   lock: LockRef,
   { memory, now }: Pick<FetchedLockWithHolder, 'memory' | 'now'>,
 ): Promise<FenceNamespaceLeases & { readonly unread: readonly string[] }> {
-  const [query, pod] = [{ limit: String(leasesComparedPerFenceMax) }, holderPodNamedInIdentity(lock, memory)];
+  const [query, pod] = [
+    { limit: String(leasesSearchedForSecondLockMax) },
+    holderPodNamedInIdentity(lock, memory),
+  ];
   const [listed, account] = await Promise.all([
     listWithoutPaging(client, { ...leases, namespace: lock.namespace }, { query }).catch(
       nullOnErrorKind('forbidden'),
@@ -69,7 +72,7 @@ export async function readLeaseInfoForFenceCheck(
   return {
     holder: fenceLockHolderOf(memory, account ?? podServiceAccountInfoOf(null), age),
     liveLeases: (listed ?? []).flatMap((lease) =>
-      leaseIfLive(lease.metadata?.name ?? '', readLock('Lease', lease), age),
+      leaseIfUnexpired(lease.metadata?.name ?? '', readLock('Lease', lease), age),
     ),
     unread: [
       ...(listed === null

@@ -7,7 +7,7 @@ import { formatTimeSpan } from '../../../core/span.ts';
 import { leaseRecordFromSpec, type LeaseRecord } from '../../../election/record.ts';
 import { isAdmissionPolicy, metadataNameOf } from '../../../enforcement/cel/admission-paths.ts';
 import {
-  findFailureThatBlocks,
+  findFailureBlockingCallsOrProof,
   whySettingsMayBeStale,
   replicaNameForCommandDryRun,
   type ReplicaTaskFailure,
@@ -19,16 +19,16 @@ import {
   hasIntermittentCallFailures,
 } from '../../../enforcement/stand-in/failed-calls.ts';
 import {
-  frozenLeaseViewsNotedIn,
+  readFrozenLeaseViewsAnnotation,
   policySkipsFrozenLeaseViews,
 } from '../../../enforcement/stand-in/frozen-view.ts';
 import {
   installationStateOf,
-  isHeartbeatLive,
+  isHeartbeatLeaseUnexpired,
   type InstallationStateInput,
 } from '../../../enforcement/stand-in/installation-state.ts';
 import { installedStandInScope } from '../../../enforcement/stand-in/installed.ts';
-import { heartbeatLeaseName, standInNames } from '../../../enforcement/stand-in/policies.ts';
+import { heartbeatLeaseName, standInAdmissionPolicyNames } from '../../../enforcement/stand-in/policies.ts';
 import {
   annotatedClockSkewMs,
   readApiServerReportAnnotation,
@@ -54,7 +54,7 @@ import { ownNamespaceInWebhookSelector } from './own-namespace.ts';
 import { policiesUnreadMessage, type LoadedPolicies } from './policies.ts';
 
 /** The last time at which a replica confirmed, with a dry run, that an API server calls lockwarden's webhook. */
-export interface WebhookCallProof {
+export interface LastConfirmedWebhookCall {
   readonly at: string;
   readonly ageMs: number;
   readonly replica: string;
@@ -99,7 +99,7 @@ export interface LockwardenHealth {
   readonly installation: InstallationState;
   /** Why no API server is known to call lockwarden's webhook. Null if at least one is known to call it. */
   readonly obstacle: WebhookNotCalledReason | null;
-  readonly lastProof: WebhookCallProof | null;
+  readonly lastProof: LastConfirmedWebhookCall | null;
   /**
    * The report on which API servers call the webhook, and whether their clocks agree. Null if there is no such report, or no API server is
    * known to call the webhook.
@@ -133,7 +133,7 @@ export function lockwardenHealthOf(
     lastProof,
     servers: isCalled ? (facts.servers ?? null) : null,
     suspension,
-    standIn: standInState(objects, isHeartbeatLive(facts.heartbeat, nowMs)),
+    standIn: standInState(objects, isHeartbeatLeaseUnexpired(facts.heartbeat, nowMs)),
     failures,
     doubt:
       doubtOfObjects(objects) ?? doubtOfReplicas(objects, obstacle, failures) ?? doubtOfPolicies(policies),
@@ -163,7 +163,7 @@ function guardFactsOf(objects: LockwardenHealthObjects, store: PolicyStore): Ins
     // The stand-in gives no protection if its parameter object, the heartbeat Lease, is missing. Nor does it if one API server's cache of
     // that Lease is outdated, because a thief can choose that server.
     standIn:
-      record === null || frozenLeaseViewsNotedIn(heartbeat).length > 0
+      record === null || readFrozenLeaseViewsAnnotation(heartbeat).length > 0
         ? null
         : installedStandInScope(rejectingIn(objects.standIn)),
     servers,
@@ -216,7 +216,7 @@ function rejectingIn(standIn: LockwardenHealthObjects['standIn']) {
   return standIn
     .map(foundObjectOrNull)
     .filter((each) => each !== null)
-    .filter((each) => metadataNameOf(each) === standInNames.locks);
+    .filter((each) => metadataNameOf(each) === standInAdmissionPolicyNames.locks);
 }
 
 function standInState(
@@ -230,7 +230,7 @@ function standInState(
   if (found.length < objects.length) return 'Missing';
   const rejecting = rejectingIn(objects);
   if (installedStandInScope(rejecting) === null) return 'Off';
-  const views = frozenLeaseViewsNotedIn(foundObjectOrNull(heartbeat));
+  const views = readFrozenLeaseViewsAnnotation(foundObjectOrNull(heartbeat));
   if (views.length > 0)
     return rejecting.filter(isAdmissionPolicy).some((each) => policySkipsFrozenLeaseViews(each, views))
       ? 'Frozen'
@@ -239,7 +239,7 @@ function standInState(
   return isStandInUnproven === true ? 'Unproven' : 'Ready';
 }
 
-function proofOf(record: LeaseRecord | null, nowMs: number): WebhookCallProof | null {
+function proofOf(record: LeaseRecord | null, nowMs: number): LastConfirmedWebhookCall | null {
   const atMs = parseTimestampMs(record?.renewTime ?? '');
   return record === null || atMs === null
     ? null
@@ -300,7 +300,7 @@ function obstacleOf(
   objects: LockwardenHealthObjects,
   webhook: InstallationState['webhook'],
   failures: readonly ReplicaTaskFailure[],
-  proof: WebhookCallProof | null,
+  proof: LastConfirmedWebhookCall | null,
 ): WebhookNotCalledReason {
   const { namespace, configuration, heartbeat } = objects;
   if (installedIn(objects) !== namespace)
@@ -338,14 +338,14 @@ function obstacleOf(
   const isUnread = heartbeat.kind === 'unread' && failedCall === null;
   const kind = isUnread ? 'Unread' : heartbeat.kind === 'found' && proof === null ? 'Starting' : 'Down';
   const awaited = 'proof that an API server asks lockwarden';
-  const isBlocked = findFailureThatBlocks(failures, 'proof') !== undefined;
+  const isBlocked = findFailureBlockingCallsOrProof(failures, 'proof') !== undefined;
   if (!isBlocked || isUnread || failedCall !== null || proof?.replica === '')
     return { kind, awaited, why: whyUnproven(objects, proof) };
   const why = 'requests for lockwarden’s own Leases fail, so nothing can prove that API servers call it';
   return { kind, awaited, why, isUnprovable: true };
 }
 
-function whyUnproven(objects: LockwardenHealthObjects, proof: WebhookCallProof | null): string {
+function whyUnproven(objects: LockwardenHealthObjects, proof: LastConfirmedWebhookCall | null): string {
   const { heartbeat, ownFindings } = objects;
   const failure = failedCallIn(objects);
   const advice = 'the cause is not known, but a replica that runs logs it as `canary not proven`';

@@ -5,7 +5,7 @@ import type { ConfigMap, Lease, Secret, WebhookConfiguration } from '../../../ap
 import type { ObjectApiLocation } from '../../../api-server/paths.ts';
 import { get } from '../../../api-server/requests.ts';
 import { configMaps, leases, namespaces } from '../../../api-server/resources.ts';
-import { authoritySecretPlace } from '../../../certificates/secret-store.ts';
+import { caSecretApiLocation } from '../../../certificates/secret-store.ts';
 import { webhookConfigurationPlace } from '../../../enforcement/cel/webhook-configuration.ts';
 import { heartbeatLeaseName } from '../../../enforcement/stand-in/policies.ts';
 import { ownElectionLeaseName } from '../../../stored/names.ts';
@@ -44,7 +44,7 @@ export async function readInstallationCertObjects(
   const [ownMs, configuration, secret, replicas, lease, heartbeat] = await Promise.all([
     readServerTimeMs(client),
     readObjectIfPermitted(client, webhookConfigurationPlace),
-    readObjectIfPermitted(client, authoritySecretPlace(namespace)),
+    readObjectIfPermitted(client, caSecretApiLocation(namespace)),
     readObjectIfPermitted(client, { ...configMaps, namespace, name: replicasConfigMapName }),
     readObjectIfPermitted(client, { ...leases, namespace, name: ownElectionLeaseName }),
     readObjectIfPermitted(client, heartbeatLeaseApiLocation(namespace)),

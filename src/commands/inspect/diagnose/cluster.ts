@@ -21,7 +21,7 @@ import {
   isLockNameIncomplete,
   evidenceWithLockNamesCompleted,
 } from '../../../reports/diagnosis/lock-names.ts';
-import { lockoutFromReplicaReport } from '../../../reports/diagnosis/lockouts.ts';
+import { toObservedCandidateLockout } from '../../../reports/diagnosis/lockouts.ts';
 import { mergeDuplicateLockLosses } from '../../../reports/diagnosis/merge.ts';
 import { factsFromNodeLease } from '../../../reports/diagnosis/pod-facts.ts';
 import type { CandidatePodWithWorkload, WorkloadObject } from '../../../reports/diagnosis/remedy/deployed.ts';
@@ -272,7 +272,7 @@ export class ClusterEvidenceReader {
       get(client, { ...configMaps, namespace: ownNamespace, name: lockoutsConfigMapName }),
     );
     for (const each of readLockouts(read, this.nowMs))
-      (this.#evidence.lockouts ??= []).push(lockoutFromReplicaReport(each, null));
+      (this.#evidence.lockouts ??= []).push(toObservedCandidateLockout(each, null));
   }
 
   /** When the lock's present holder last renewed it; null if the lock has no holder. */

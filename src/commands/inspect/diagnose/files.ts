@@ -21,7 +21,7 @@ import { AuditLogDiagnosisCollector } from '../../history/incident-audit.ts';
 import { displayNameOfInputFile, streamLogAsUtf8 } from '../../../text/input/files.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
 import type { TimePeriod } from '../../../reports/records/coverage.ts';
-import { readLogIntoEvidence, type LineCountsOfLogSource } from '../logs/log-evidence.ts';
+import { readLogIntoDiagnosisEvidence, type LineCountsOfLogSource } from '../logs/log-evidence.ts';
 
 export interface LogFileDiagnosisOptions {
   readonly logs: readonly string[];
@@ -87,7 +87,7 @@ async function readOneLog(
     signs,
     dropped,
     seen: periods,
-  } = await readLogIntoEvidence(evidence, chunks, {
+  } = await readLogIntoDiagnosisEvidence(evidence, chunks, {
     file,
     pod: null,
     nowMs,

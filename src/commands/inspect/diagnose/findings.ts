@@ -7,7 +7,7 @@ import type { DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
 import type { LockLossDiagnosis, LockLossIncident } from '../../../reports/diagnosis/incident.ts';
 import { describeCompetingWorkloads } from '../../../reports/diagnosis/rivals.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
-import { findingsFromMessages } from '../../history/lock-findings.ts';
+import { lockFindingsFromMessagesByCode } from '../../history/lock-findings.ts';
 import { unreadDataWarningLines, type UnreadData } from '../cluster/limits.ts';
 import { LockLoader } from '../cluster/lock-loader.ts';
 import { readSnapshotLockDetails } from '../cluster/read-cluster.ts';
@@ -82,7 +82,7 @@ export function findWorkloadsSharingOneLock(
   return [
     ...findCandidatesByLock(evidence, pods, (namespace) => cluster?.hasListed(namespace) === true),
   ].flatMap(([lock, candidates]) =>
-    findingsFromMessages({ 'two-workloads': describeCompetingWorkloads(lock, candidates) }).map(
+    lockFindingsFromMessagesByCode({ 'two-workloads': describeCompetingWorkloads(lock, candidates) }).map(
       (finding) => ({
         lock,
         ...finding,

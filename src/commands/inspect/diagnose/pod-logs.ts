@@ -6,7 +6,7 @@ import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../../reports
 import { countWithNoun } from '../../../text/print/words.ts';
 import { resultOrKubeError } from '../cluster/read.ts';
 import {
-  readLogIntoEvidence,
+  readLogIntoDiagnosisEvidence,
   type LogLineCountsAndPeriods,
   type LineCountsOfLogSource,
 } from '../logs/log-evidence.ts';
@@ -173,7 +173,7 @@ export class PodLogSearch {
       signal,
     });
     const origin = { file: null, pod: pod.key, container, nowMs, isLive: runsSinceMs !== null };
-    return readLogIntoEvidence(evidence, chunks, origin);
+    return readLogIntoDiagnosisEvidence(evidence, chunks, origin);
   }
 
   #noteSource({ pod, run }: LogRequest, { lines, election, own, signs }: LogLineCountsAndPeriods): void {

@@ -15,7 +15,7 @@ import {
   type PartialLockName,
 } from '../../../reports/diagnosis/lock-names.ts';
 import {
-  areFailuresExplainedByLockout,
+  didRequestsFailInCandidateLockout,
   incidentsForLockedOutCandidates,
 } from '../../../reports/diagnosis/lockouts.ts';
 import type { ClusterLookupsForRemedy } from '../../../reports/diagnosis/remedy/remedy.ts';
@@ -23,7 +23,7 @@ import { isPlaceholderLogTimestamp } from '../../../reports/diagnosis/timing.ts'
 import { findCandidatesWaitingForLocks, type WaitingCandidate } from '../../../reports/diagnosis/waiting.ts';
 import {
   computeReportTimeCoverage,
-  periodSpanningAll,
+  smallestPeriodContainingAll,
   subtractPeriods,
   type ReportTimeCoverage,
   type TimePeriod,
@@ -142,7 +142,7 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
       { incidents, abandoned },
     ),
     otherFailures: otherFailures.filter(
-      (each) => isShown(each) && !areFailuresExplainedByLockout(each, lockouts),
+      (each) => isShown(each) && !didRequestsFailInCandidateLockout(each, lockouts),
     ),
     // Without log files, a candidate counts as waiting for the lock only if its container still runs now.
     waiting: findCandidatesWaitingForLocks(
@@ -207,7 +207,7 @@ function coverageWith(
   const unseen = (ofCluster?.gaps ?? []).flatMap((gap) =>
     gap.cause === 'NoRecord' ? [] : subtractPeriods([gap], ofFiles).map((part) => ({ ...gap, ...part })),
   );
-  const asked = period ?? periodSpanningAll(seen);
+  const asked = period ?? smallestPeriodContainingAll(seen);
   return asked && computeReportTimeCoverage(asked, [...seen, ...unseen], unseen);
 }
 

@@ -23,7 +23,7 @@ import { lintExemptUserAndGroupNames } from '../../../policy/lint/subjects.ts';
 import { textAt } from '../../../core/locks/json.ts';
 import type { EffectivePolicy } from '../../../policy/effective.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
-import { whyNotInForce } from '../../../policy/status.ts';
+import { describeWhyPolicyNotInForce } from '../../../policy/status.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import {
   readAdmissionPolicies,
@@ -84,7 +84,7 @@ function policiesNotInForce(store: PolicyStore, lock: LockRef): readonly string[
   const faults = [...store.policies]
     .filter(({ inForce }) => inForce?.scope.lockRank(lock, labels) !== null)
     .flatMap((policy) => {
-      const why = whyNotInForce(policy);
+      const why = describeWhyPolicyNotInForce(policy);
       return why === null ? [] : `${describePolicy(policy.ref)}: ${why}`;
     });
   const more =

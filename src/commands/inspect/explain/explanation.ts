@@ -18,7 +18,7 @@ import {
   type Enforcement,
   type ViolationReason,
 } from '../../../core/reasons.ts';
-import { overriddenSettings, floorAndOwnSettings, type Settings } from '../../../core/settings.ts';
+import { overrideSettingsAndFloors, floorAndOwnSettings, type Settings } from '../../../core/settings.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
 import type { Interval } from '../../../core/time.ts';
 import type { FailoverForecast } from '../../../enforcement/failover/outlook.ts';
@@ -348,7 +348,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   const write = simulatedTakeoverWrite({ lock, memory, now }, thief);
   const bindings = { ...emptyDecisionFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
-  const { outcome, violations } = decide(write, facts, overriddenSettings(settings, noRequirements));
+  const { outcome, violations } = decide(write, facts, overrideSettingsAndFloors(settings, noRequirements));
   const warns = violations[0]?.enforcement === 'Warn';
   const isFree = lockRecordOf(write.before)?.holder == null;
   return {

@@ -2,7 +2,7 @@
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
 import {
-  findFailureThatBlocks,
+  findFailureBlockingCallsOrProof,
   describeFailure,
   worstFailureOf,
 } from '../../../enforcement/claims/failures.ts';
@@ -12,7 +12,7 @@ import {
   type Protection,
 } from '../../../enforcement/claims/protection.ts';
 import { theftMethodsFor } from '../../../enforcement/claims/thefts.ts';
-import { assessCluster, worstProblemForAllLocks } from '../cluster/assessment.ts';
+import { assessCluster, worstProblemAffectingAllLocks } from '../cluster/assessment.ts';
 import type { LockWithHolderProcess } from '../cluster/one-lock.ts';
 import {
   isEnforcementStateKnown,
@@ -43,7 +43,7 @@ export function explanationInputsIn(
   const record = lockRecordOf(found.state);
   const fences = context.fences && (context.fences.get(key) ?? []);
   const failure = own.obstacle?.isUnprovable
-    ? findFailureThatBlocks(own.failures, 'proof')
+    ? findFailureBlockingCallsOrProof(own.failures, 'proof')
     : worstFailureOf(own.failures);
   const { causes, lockedOut } = assessCluster(snapshot, row === null ? [] : [row]);
   const isRegisteredKnown = own.obstacle === null || snapshot.objects.configuration.kind !== 'unread';
@@ -68,7 +68,7 @@ export function explanationInputsIn(
       ? failure && { failure: `a replica ${describeFailure(failure)}` }
       : { protection }),
     ...(effective && { thief: likeliestThiefOf(target, effective.settings) }),
-    cause: worstProblemForAllLocks(causes),
+    cause: worstProblemAffectingAllLocks(causes),
     ifHolderDies: predictFailoverIfHolderDies(snapshot, lock),
     fences,
     faults: [

@@ -6,7 +6,7 @@ import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
 import { nullOnErrorKind } from '../../../api-server/errors.ts';
 import type { FencedResourceRule, LockFence } from '../../../enforcement/fence/api.ts';
 import {
-  describeResource,
+  kubectlResourceNameOf,
   resourcesProtectedBy,
   type ProtectedResource,
 } from '../../../enforcement/fence/resources.ts';
@@ -29,7 +29,7 @@ export function fencedResourcesToDryRun(
     resourcesProtectedBy(entry, served)
       .filter((each) => isPatchable(each) || !entry.resources.includes('*'))
       .map((each) => ({
-        resource: describeResource(each.apiGroup, each.name),
+        resource: kubectlResourceNameOf(each.apiGroup, each.name),
         findWrite: () => findWrite(client, each, entry, fence.namespace),
       })),
   );

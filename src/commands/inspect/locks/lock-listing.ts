@@ -1,6 +1,6 @@
 /** Builds the report of `lockwarden locks` from a snapshot of the cluster. Pure. */
 import type { FindingCode } from '../../history/finding-codes.ts';
-import { assessCluster, worstProblemForAllLocks } from '../cluster/assessment.ts';
+import { assessCluster, worstProblemAffectingAllLocks } from '../cluster/assessment.ts';
 import type { ClusterProblem } from '../cluster/causes.ts';
 import type { LockwardenHealth } from '../cluster/health.ts';
 import type { UnreadData } from '../cluster/limits.ts';
@@ -46,7 +46,7 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
   return {
     rows,
     state: own.state,
-    cause: worstProblemForAllLocks(causes),
+    cause: worstProblemAffectingAllLocks(causes),
     lockedOut: locksWithRejectedCandidatesIn(snapshot, rows, namespace),
     unmatchedPolicies: unmatchedPoliciesIn(snapshot, rows, namespace),
     namespace,

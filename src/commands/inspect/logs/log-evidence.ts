@@ -38,7 +38,7 @@ export interface LogLineCountsAndPeriods extends CandidateLogStatistics {
  */
 const looksOwn = /lockwarden|"level":"\w{4,5}","time":"/;
 
-export async function readLogIntoEvidence(
+export async function readLogIntoDiagnosisEvidence(
   evidence: DiagnosisEvidence,
   chunks: AsyncIterable<Buffer>,
   origin: LogFileOrPodOrigin,

@@ -4,7 +4,7 @@
  */
 import {
   computeReportTimeCoverage,
-  periodSpanningAll,
+  smallestPeriodContainingAll,
   clipPeriodsToBounds,
   subtractPeriods,
   type ReportTimeCoverage,
@@ -18,7 +18,7 @@ import {
 } from '../../../stored/summary.ts';
 import type { PeriodsCoveredByReplicaLog } from './log-periods.ts';
 
-export interface StoredSummaryAndLogPeriods {
+export interface SummaryConfigMapAndLogPeriods {
   readonly summary: ReplicaActivitySummary;
   /** For each existing pod of lockwarden, the periods that its log covers. */
   readonly logs: readonly PeriodsCoveredByReplicaLog[];
@@ -54,7 +54,7 @@ const noticeMs = 5_000;
  * `lockwarden-summary`. `gaps` are periods that the logs themselves show to be incomplete, as around damaged lines.
  */
 export function logCoverageOfPeriod(
-  records: StoredSummaryAndLogPeriods,
+  records: SummaryConfigMapAndLogPeriods,
   question: LogCoverageQuery,
   gaps: readonly PeriodMissingFromReport[] = [],
 ): ReportTimeCoverage {
@@ -81,7 +81,7 @@ export function logCoverageOfPeriod(
       seen.push(period);
     }
   }
-  const fromMs = question.fromMs ?? Math.min(nowMs, periodSpanningAll(seen)?.fromMs ?? nowMs);
+  const fromMs = question.fromMs ?? Math.min(nowMs, smallestPeriodContainingAll(seen)?.fromMs ?? nowMs);
   return withSuspensions(
     computeReportTimeCoverage({ fromMs, toMs: nowMs }, seen, [...lost, ...gaps]),
     summary,
@@ -108,7 +108,7 @@ function withSuspensions(
  * The latest time at which a replica's process that recorded no clean shutdown may have answered an admission request. Infinity if the
  * process still runs.
  */
-function endOf(run: ReplicaProcessRun, { summary, logs }: StoredSummaryAndLogPeriods): number {
+function endOf(run: ReplicaProcessRun, { summary, logs }: SummaryConfigMapAndLogPeriods): number {
   const later = summary.runs.filter(({ replica, fromMs }) => replica === run.replica && fromMs > run.fromMs);
   const isRunning = logs.some((log) => log.replica === run.replica && log.isRunning);
   if (later.length === 0 && isRunning) return Infinity;
@@ -123,7 +123,7 @@ function endOf(run: ReplicaProcessRun, { summary, logs }: StoredSummaryAndLogPer
  * The periods that are covered by logs alone, if a running replica has saved nothing in the summary ConfigMap. Only the time that all pods'
  * logs cover counts: before a pod started, another one answered its share of the admission requests, and that log is gone.
  */
-function seenByLogsAlone({ summary, logs }: StoredSummaryAndLogPeriods): readonly TimePeriod[] {
+function seenByLogsAlone({ summary, logs }: SummaryConfigMapAndLogPeriods): readonly TimePeriod[] {
   const saving = summary.runs.filter(({ id }) => id !== '');
   const isKnown = (log: PeriodsCoveredByReplicaLog): boolean =>
     saving.some(({ replica }) => replica === log.replica);
@@ -137,7 +137,7 @@ function seenByLogsAlone({ summary, logs }: StoredSummaryAndLogPeriods): readonl
 
 /** Whether the logs that can still be read have every line that any replica wrote during `period`. */
 export function doLogsCoverWholePeriod(
-  { summary, logs }: StoredSummaryAndLogPeriods,
+  { summary, logs }: SummaryConfigMapAndLogPeriods,
   period: TimePeriod,
 ): boolean {
   return summary.runs.every(({ replica, fromMs, savedMs, isLogging }) => {

@@ -5,7 +5,7 @@
 import type { LoggedHolderChange, LockLogEntry } from './entry.ts';
 import { isFromAuditLogReplay } from './rejections.ts';
 
-export interface HolderSighting {
+export interface LoggedHolderAtTime {
   readonly atMs: number;
   readonly holder: string | null;
   /** The pod and user whose write gave the lock to this holder, or freed it. Absent if the line only shows who held the lock. */
@@ -35,10 +35,10 @@ const clausesAfterDeletion = ['C3', 'U3'];
 const holderTransitions = ['create-held', 'acquire', 'takeover', 'release', 'delete'];
 
 /** The moments at which the log shows the holder, in order. `lastHolder` is the holder after the last record, if known. */
-export function holderSightingsInLog(
+export function loggedHoldersOverTime(
   entries: readonly LockLogEntry[],
   lastHolder?: string | null,
-): readonly HolderSighting[] {
+): readonly LoggedHolderAtTime[] {
   return withoutLostRaces(stepsOf(entries), lastHolder).flatMap(({ atMs, record, newHolder }) => {
     const before = { atMs, holder: record.holder };
     const by = { pod: record.pod, requester: record.requester || null };

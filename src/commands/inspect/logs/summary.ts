@@ -11,11 +11,11 @@ import {
 } from '../../../reports/diagnosis/incident-record.ts';
 import type { ReportTimeCoverage, TimePeriod } from '../../../reports/records/coverage.ts';
 import {
-  emptySummary,
-  parseSummary,
+  emptyReplicaActivitySummary,
+  parseReplicaActivitySummary,
   summaryConfigMapName,
   summaryConfigMapRef,
-  violationKey,
+  violationRowKeyOf,
   type ReplicaActivitySummary,
   periodOfWriteCounts,
   type WriteCountsOverTime,
@@ -44,7 +44,7 @@ export interface SummaryConfigMapReadResult {
 }
 
 export const summaryConfigMapNotFound: SummaryConfigMapReadResult = {
-  summary: emptySummary(),
+  summary: emptyReplicaActivitySummary(),
   isFound: false,
   caveats: [],
 };
@@ -56,7 +56,7 @@ export async function readSummaryConfigMap(
 ): Promise<SummaryConfigMapReadResult> {
   const read = await readObjectIfPermitted(client, summaryConfigMapRef(ownNamespace));
   if (read.kind === 'missing') return summaryConfigMapNotFound;
-  const summary = read.kind === 'found' ? parseSummary(read.object) : null;
+  const summary = read.kind === 'found' ? parseReplicaActivitySummary(read.object) : null;
   if (summary !== null) return { summary, isFound: true, caveats: [] };
   const why = read.kind === 'unread' ? read.why : `the ConfigMap ${summaryConfigMapName} is damaged`;
   return { ...summaryConfigMapNotFound, caveats: [`the records of earlier pods were not read: ${why}`] };
@@ -98,7 +98,7 @@ export async function readStoredLockLosses(
  * Compares the records in the replicas' logs with the counts in the summary ConfigMap, so that no write is counted twice. In doubt, a write
  * is assumed to be in both.
  */
-export class SummaryAndLogDeduplicator {
+export class SummaryConfigMapAndLogDeduplicator {
   readonly #summary: ReplicaActivitySummary;
   readonly #fromMs: number;
   /**
@@ -115,7 +115,7 @@ export class SummaryAndLogDeduplicator {
     this.#fromMs = fromMs ?? 0;
     this.#rows = new Map(
       summary.violations.map(({ record, tally }) => [
-        violationKey(record),
+        violationRowKeyOf(record),
         { firstMs: tally[0]?.[0] ?? 0, logged: new Map() },
       ]),
     );
@@ -123,7 +123,7 @@ export class SummaryAndLogDeduplicator {
 
   /** Call this for every logged violation, so that its writes are not reported again from the summary ConfigMap. */
   addLogged(entry: LoggedViolation): void {
-    const row = this.#rows.get(violationKey(entry.record));
+    const row = this.#rows.get(violationRowKeyOf(entry.record));
     if (row === undefined || entry.record.dryRun || entry.lastMs < Math.max(row.firstMs, this.#fromMs))
       return;
     const saved = this.#savedPeriodOf(entry);
@@ -152,7 +152,7 @@ export class SummaryAndLogDeduplicator {
   rejections(logs: readonly PeriodsCoveredByReplicaLog[]): readonly LoggedViolation[] {
     return this.#summary.violations.flatMap(({ record, tally }) => {
       const parts = tally.filter(([, toMs]) => toMs >= this.#fromMs);
-      const logged = [...(this.#rows.get(violationKey(record))?.logged.values() ?? [])];
+      const logged = [...(this.#rows.get(violationRowKeyOf(record))?.logged.values() ?? [])];
       const count = countOf(parts) - countOf(logged);
       const period = periodOfWriteCounts(parts);
       const asked = { ...period, fromMs: Math.max(period.fromMs, this.#fromMs) };

@@ -13,9 +13,9 @@ import type { LockLogEntry, LoggedLockName, LoggedViolation } from './entry.ts';
 import { mergeRepeatedRejections } from './rejections.ts';
 import {
   concurrentWriteWindowMs,
-  holderSightingsInLog,
+  loggedHoldersOverTime,
   withoutFailedLockCreations,
-  type HolderSighting,
+  type LoggedHolderAtTime,
 } from './sightings.ts';
 
 export interface TimelineSpan extends TimePeriod {
@@ -77,7 +77,7 @@ export function lockTimelineOf(
     periodAround([...known, ...vacancies.map(({ fromMs, toMs }) => ({ atMs: fromMs, lastMs: toMs }))]);
   const { fromMs } = period;
   const toMs = Math.max(fromMs + 1, period.toMs);
-  const all = spansOf(holderSightingsInLog(known, now?.holder), fromMs);
+  const all = spansOf(loggedHoldersOverTime(known, now?.holder), fromMs);
   if (now === undefined) extendLast(all, toMs, false);
   else addCurrentHolder(all, now, period);
   const spans = vacancies
@@ -154,7 +154,7 @@ function periodAround(entries: readonly Pick<LockLogEntry, 'atMs' | 'lastMs'>[])
  *
  * INVARIANT: the last span ends at the last time at which the log shows its holder.
  */
-function spansOf(sightings: readonly HolderSighting[], fromMs: number): TimelineSpan[] {
+function spansOf(sightings: readonly LoggedHolderAtTime[], fromMs: number): TimelineSpan[] {
   const spans: TimelineSpan[] = [];
   let history = emptyLeadershipHistory;
   for (const { atMs, holder, by } of sightings) {

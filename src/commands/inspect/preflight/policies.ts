@@ -2,7 +2,7 @@
 import { parseAllDocuments } from 'yaml';
 import type { PreflightReport } from '../../history/preflight-report.ts';
 import { apiVersion, type ClusterLockPolicySpec } from '../../../policy/api.ts';
-import { printYaml } from '../../../text/print/data.ts';
+import { formatAsYaml } from '../../../text/print/data.ts';
 
 /** The file name by which the generated test suite refers to the recommended policies. */
 export const recommendedPolicyFileName = 'policy.yaml';
@@ -24,7 +24,7 @@ function basePolicy(isAuditOnly: boolean): string {
     : 'The built-in defaults, stated explicitly.';
   const spec = isAuditOnly ? { enforcement: 'Audit' } : { profile: 'Compatible' };
   const policy = { apiVersion, kind: 'ClusterLockPolicy', metadata: { name: 'preflight' }, spec };
-  return `# ${comment}\n${printYaml(policy)}`;
+  return `# ${comment}\n${formatAsYaml(policy)}`;
 }
 
 interface Policy {
@@ -51,5 +51,5 @@ function suiteFor(policies: string, isAuditOnly: boolean): string {
     };
   });
   const lock = { start: { holder: 'leader' } };
-  return printYaml({ apiVersion, kind: 'LockTest', policies: [recommendedPolicyFileName], lock, tests });
+  return formatAsYaml({ apiVersion, kind: 'LockTest', policies: [recommendedPolicyFileName], lock, tests });
 }

@@ -4,7 +4,7 @@ import { monotonicMs } from '../../../core/time.ts';
 import { mayBeElectionLock } from '../../../reports/diagnosis/elections.ts';
 import { renewalIntervalsPerAnalysis } from '../../../reports/records/renewal-series.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
-import { caveatsOfWriteChecking } from '../../history/caveats.ts';
+import { caveatsOfPastWriteChecker } from '../../history/caveats.ts';
 import { PastWriteChecker } from '../../history/past-write-checker.ts';
 import { electionRiskFindings } from '../../history/lock-findings.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
@@ -58,7 +58,7 @@ export async function runPreflightByWatchingLocks(
   // Start a new pass of reads after the watch. If that fails, reuse the earlier reader, so that one error does not lose a long watch's
   // report.
   const reading = (await nullOnKubeError(BestEffortClusterReader.begin(scope))) ?? before;
-  for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOfWriteChecking(history)])
+  for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOfPastWriteChecker(history)])
     reading.note(sentence);
   for (const error of policies.errors) reading.note(policiesUnreadMessage, error);
   // It does no harm if the replicas' records of holders cannot be read, because the holders' identities name most pods.

@@ -10,7 +10,7 @@ import {
   type EventContent,
 } from '../../../api-server/event.ts';
 import { lockApiLocation, type LockObject } from '../../../api-server/lock-resources.ts';
-import type { User } from '../../../api-server/own-user.ts';
+import type { AuthenticatedUser } from '../../../api-server/own-user.ts';
 import { create, sendObjectRequest, type ObjectResponse } from '../../../api-server/requests.ts';
 import { forcedReleaseUserGroup } from '../../../core/identity.ts';
 import type { LockRef } from '../../../core/lock.ts';
@@ -24,7 +24,7 @@ export interface ReleaseRequest {
   readonly scope: ClientAndNamespaces;
   readonly config: KubeConfig;
   readonly lock: LockRef;
-  readonly user: User;
+  readonly user: AuthenticatedUser;
   readonly reason: string;
   readonly force: boolean;
   readonly dryRun: boolean;

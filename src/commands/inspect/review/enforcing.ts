@@ -34,7 +34,7 @@ export interface RejectionPredictor {
  * Predicts rejections from the log records alone, for use when the cluster's policies were not read. A write that was rejected would be
  * rejected again, and a write that passed is checked against the default profile.
  */
-export const logOnlyRejectionPredictor: RejectionPredictor = {
+export const logBasedRejectionPredictor: RejectionPredictor = {
   rejectionsOf(record) {
     const rejected = provenReasons(record).filter(
       (reason) => compatibleEnforcementProfile[reason] === 'Deny',
@@ -44,7 +44,7 @@ export const logOnlyRejectionPredictor: RejectionPredictor = {
 
   exceptionFor(records) {
     const [lock, policy] = [lockOf(records[0]), records.at(-1)?.policy ?? ''];
-    const writers = writersOf(records, (record) => logOnlyRejectionPredictor.rejectionsOf(record));
+    const writers = writersOf(records, (record) => logBasedRejectionPredictor.rejectionsOf(record));
     if (lock === null || writers === null) return null;
     const settings = settingsToAllowRejectedWriters(writers);
     // Suggest a LockPolicy only where it is likely to work, and otherwise a ClusterLockPolicy. A floor may cancel a LockPolicy's
@@ -83,7 +83,7 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
     // Predict the rejection from the log record alone, without the policies, if the record's lock name is invalid, or a newer lockwarden
     // has logged a rule that this version does not know.
     if (lock === null || !isKnownViolationReason(record.reason))
-      return logOnlyRejectionPredictor.rejectionsOf(record);
+      return logBasedRejectionPredictor.rejectionsOf(record);
     return rejectionsBy(this.#settingsOf(lock), record);
   }
 

@@ -4,7 +4,7 @@
  */
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
 import { formatPolicyAsYaml } from '../../history/exception.ts';
-import { PolicyBasedRejectionPredictor, logOnlyRejectionPredictor } from './enforcing.ts';
+import { PolicyBasedRejectionPredictor, logBasedRejectionPredictor } from './enforcing.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from '../logs/entry.ts';
 import { readAllPoliciesOrNull } from './may-enforce.ts';
 import { NewestLogEntries } from '../logs/newest.ts';
@@ -63,7 +63,7 @@ export async function findRejectionByUid(
     : null;
   const enforcing =
     store === null
-      ? logOnlyRejectionPredictor
+      ? logBasedRejectionPredictor
       : new PolicyBasedRejectionPredictor(store, sources.lockwardenNamespace);
   const found = { rejection, ofLock };
   if (isDuplicateIdentityRejection(record)) return { ...found, wayOut: 'wanted', policy: '' };

@@ -17,7 +17,7 @@ import { kubeconfigOf, withKubeClient } from '../cluster/connect.ts';
 import { readPolicies, type ReportedPolicyStatus } from '../cluster/policies.ts';
 import {
   PolicyBasedRejectionPredictor,
-  logOnlyRejectionPredictor,
+  logBasedRejectionPredictor,
   isBlanketNonEnforcingPolicy,
   type RejectionPredictor,
 } from './enforcing.ts';
@@ -84,7 +84,7 @@ export function isLogCoverageSufficient(coverage: ReportTimeCoverage): boolean {
 }
 
 /** Builds the LockPolicy that turns enforcement on in one namespace, whatever the cluster's default is. */
-export function policyEnforcingNamespace(namespace: string): ExceptionPolicy {
+export function policyToEnforceInNamespace(namespace: string): ExceptionPolicy {
   const ref = { kind: 'LockPolicy', namespace, name: 'enforce' } as const;
   return { ref, spec: { enforcement: 'Deny' }, comments: [`Enforces the rules in ${namespace}.`] };
 }
@@ -117,10 +117,10 @@ export async function checkEnforcementReadiness(
   const { namespace = null, lockwardenNamespace } = sources;
   const policies = await readAllPoliciesOrNull(sources, io);
   const store = policies?.store ?? null;
-  const added = namespace === null ? [] : [policyEnforcingNamespace(namespace)];
+  const added = namespace === null ? [] : [policyToEnforceInNamespace(namespace)];
   const enforcing =
     store === null
-      ? logOnlyRejectionPredictor
+      ? logBasedRejectionPredictor
       : new PolicyBasedRejectionPredictor(store, lockwardenNamespace, added);
   const startMs = logPeriodStartMs(sources, io) ?? 0;
   const isRejected = (entry: LockLogEntry): entry is LoggedViolation =>

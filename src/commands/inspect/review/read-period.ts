@@ -16,7 +16,7 @@ import { LazyClusterConnection, NoReplicasError } from '../logs/sources/replicas
 import {
   summaryConfigMapNotFound,
   readSummaryConfigMap,
-  SummaryAndLogDeduplicator,
+  SummaryConfigMapAndLogDeduplicator,
 } from '../logs/summary.ts';
 
 export interface LogEntryListeners {
@@ -54,7 +54,7 @@ export async function readLogEntriesOfPeriod(
  * The namespace that the user asked about, if the cluster says that it does not exist; otherwise null. Always null for log files and
  * `--server`, which may belong to any cluster.
  */
-export async function requestedNamespaceIfMissing(sources: LogSourceOptions): Promise<string | null> {
+export async function findMissingRequestedNamespace(sources: LogSourceOptions): Promise<string | null> {
   const { namespace } = sources;
   if (namespace === undefined || !readsCluster(sources)) return null;
   const isMissing = await withKubeClient(kubeconfigOf(sources), (client) =>
@@ -87,7 +87,7 @@ async function readFrom(
     sources.cluster && !logsOnly
       ? await readSummaryConfigMap(cluster.client, parseNamespace(sources.lockwardenNamespace))
       : summaryConfigMapNotFound;
-  const beyond = new SummaryAndLogDeduplicator(summary, fromMs);
+  const beyond = new SummaryConfigMapAndLogDeduplicator(summary, fromMs);
   const changes = { logged: 0, unsaved: 0 };
   const collector = new LogEntryCollector((entry) => {
     onEntry(entry);

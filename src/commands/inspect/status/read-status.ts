@@ -1,7 +1,7 @@
 /** Reads the data for the report of `lockwarden status` from a cluster. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { leases } from '../../../api-server/resources.ts';
-import { authoritySecretPlace } from '../../../certificates/secret-store.ts';
+import { caSecretApiLocation } from '../../../certificates/secret-store.ts';
 import { ownElectionLeaseName } from '../../../stored/names.ts';
 import { checkApiServersCallWebhook } from '../cluster/api-servers.ts';
 import { assessCluster } from '../cluster/assessment.ts';
@@ -19,7 +19,7 @@ import { snapshotWithHealthObjects, type ClusterSnapshot } from '../cluster/snap
 import { clusterStatusOf, type StatusReport } from './report.ts';
 import {
   readHeartbeatsSeenByStandIn,
-  readPendingStandInCondition,
+  readReasonToWaitForStandIn,
   isStandInUnverified,
 } from './stand-in-wait.ts';
 
@@ -48,7 +48,7 @@ export async function readStatusReport(
   const parts = await readSnapshotLockDetails(reading, loader, { isThorough });
   const unread = 'the certificates are not known';
   const [secret, lease, ownFindings] = await Promise.all([
-    reading.object(unread, authoritySecretPlace(ownNamespace)),
+    reading.object(unread, caSecretApiLocation(ownNamespace)),
     reading.object(unread, { ...leases, namespace: ownNamespace, name: ownElectionLeaseName }),
     checkApiServersCallWebhook(client, ownNamespace, clock),
   ]);
@@ -88,14 +88,14 @@ async function withTriedReport(client: KubeClient, snapshot: ClusterSnapshot): P
  * Describes the condition that `lockwarden status --wait` still waits for, or returns null if there is none. Locks and policies are listed
  * only once the webhook is called, because that is costly in a large cluster. @throws KubeError
  */
-export async function readPendingWaitCondition(
+export async function readWhatStatusWaitsFor(
   scope: ClientAndNamespaces,
   enforcing: boolean,
 ): Promise<string | null> {
   const snapshot = await readHealthOnlySnapshot(scope);
   const awaited =
     assessCluster(snapshot).causes.find((cause) => cause.awaited !== undefined)?.awaited ??
-    (await readPendingStandInCondition(scope, snapshot.objects));
+    (await readReasonToWaitForStandIn(scope, snapshot.objects));
   if (awaited !== null || !enforcing || snapshot.own.doubt?.kind === 'Denied') return awaited;
   const { protection } = await readStatusReport(scope, null, false);
   return protection.isEnforced ? null : `enforcement (${protection.sentence})`;

@@ -11,7 +11,7 @@ import { worstApiServerFaultOf, type ApiServerFault } from '../cluster/api-serve
 import { assessCluster, type ClusterAssessment, type ProtectionVerdict } from '../cluster/assessment.ts';
 import { recentWebhookBypassesIn } from '../cluster/causes.ts';
 import { slowestApiServerTimeMs } from '../cluster/clocks.ts';
-import type { LockwardenHealth, WebhookCallProof, StandInState } from '../cluster/health.ts';
+import type { LockwardenHealth, LastConfirmedWebhookCall, StandInState } from '../cluster/health.ts';
 import { foundObjectOrNull, type InstallationCertObjects } from '../cluster/installation.ts';
 import { describeUnreadData, unreadDataWarningLines } from '../cluster/limits.ts';
 import type { LockWithRejectedCandidates } from '../cluster/lockouts.ts';
@@ -58,7 +58,7 @@ export interface ClusterStatus {
   readonly lockedOut: readonly LockWithRejectedCandidates[];
   /** The latest writes of the past hour that ended an unexpired lease although no replica had allowed them. Newest first. */
   readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
-  readonly lastProof: WebhookCallProof | null;
+  readonly lastProof: LastConfirmedWebhookCall | null;
   readonly replicas: readonly { readonly name: string; readonly version: string; readonly leads: boolean }[];
   /** The replicas that have stopped writing status reports without announcing a shutdown; absent if there are none. */
   readonly silentReplicas?: readonly string[];

@@ -9,11 +9,11 @@ import { timestampToUnixMs } from '../../../api-server/unix-ms.ts';
 import { isQuotedRenewTimeStale } from '../../../enforcement/cel/stale-view.ts';
 import {
   answersCachedHeartbeatQuery,
-  frozenLeaseViewsNotedIn,
+  readFrozenLeaseViewsAnnotation,
   policySkipsFrozenLeaseViews,
   type CachedHeartbeatRenewTime,
 } from '../../../enforcement/stand-in/frozen-view.ts';
-import { isHeartbeatLive } from '../../../enforcement/stand-in/installation-state.ts';
+import { isHeartbeatLeaseUnexpired } from '../../../enforcement/stand-in/installation-state.ts';
 import { leaseRecordFromSpec } from '../../../election/record.ts';
 import { fetchHeartbeatsSeenByApiServers } from '../../../replica/probe/canary-path.ts';
 import type { LockwardenHealthObjects } from '../cluster/health-objects.ts';
@@ -71,13 +71,13 @@ export function isStandInUnverified(answers: readonly CachedHeartbeatRenewTime[]
 }
 
 /** What `lockwarden status --wait` still waits for before the stand-in counts as working, or null if nothing. */
-export async function readPendingStandInCondition(
+export async function readReasonToWaitForStandIn(
   scope: ClientAndNamespaces,
   objects: LockwardenHealthObjects,
 ): Promise<string | null> {
   const answers = await readHeartbeatsSeenByStandIn(scope, objects);
   const awaited = (answers.length === 0 ? [undefined] : answers).map((seen) =>
-    pendingStandInConditionFor(seen, objects),
+    reasonToWaitForStandIn(seen, objects),
   );
   return awaited.find((each) => each !== null) ?? null;
 }
@@ -88,14 +88,14 @@ export async function readPendingStandInCondition(
  * @param seen the renewal of the heartbeat Lease that the server's stand-in saw, asked after `objects` were read; undefined if no server
  * answered
  */
-export function pendingStandInConditionFor(
+export function reasonToWaitForStandIn(
   seen: CachedHeartbeatRenewTime | undefined,
   objects: Objects,
 ): string | null {
   if (objects.heartbeat.kind === 'unread') return null;
   const [policy, views] = [
     answeringPolicyIn(objects),
-    frozenLeaseViewsNotedIn(foundObjectOrNull(objects.heartbeat)),
+    readFrozenLeaseViewsAnnotation(foundObjectOrNull(objects.heartbeat)),
   ];
   const isLoading = objects.standIn.some(
     (each) => ageMsOf(foundObjectOrNull(each), objects) < loadedWithinMs,
@@ -130,7 +130,7 @@ function isOutdated(seen: string, objects: Objects): boolean {
  */
 function isCurrent(seen: CachedHeartbeatRenewTime, objects: Objects): boolean {
   const record = leaseRecordFromSpec(foundObjectOrNull(objects.heartbeat)?.spec);
-  return seen !== null && !isOutdated(seen, objects) && isHeartbeatLive(record, objects.nowMs);
+  return seen !== null && !isOutdated(seen, objects) && isHeartbeatLeaseUnexpired(record, objects.nowMs);
 }
 
 /** Whether the stand-in was just installed. All its objects must be new, because a policy change rewrites only some. */

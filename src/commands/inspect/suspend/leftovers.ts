@@ -18,16 +18,16 @@ import {
 import { webhookConfigurationPlace } from '../../../enforcement/cel/webhook-configuration.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { isFencePolicy } from '../../../enforcement/fence/objects.ts';
-import { standInNames } from '../../../enforcement/stand-in/policies.ts';
+import { standInAdmissionPolicyNames } from '../../../enforcement/stand-in/policies.ts';
 import { foundObjectOrNull, readObjectIfPermitted } from '../cluster/installation.ts';
 import { ownNamespaceInWebhookSelector } from '../cluster/own-namespace.ts';
 import { warningIfForbidden, forEachListedObject } from '../cluster/read.ts';
-import type { TheftDryRunResult, RejectingComponent } from './probes.ts';
+import type { TheftDryRunResult, RejectingLockwardenComponent } from './probes.ts';
 
 const removeWebhook = 'kubectl delete validatingwebhookconfiguration lockwarden';
 const removeBinding = 'kubectl delete validatingadmissionpolicybinding';
 
-const explanations: Readonly<Record<RejectingComponent, string>> = {
+const explanations: Readonly<Record<RejectingLockwardenComponent, string>> = {
   replica: `a replica still rejects: it is of an earlier release, or cannot watch the suspension. Run: ${removeWebhook}`,
   'closed entry': `a policy still fails closed. Run: ${removeWebhook}`,
   'stand-in': `the stand-in still rejects. Run: ${removeBinding} lockwarden-switch`,
@@ -121,7 +121,9 @@ async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<r
 /** Describes a ValidatingAdmissionPolicy as a fence or as the stand-in, for a message. Null if it is not lockwarden's. */
 function describePolicy(policy: AdmissionPolicy): string | null {
   if (isFencePolicy(policy)) return 'a fence that was applied by hand, or by an earlier release,';
-  const isStandIn = Object.values(standInNames).some((name) => metadataNameOf(policy).includes(name));
+  const isStandIn = Object.values(standInAdmissionPolicyNames).some((name) =>
+    metadataNameOf(policy).includes(name),
+  );
   return isStandIn ? 'the stand-in of an earlier release, or of another namespace,' : null;
 }
 

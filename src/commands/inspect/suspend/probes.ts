@@ -26,11 +26,11 @@ export interface TheftDryRun {
   readonly isViolation: boolean;
 }
 
-export type RejectingComponent = 'replica' | 'closed entry' | 'stand-in';
+export type RejectingLockwardenComponent = 'replica' | 'closed entry' | 'stand-in';
 
 export interface TheftDryRunResult extends TheftDryRun {
   /** The part of lockwarden that rejected the dry run, or `passed`. `failed`: an unrelated error, such as an RBAC denial. */
-  readonly outcome: RejectingComponent | 'passed' | 'failed';
+  readonly outcome: RejectingLockwardenComponent | 'passed' | 'failed';
   readonly message: string;
 }
 
@@ -116,7 +116,7 @@ function staleCreation(namespace: string, store: PolicyStore): TheftDryRun {
 }
 
 /** Patterns that tell which part of lockwarden rejected a write. The API server's message names the webhook or policy. */
-const rejecters: readonly (readonly [RegExp, RejectingComponent])[] = [
+const rejecters: readonly (readonly [RegExp, RejectingLockwardenComponent])[] = [
   [/admission webhook "[\w.-]+\.lockwarden\.dev" denied/u, 'replica'],
   [/failed calling webhook "[\w.-]+\.lockwarden\.dev"/u, 'closed entry'],
   [/ValidatingAdmissionPolicy 'lockwarden-switch'/u, 'stand-in'],

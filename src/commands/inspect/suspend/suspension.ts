@@ -148,7 +148,7 @@ export async function endSuspension(client: KubeClient, namespace: string): Prom
  * tries dry-run thefts of real locks, because the webhook objects to thefts of its own test Lease even during a suspension. @throws
  * KubeError
  */
-export async function readPendingResumeCondition(scope: ClientAndNamespaces): Promise<string | null> {
+export async function readWhatResumeWaitsFor(scope: ClientAndNamespaces): Promise<string | null> {
   const { client, ownNamespace: namespace } = scope;
   const { store } = await readPolicies(client, null, namespace);
   const { obstacle, suspension } = (await readHealthOnlySnapshot(scope)).own;

@@ -9,7 +9,7 @@ import { lockNameInLogRecord } from '../../../reports/diagnosis/checked-writes.t
 import type { TimePeriod } from '../../../reports/records/coverage.ts';
 import { recordTextFieldMaxLength } from '../../../reports/records/record-schema.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
-import { emptySummary } from '../../../stored/summary.ts';
+import { emptyReplicaActivitySummary } from '../../../stored/summary.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { LockHistoryStore } from '../../history/lock-store.ts';
 import type { ObservedLockWrite } from '../../history/seen-write.ts';
@@ -85,7 +85,7 @@ export interface UiPageContent {
 const contentMs = 1_000;
 const contentPart = 0.1;
 /** LIMIT: the page's longest time window is one day, so logs are read only that far back. */
-export const historyWindowMs = 86_400_000;
+export const uiLogHistoryWindowMs = 86_400_000;
 /** LIMIT: at most this many changes of holder from the watch are kept: a busy cluster's day. Older ones are in the log. */
 const changesMax = 10_000;
 /** LIMIT: when to retry reading logs after a permanent error: lockwarden may be installed, or a permission granted, later. */
@@ -178,12 +178,14 @@ export class LiveUiDataSource {
     const atMs = clock.monotonicMs();
     const assessment = assessCluster(snapshot);
     const nowMs = this.#serverMs();
-    const question = { fromMs: nowMs - historyWindowMs, nowMs, namespace: null };
+    const question = { fromMs: nowMs - uiLogHistoryWindowMs, nowMs, namespace: null };
     const content = {
       context: this.#context,
       nowMs,
       isOutdated: !this.#cluster.isLive,
-      seen: [...this.#collectors.values()].flatMap((each) => each.coverage(emptySummary(), question).seen),
+      seen: [...this.#collectors.values()].flatMap(
+        (each) => each.coverage(emptyReplicaActivitySummary(), question).seen,
+      ),
       locks: this.#locks(snapshot, assessment.rows),
       protection: protectionStatusForUi(snapshot, assessment),
       caveats: unreadDataWarningLines([...unreadDataOfSnapshot(snapshot), ...this.#logErrors.values()]),
@@ -265,7 +267,7 @@ export class LiveUiDataSource {
           if (this.#observed.push(observed) > changesMax) this.#observed.shift();
         });
         this.#collectors.set(options, collector);
-        await followLogEntries({ ...options, sinceMs: historyWindowMs }, this.#io, collector, signal);
+        await followLogEntries({ ...options, sinceMs: uiLogHistoryWindowMs }, this.#io, collector, signal);
         return;
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;

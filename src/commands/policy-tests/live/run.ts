@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { KubeError } from '../../../api-server/errors.ts';
 import {
-  configurationName,
+  ownWebhookConfigurationName,
   webhookConfigurationPlace,
 } from '../../../enforcement/cel/webhook-configuration.ts';
 import { describeLock } from '../../../core/lock.ts';
@@ -14,7 +14,7 @@ import { apiVersion } from '../../../policy/api.ts';
 import type { ProgressPrinter } from '../../../text/print/progress.ts';
 import { smallestPassingTimeScale, runSuiteOffline } from '../offline/run.ts';
 import { TestStepRunner, type ExecutedTestSteps } from '../play.ts';
-import { policyCoverageError, testResultOf, type SuiteResult, type TestResult } from '../result.ts';
+import { whyLockLacksExpectedPolicies, testResultOf, type SuiteResult, type TestResult } from '../result.ts';
 import type { Suite } from '../suite.ts';
 import { defaultTestNamespace, type Actor, type Test } from '../test-case.ts';
 import { LiveActors, usersAndAccountsOfTest } from './actors.ts';
@@ -112,7 +112,7 @@ export class LiveSuiteRunner {
   async #checkInstallation(suites: readonly Suite[]): Promise<void> {
     if ((await this.#session.get(webhookConfigurationPlace)) === null)
       throw testSetupError(
-        `lockwarden does not protect the cluster at ${this.#session.admin.server}: there is no ValidatingWebhookConfiguration \`${configurationName}\`; install lockwarden, or start it with \`lockwarden serve\``,
+        `lockwarden does not protect the cluster at ${this.#session.admin.server}: there is no ValidatingWebhookConfiguration \`${ownWebhookConfigurationName}\`; install lockwarden, or start it with \`lockwarden serve\``,
       );
     const hasPolicies = suites.some(({ policies }) => policies.length > 0);
     if (hasPolicies && !(await this.#session.serves(apiVersion)))
@@ -270,7 +270,7 @@ export class LiveSuiteRunner {
     const result = testResultOf({ ...played, test, scale, tookMs: clock.monotonicMs() - startedMs }, suite);
     // A test whose lock is not covered by the expected policies fails however fast the cluster is. Report a request delay of 0 for it,
     // because a long delay would cause a retry.
-    return { ...result, delayMs: policyCoverageError(test, suite) === null ? cluster.delayMs : 0 };
+    return { ...result, delayMs: whyLockLacksExpectedPolicies(test, suite) === null ? cluster.delayMs : 0 };
   }
 }
 

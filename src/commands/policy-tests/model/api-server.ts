@@ -11,7 +11,7 @@ import { readLock } from '../../../core/locks/registry.ts';
 import type { AdmissionReviewResponse } from '../../../enforcement/judge/response.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
 import type { WriteResponse } from '../outcome.ts';
-import { withMetadata } from './json.ts';
+import { withMetadataChanges } from './json.ts';
 import { managedFieldsAfterWrite } from './managed-fields.ts';
 import { mergePatch } from '../../../core/locks/merge-patch.ts';
 import { ApiRejection, decodeLikeApiServer } from './typed.ts';
@@ -95,14 +95,14 @@ export class ApiServerModel {
     if (old !== null) this.#checkPreconditions(typed, old);
 
     const own = old?.['metadata'] ?? { uid: this.#newUid(), creationTimestamp: formatMetaV1Time(nowMs) };
-    const object = withMetadata(
+    const object = withMetadataChanges(
       typed,
       Object.fromEntries(serverFields.map((key) => [key, jsonValueAt(own, key)])),
     );
     const writer = { manager: fieldManager, apiVersion: apiVersionOf(kind), nowMs };
     const stamps = managedFieldsAfterWrite(old, object, writer);
     // Like the API server, omit `managedFields` if field tracking is turned off, instead of storing an empty list.
-    const stamped = withMetadata(object, { managedFields: stamps.length === 0 ? undefined : stamps });
+    const stamped = withMetadataChanges(object, { managedFields: stamps.length === 0 ? undefined : stamps });
     // A write that would change only the timestamps in `managedFields` is a no-op, so the stored object stays as it is.
     return old !== null && isDeepStrictEqual(withoutTimes(old), withoutTimes(stamped)) ? old : stamped;
   }
@@ -153,7 +153,10 @@ export class ApiServerModel {
       this.#store('DELETED', next);
     } else if (object === null && !isTerminating) {
       const deletionTimestamp = formatMetaV1Time(this.#environment.nowMs());
-      this.#store('MODIFIED', withMetadata(next, { deletionTimestamp, deletionGracePeriodSeconds: 0 }));
+      this.#store(
+        'MODIFIED',
+        withMetadataChanges(next, { deletionTimestamp, deletionGracePeriodSeconds: 0 }),
+      );
     } else if (next !== old) {
       this.#store(old === null ? 'ADDED' : 'MODIFIED', next);
     }
@@ -161,7 +164,7 @@ export class ApiServerModel {
 
   #store(type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject): void {
     this.#revision += 1;
-    const versioned = withMetadata(object, { resourceVersion: String(this.#revision) });
+    const versioned = withMetadataChanges(object, { resourceVersion: String(this.#revision) });
     this.#stored = type === 'DELETED' ? null : versioned;
     this.#environment.onEvent(type, versioned);
   }
@@ -183,5 +186,5 @@ export class ApiServerModel {
 
 function withoutTimes(object: JsonObject): JsonObject {
   const stamps = listAt(object, 'metadata', 'managedFields').filter(isObject);
-  return withMetadata(object, { managedFields: stamps.map((stamp) => ({ ...stamp, time: null })) });
+  return withMetadataChanges(object, { managedFields: stamps.map((stamp) => ({ ...stamp, time: null })) });
 }

@@ -6,7 +6,7 @@
 import { Environment } from '@marcbachmann/cel-js';
 import type { Webhook } from '../../../api-server/objects.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
-import { mapScalars } from './json.ts';
+import { mapJsonScalars } from './json.ts';
 
 /**
  * LIMIT: the CEL library's limits on the size of an expression are set so high that they should never apply. Only lockwarden's own
@@ -74,5 +74,7 @@ export function meetsMatchConditions(
 
 /** Converts JSON to variables for the CEL library, which needs bigints for CEL integers. */
 export function jsonToCelVariables(json: JsonObject): JsonObject {
-  return mapScalars(json, (value) => (Number.isInteger(value) ? BigInt(Number(value)) : value)) as JsonObject;
+  return mapJsonScalars(json, (value) =>
+    Number.isInteger(value) ? BigInt(Number(value)) : value,
+  ) as JsonObject;
 }

@@ -1,11 +1,11 @@
 /** Helpers that return a modified copy of a JSON value, and leave the original unchanged. */
 import { isObject, objectAt, type JsonObject } from '../../../core/locks/json.ts';
 
-export function mapScalars(value: unknown, change: (scalar: unknown) => unknown): unknown {
-  if (Array.isArray(value)) return value.map((item) => mapScalars(item, change));
+export function mapJsonScalars(value: unknown, change: (scalar: unknown) => unknown): unknown {
+  if (Array.isArray(value)) return value.map((item) => mapJsonScalars(item, change));
   if (!isObject(value)) return change(value);
   const copy = { ...value };
-  for (const key of Object.keys(copy)) copy[key] = mapScalars(copy[key], change);
+  for (const key of Object.keys(copy)) copy[key] = mapJsonScalars(copy[key], change);
   return copy;
 }
 
@@ -17,7 +17,7 @@ export function filterFields(
 }
 
 /** Returns a copy of an object with the given `metadata` fields set. A value of `undefined` removes the field. */
-export function withMetadata(object: JsonObject, changes: JsonObject): JsonObject {
+export function withMetadataChanges(object: JsonObject, changes: JsonObject): JsonObject {
   const metadata = { ...objectAt(object, 'metadata'), ...changes };
   return { ...object, metadata: filterFields(metadata, (_, value) => value !== undefined) };
 }

@@ -2,7 +2,7 @@
 import type { Webhook } from '../../../api-server/objects.ts';
 import { annotationLockKinds, specLockKinds } from '../../../core/lock.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
-import { desiredConfiguration } from '../../../enforcement/cel/webhook-configuration.ts';
+import { desiredWebhookConfiguration } from '../../../enforcement/cel/webhook-configuration.ts';
 import { groupNamespacesByWebhookSettings, nonElectionLeasesWithoutPolicy } from '../../../policy/classes.ts';
 import { selectorMatches, type Labels } from '../../../policy/selector.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
@@ -10,7 +10,7 @@ import { jsonToCelVariables, meetsMatchConditions } from './expressions.ts';
 
 /** The webhooks that lockwarden would register for the policies in `store`, if it ran in `ownNamespace`. */
 export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): readonly Webhook[] {
-  return desiredConfiguration({
+  return desiredWebhookConfiguration({
     address: { kind: 'service', namespace: ownNamespace, name: 'lockwarden', port: 443, path: '/validate' },
     caBundle: '',
     ownNamespace,

@@ -5,7 +5,7 @@
 import { formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
 import { isAdmissionPolicy } from '../../../enforcement/cel/admission-paths.ts';
 import { createAdmissionRequestHandler } from '../../../enforcement/judge/handler.ts';
-import { resolvedProcessLookup, Judge } from '../../../enforcement/judge/judge.ts';
+import { resolvedHolderProcessLookup, Judge } from '../../../enforcement/judge/judge.ts';
 import { LockMemories } from '../../../enforcement/judge/lock-memories.ts';
 import { parseReview } from '../../../enforcement/judge/review.ts';
 import type { LockRef } from '../../../core/lock.ts';
@@ -197,7 +197,7 @@ export class OfflineCluster implements TestCluster {
       // In an offline test, a holder's pod is never deleted: it counts as running unless a test step has crashed it.
       processOf: ({ pod, tenancy }) => {
         const report = this.#crashed.get(pod.uid);
-        return resolvedProcessLookup(
+        return resolvedHolderProcessLookup(
           report === undefined ? 'running' : holderProcessStateOf(report, tenancy),
         );
       },

@@ -8,7 +8,7 @@ import {
 } from '../../../core/process.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
 import { emptyDeadHolderEvidence, planRelease } from '../../../enforcement/failover/plan.ts';
-import { releasePatch } from '../../../enforcement/failover/release.ts';
+import { leaseReleasePatch } from '../../../enforcement/failover/release.ts';
 import type { RecentRenewalIntervals } from '../../../enforcement/failover/rhythm.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import type { DeadHolderSettings } from '../../../policy/policy.ts';
@@ -54,7 +54,7 @@ export function earlyReleaseAfterCrash(state: LockState, crash: Crash): Schedule
   for (let atMs = nowMs + kubeletMs; ;) {
     const step = planRelease(situation, atMs);
     if (step.kind === 'expired') return null;
-    if (step.kind === 'release') return { atMs, patch: releasePatch(state.version, atMs) };
+    if (step.kind === 'release') return { atMs, patch: leaseReleasePatch(state.version, atMs) };
     atMs = step.until;
   }
 }

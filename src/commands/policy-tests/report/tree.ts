@@ -1,6 +1,6 @@
 /** Formats the results of policy tests for the terminal, as a tree of suites, tests and steps. */
 import type { TextStyler } from '../../../text/print/terminal.ts';
-import { printable, withoutCiCommands } from '../../../text/print/text.ts';
+import { printable, escapeCiWorkflowCommands } from '../../../text/print/text.ts';
 import { describeVerdict } from '../outcome.ts';
 import type { StepResult } from '../play.ts';
 import { countPassedAndFailedTests, type SuiteResult, type TestResult } from '../result.ts';
@@ -20,10 +20,10 @@ export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, pai
   // The last line of the report repeats the overall result, because a long report scrolls the first line off the screen.
   const tests = suites.flatMap((suite) => suite.tests);
   const causes = [...new Set(tests.flatMap(({ cause }) => cause ?? []))].map((cause) =>
-    withoutCiCommands(`The cluster decided the result: ${printable(cause, textMax)}.`),
+    escapeCiWorkflowCommands(`The cluster decided the result: ${printable(cause, textMax)}.`),
   );
   const head = [`${counts} in ${took}`, ...causes];
-  return [...head, '', ...lines.map(withoutCiCommands), `${nextStep(tests)}\n`].join('\n');
+  return [...head, '', ...lines.map(escapeCiWorkflowCommands), `${nextStep(tests)}\n`].join('\n');
 }
 
 function nextStep(tests: readonly TestResult[]): string {
@@ -37,7 +37,7 @@ function nextStep(tests: readonly TestResult[]): string {
 }
 
 function* suiteLines({ name, path, tests }: SuiteResult, paint: TextStyler): Generator<string> {
-  yield `${paint('bold', withoutCiCommands(printable(name, textMax)))} ${paint('dim', printable(path, textMax))}`;
+  yield `${paint('bold', escapeCiWorkflowCommands(printable(name, textMax)))} ${paint('dim', printable(path, textMax))}`;
   for (const test of tests) {
     const isLast = test === tests.at(-1);
     yield `${isLast ? '└─' : '├─'} ${titleOf(test, paint)}`;

@@ -109,7 +109,7 @@ export async function writePodKubeconfig(
   const content = formatKubeconfig({ name, server, authority, user: { token } });
   await writeFile(kubeconfig, content, { mode: 0o600 });
   const client = clientFromKubeconfig(kubeconfig);
-  await identity.untilAuthenticated(client, `the pod \`${name}\``, signal).finally(() => client.close());
+  await identity.waitUntilAuthenticated(client, `the pod \`${name}\``, signal).finally(() => client.close());
   return kubeconfig;
 }
 

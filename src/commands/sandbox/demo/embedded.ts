@@ -19,7 +19,7 @@ import { DemoLog } from './demo-log.ts';
 import { CandidateProcess, type CandidateProcessOptions } from './elector.ts';
 import { installLockwarden } from './installation.ts';
 import { runLockwardenReplica } from './replica.ts';
-import { demoElectionDurations, Scenario } from './scenario.ts';
+import { demoElectionDurations, DemoScenario } from './scenario.ts';
 
 export interface DemoOptions {
   /** Prints one line of the text that explains the demo's steps to the user. */
@@ -145,7 +145,7 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
     cluster.createPodWithKubeconfig(plane, admin, { name, account, signal });
   const pods = await Promise.all(candidateNames.map((name) => podOf(name, lock)));
   const rogue = cluster.clientFromKubeconfig((await podOf(rogueName, rogueName)).kubeconfig);
-  const scenario = new Scenario({ admin, rogue, clock, signal, print });
+  const scenario = new DemoScenario({ admin, rogue, clock, signal, print });
   const demoLog = new DemoLog(join(dirname(plane.kubeconfig), 'lockwarden.log'), options.warn);
   const electors: CandidateProcess[] = [];
   try {

@@ -16,7 +16,7 @@ import { parseServeConfig, type ServeConfig } from '../../../replica/config.ts';
 import { Server } from '../../../replica/serve/server.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { ControlPlane } from '../control-plane.ts';
-import { loopback } from '../free-port.ts';
+import { loopbackAddress } from '../free-port.ts';
 import { startLogServingKubelet } from '../kubelet.ts';
 import {
   createObjectFromManifest,
@@ -103,8 +103,8 @@ function configOf({ name }: TokenBoundPod, kubeconfig: string): ServeConfig {
     leaderElect: true,
     port: '0',
     healthPort: '0',
-    bindAddress: loopback,
-    webhookUrl: `https://${loopback}`,
+    bindAddress: loopbackAddress,
+    webhookUrl: `https://${loopbackAddress}`,
     inspectRenewals: false,
     // A longer shutdown grace period only helps API servers move to another lockwarden replica, and the demo has just one.
     shutdownGracePeriod: '200ms',
@@ -114,7 +114,7 @@ function configOf({ name }: TokenBoundPod, kubeconfig: string): ServeConfig {
 
 async function createNode(admin: KubeClient, port: number): Promise<void> {
   const status = {
-    addresses: [{ type: 'InternalIP', address: loopback }],
+    addresses: [{ type: 'InternalIP', address: loopbackAddress }],
     daemonEndpoints: { kubeletEndpoint: { Port: port } },
   };
   await createObjectFromManifest(admin, {

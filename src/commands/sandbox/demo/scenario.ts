@@ -48,7 +48,7 @@ const emptying: Write = (client, options) => patch(client, place, { spec: { hold
  * Performs and verifies the steps of the demo. The methods throw LockwardenError `ScenarioFailed` at the first unexpected result, or the
  * abort reason if `signal` aborts.
  */
-export class Scenario {
+export class DemoScenario {
   readonly #options: ScenarioOptions;
 
   constructor(options: ScenarioOptions) {

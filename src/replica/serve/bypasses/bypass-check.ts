@@ -28,7 +28,7 @@ import {
 import { messageOf } from '../../../runtime/errors.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import { webhookBypassSchema, type WriteThatBypassedWebhook } from '../../../reports/records/bypass.ts';
-import { AllowedWritesComparer, webhookBypassCheckIntervalMs } from '../../../stored/bypass-lists.ts';
+import { WebhookBypassListComparer, webhookBypassCheckIntervalMs } from '../../../stored/bypass-lists.ts';
 import {
   webhookBypassesConfigMapName,
   replicasWithStaleBypassReports,
@@ -92,7 +92,7 @@ const urgentMs = 250;
 const lastWriteMs = 1_000;
 
 export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
-  readonly #lists: AllowedWritesComparer;
+  readonly #lists: WebhookBypassListComparer;
   readonly #stopping = new AbortController();
   #snapshots: readonly Snapshot[] = [];
   /**
@@ -110,7 +110,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
       outdatedIn: (configMap) => replicasWithStaleBypassReports(configMap, options.nowMs()),
       backoff: { baseMs: webhookBypassCheckIntervalMs, capMs: 2 * webhookBypassCheckIntervalMs },
     });
-    this.#lists = new AllowedWritesComparer(options.config.replicaName);
+    this.#lists = new WebhookBypassListComparer(options.config.replicaName);
   }
 
   override start(): void {

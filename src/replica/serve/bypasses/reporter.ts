@@ -10,13 +10,13 @@ import {
   describeWebhookBypass,
 } from '../../../reports/records/bypass.ts';
 import type { KubernetesEventSink, PickDependencies } from '../context.ts';
-import type { SummaryConfigMapWriter } from '../summary/writer.ts';
+import type { ActivitySummaryConfigMapWriter } from '../summary/writer.ts';
 import type { WebhookBypassCallback } from './bypass-check.ts';
 
 export function createWebhookBypassReporter(
   { logger, metrics }: PickDependencies<'logger' | 'metrics'>,
   events: KubernetesEventSink,
-  summary: Pick<SummaryConfigMapWriter, 'bypassed'>,
+  summary: Pick<ActivitySummaryConfigMapWriter, 'bypassed'>,
 ): WebhookBypassCallback {
   return (bypass, { uid, id }) => {
     const lock = parseLockRef(bypass.lock);

@@ -85,7 +85,7 @@ export function updateStaleLeaseCacheEvidence(
   return { suspects, calmRounds: isCalm ? before.calmRounds + 1 : 0 };
 }
 
-export function heartbeatsInFrozenLeaseViews({
+export function renewTimesInFrozenLeaseViews({
   suspects,
 }: StaleLeaseCacheEvidence): readonly CachedHeartbeatRenewTime[] {
   return suspects.flatMap(({ seen, isFrozen }) => (isFrozen ? [seen] : [])).slice(0, frozenLeaseViewsMax);

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { LeaderTask } from '../../../election/leader-task.ts';
 import type { Term } from '../../../election/term.ts';
 import type { CachedHeartbeatRenewTime } from '../../../enforcement/stand-in/frozen-view.ts';
-import { isHeartbeatLive } from '../../../enforcement/stand-in/installation-state.ts';
+import { isHeartbeatLeaseUnexpired } from '../../../enforcement/stand-in/installation-state.ts';
 import type { HeartbeatLeaseRenewer } from '../../../enforcement/stand-in/heartbeat.ts';
 import type { StandInReconciler } from '../../../enforcement/stand-in/reconciler.ts';
 import { messageOf } from '../../../runtime/errors.ts';
@@ -16,7 +16,7 @@ import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 import type { ApiServerProber } from './prober.ts';
 import {
   updateStaleLeaseCacheEvidence,
-  heartbeatsInFrozenLeaseViews,
+  renewTimesInFrozenLeaseViews,
   cacheEvidenceFromPreviousLeader,
   isLeaseCacheEvidenceStable,
   type StaleLeaseCacheEvidence,
@@ -64,7 +64,7 @@ export class FrozenLeaseViewDetector implements LeaderTask {
   constructor(options: Options) {
     this.#options = options;
     options.metrics.apiServers.frozenView.follow(
-      () => this.#sightings && Number(heartbeatsInFrozenLeaseViews(this.#sightings).length > 0),
+      () => this.#sightings && Number(renewTimesInFrozenLeaseViews(this.#sightings).length > 0),
     );
   }
 
@@ -93,13 +93,13 @@ export class FrozenLeaseViewDetector implements LeaderTask {
     const at = clock.monotonicMs();
     // Frozen Lease caches cannot be detected while lockwarden's heartbeat Lease is not being renewed: a frozen cache then shows the same
     // renewTime as a healthy cache.
-    if (at < this.#dueAt || !isHeartbeatLive(record, nowMs())) return tickMs;
+    if (at < this.#dueAt || !isHeartbeatLeaseUnexpired(record, nowMs())) return tickMs;
     const isQuiet = isLeaseCacheEvidenceStable(before) && before.suspects.length === 0;
     const seen = await this.#ask(isQuiet ? connections.quiet : connections.usual, signal);
     const after = updateStaleLeaseCacheEvidence(before, { at, stored: record.renewTime, seen });
     this.#sightings = after;
-    this.#log(heartbeatsInFrozenLeaseViews(before), heartbeatsInFrozenLeaseViews(after));
-    heartbeat.foundFrozen(heartbeatsInFrozenLeaseViews(after));
+    this.#log(renewTimesInFrozenLeaseViews(before), renewTimesInFrozenLeaseViews(after));
+    heartbeat.foundFrozen(renewTimesInFrozenLeaseViews(after));
     this.#dueAt = at + (isLeaseCacheEvidenceStable(after) ? gapMs.settled : gapMs.inDoubt);
     return tickMs;
   }

@@ -10,7 +10,7 @@ import type { CanaryCheckFailure } from '../../../stored/canary-outcome.ts';
 import {
   failedProbesToBlameApiServer,
   isFailedWebhookCall,
-  passedProbesToRuleOutReplica,
+  passedProbesToRuleOutHangingReplica,
   clockSkewOf,
   type CanaryProbeResult,
 } from '../../probe/canary-path.ts';
@@ -208,7 +208,7 @@ function afterOutcome(
   // Another API server counts as working only if its successes began before this failed probe was sent. Later successes may only show that
   // a general outage has ended.
   const othersWork = others.some(
-    (each) => each.proofs >= passedProbesToRuleOutReplica && each.workingSince < sentAt,
+    (each) => each.proofs >= passedProbesToRuleOutHangingReplica && each.workingSince < sentAt,
   );
   const blamed =
     server.blamed !== null || (failures >= failedProbesToBlameApiServer && othersWork) ? outcome.cause : null;

@@ -7,7 +7,7 @@ import { KubeError } from '../../../api-server/errors.ts';
 import type { Endpoints } from '../../../api-server/objects.ts';
 import { Loop } from '../../../runtime/loop.ts';
 import type { SingleObjectWatch } from '../../../api-server/single-object-watch.ts';
-import { deliberateReconnectReason } from '../../../api-server/watch.ts';
+import { deliberateReconnectErrorReason } from '../../../api-server/watch.ts';
 import { skipsCanaryWhileSuspended } from '../../../enforcement/cel/webhook-configuration.ts';
 import type { HeartbeatLeaseRenewer } from '../../../enforcement/stand-in/heartbeat.ts';
 import { heartbeatLeaseName } from '../../../enforcement/stand-in/policies.ts';
@@ -19,7 +19,7 @@ import { provesWebhookIsNotWorking } from '../../../stored/canary-outcome.ts';
 import {
   ApiServerProbeConnection,
   isFailedWebhookCall,
-  passedProbesToRuleOutReplica,
+  passedProbesToRuleOutHangingReplica,
   type CanaryProbeResult,
 } from '../../probe/canary-path.ts';
 import { CachedCanaryLease } from '../../probe/canary-kept.ts';
@@ -273,7 +273,7 @@ export class ApiServerProber {
    */
   async #probeOn(id: number, connection: ApiServerProbeConnection): Promise<void> {
     const { controls, webhookWriter } = this.#options;
-    for (let probes = 0; probes < passedProbesToRuleOutReplica; probes += 1) {
+    for (let probes = 0; probes < passedProbesToRuleOutHangingReplica; probes += 1) {
       const asksSuspension =
         controls.suspension === null && skipsCanaryWhileSuspended(webhookWriter.configuration);
       const attempt = this.#canary.attempt({
@@ -285,7 +285,7 @@ export class ApiServerProber {
       if (
         !hasUnconfirmedApiServerFailure(this.#view) ||
         first?.connection !== id ||
-        first.proofs >= passedProbesToRuleOutReplica
+        first.proofs >= passedProbesToRuleOutHangingReplica
       )
         return;
     }
@@ -345,7 +345,7 @@ export class ApiServerProber {
     // trusting its watched state of locks until the watch is back.
     client.reconnect?.(
       new KubeError(isLeaseWatchBehindEtcd(this.#view) ? 'timeout' : 'unreachable', reason, {
-        reason: deliberateReconnectReason,
+        reason: deliberateReconnectErrorReason,
       }),
     );
   }

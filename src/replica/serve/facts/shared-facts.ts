@@ -6,7 +6,7 @@
  * knowledge never causes a rejection. Anyone who may write ConfigMaps in the namespace is trusted.
  */
 import { describeLock, type LockRef } from '../../../core/lock.ts';
-import { mergeFacts, noSharedLockFacts, type SharedLockFacts } from '../../../core/shared-facts.ts';
+import { mergeSharedLockFacts, noSharedLockFacts, type SharedLockFacts } from '../../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
 import { isKubeErrorOfKind, isPermanentRejection, KubeError } from '../../../api-server/errors.ts';
 import type { ConfigMap } from '../../../api-server/objects.ts';
@@ -29,7 +29,7 @@ import {
   factsConfigMapNameOf,
   factsConfigMapTextOf,
   mergeFactsIntoLines,
-  withoutObsoleteLines,
+  withoutFactLinesOfGoneLocks,
   type FactLinesByLock,
   type LabelsAndAnnotations,
   type LockWithSharedFacts,
@@ -185,7 +185,7 @@ export class LockFactsConfigMapSyncer {
       this.#drop(this.#rejected.has(name) ? 'unavailable' : 'queue', 1);
       return false;
     }
-    const all = mergeFacts(before?.facts ?? noSharedLockFacts, facts, storedHolderPodFactsMax);
+    const all = mergeSharedLockFacts(before?.facts ?? noSharedLockFacts, facts, storedHolderPodFactsMax);
     batch.set(describeLock(lock), { lock, facts: all, since: before?.since ?? since });
     this.#queue.set(name, batch);
     return true;
@@ -288,7 +288,7 @@ export class LockFactsConfigMapSyncer {
     const at = clock.monotonicMs();
     const { version = '', lines: known = new Map(), marks } = this.#shards.get(name) ?? {};
     const serverMs = memories.serverTimeAt(at)?.min ?? -Infinity;
-    const needed = withoutObsoleteLines(known, (lock) => memories.isGone(lock), at, serverMs);
+    const needed = withoutFactLinesOfGoneLocks(known, (lock) => memories.isGone(lock), at, serverMs);
     const { lines, dropped } = mergeFactsIntoLines(needed, batch.values(), at);
     const body = buildFactsConfigMap(name, config.namespace, lines, version, marks);
     const bytes = Buffer.byteLength(factsConfigMapTextOf(body));

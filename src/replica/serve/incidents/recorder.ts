@@ -14,7 +14,7 @@ import { lockRecordOf } from '../../../core/stamps.ts';
 import { holderAndRenewTimeOf, isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts';
 import {
   hasWorkloadMovedToOtherLock,
-  holdsLockFactFromLockState,
+  factThatWorkloadHoldsLockFromState,
 } from '../../../reports/diagnosis/abandoned.ts';
 import {
   causesOfLockLoss,
@@ -25,7 +25,7 @@ import {
 import type { ApiServerAvailability } from '../../../reports/diagnosis/contact.ts';
 import type { DiagnosisFact, LockLoss } from '../../../reports/diagnosis/evidence.ts';
 import {
-  foreignReleaserOrDeleterKind,
+  classifyReleaseOrDeleteByNonHolder,
   lockNameInLogRecord,
   failedRequestsFromRejection,
   type LoggedViolatingWrite,
@@ -43,10 +43,19 @@ import { WorkTimeSlicer } from '../../../runtime/pacer.ts';
 import type { WebhookBypassMonitor } from '../bypasses/bypass-check.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 import type { RenewalTracker } from '../renewal-tracker.ts';
-import type { LockChange, LockLossInvestigation, TrackedLock, LockLossEvidence } from '../tracked-lock.ts';
+import type {
+  TrackedLockChange,
+  LockLossInvestigation,
+  TrackedLock,
+  LockLossEvidence,
+} from '../tracked-lock.ts';
 import { LockLossEvidenceReader } from './lookups.ts';
 import type { LockLossReporter } from './reporter.ts';
-import { lateLeaderPodLookupsMax, ControlPlaneSampler, type OnTimeAndLateLeaders } from './surroundings.ts';
+import {
+  lateLeaderPodLookupsMax,
+  ControlPlaneLatencySampler,
+  type OnTimeAndLateLeaderCounts,
+} from './surroundings.ts';
 
 interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs' | 'ownNamespace'> {
   readonly renewals: RenewalTracker;
@@ -100,7 +109,7 @@ const mutexMaxMs = 600_000;
 export class LockLossInvestigator extends Loop {
   readonly #options: Options;
   readonly #lookups: LockLossEvidenceReader;
-  readonly #surroundings: ControlPlaneSampler;
+  readonly #surroundings: ControlPlaneLatencySampler;
   /** The lost locks that are being investigated, and are not reported yet. The longest waiting comes first. */
   readonly #cases = new Set<LockLossInvestigation>();
   readonly #contact: ApiServerAvailability;
@@ -119,7 +128,7 @@ export class LockLossInvestigator extends Loop {
     this.#options = options;
     this.#contact = options.renewals.contact;
     this.#lookups = new LockLossEvidenceReader(options);
-    this.#surroundings = new ControlPlaneSampler({
+    this.#surroundings = new ControlPlaneLatencySampler({
       ...options,
       lookups: this.#lookups,
       contact: this.#contact,
@@ -135,7 +144,7 @@ export class LockLossInvestigator extends Loop {
     return count;
   }
 
-  changed({ tracked, leads }: LockChange): void {
+  changed({ tracked, leads }: TrackedLockChange): void {
     if (leads === null && tracked.term !== null) return;
     const { vacancy = null, rejections = [], foreignEnd = null } = tracked.trouble ?? {};
     if (vacancy !== null) this.#cases.delete(vacancy);
@@ -163,7 +172,7 @@ export class LockLossInvestigator extends Loop {
 
   /** Remembers an allowed release or deletion by a non-holder, because it may explain why the lock loses its leader. */
   decided({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
-    const by = first === undefined ? null : foreignReleaserOrDeleterKind({ ...first, dryRun });
+    const by = first === undefined ? null : classifyReleaseOrDeleteByNonHolder({ ...first, dryRun });
     if (by === null || before === null) return;
     const tracked = this.#options.renewals.get(lock);
     if (tracked?.term != null)
@@ -262,8 +271,8 @@ export class LockLossInvestigator extends Loop {
     else if (isQuiet && isServed === false) this.#contact.failed(nowMs());
   }
 
-  #peers(nowMs: number): OnTimeAndLateLeaders {
-    const peers = { onTime: 0, late: 0, latePods: [] as OnTimeAndLateLeaders['latePods'][number][] };
+  #peers(nowMs: number): OnTimeAndLateLeaderCounts {
+    const peers = { onTime: 0, late: 0, latePods: [] as OnTimeAndLateLeaderCounts['latePods'][number][] };
     for (const { lock: ref, term } of this.#options.renewals.all()) {
       if (term === null) continue;
       const silentMs = nowMs - term.renewedMs;
@@ -380,7 +389,7 @@ export class LockLossInvestigator extends Loop {
       const isLive = this.#options.nowMs() - term.renewedMs <= term.leaseMs;
       if (!isLive || (latest.state.createdAt ?? 0) <= (renewed.state.createdAt ?? 0)) continue;
       const pod = term.pod ?? guessPodFromHolderIdentity(describeLock(lock), term.record?.holder ?? '');
-      const found = holdsLockFactFromLockState(lock, latest.state, pod).filter((each) =>
+      const found = factThatWorkloadHoldsLockFromState(lock, latest.state, pod).filter((each) =>
         hasWorkloadMovedToOtherLock(each, loss),
       );
       if (found.length > 0) return found;

@@ -12,7 +12,7 @@ import { usualLeaseMs } from '../../../reports/diagnosis/timing.ts';
 import type { PickDependencies } from '../context.ts';
 import type { LockLossEvidenceReader } from './lookups.ts';
 
-export type OnTimeAndLateLeaders = Pick<ControlPlaneLatencySample, 'onTime' | 'late' | 'latePods'>;
+export type OnTimeAndLateLeaderCounts = Pick<ControlPlaneLatencySample, 'onTime' | 'late' | 'latePods'>;
 
 /**
  * LIMIT: this many samples of the API server's latency are kept. At one sample a second, they cover the longest usual lease plus the wait
@@ -30,7 +30,7 @@ interface Options extends PickDependencies<'clock' | 'nowMs'> {
   readonly contact: ApiServerAvailability;
 }
 
-export class ControlPlaneSampler {
+export class ControlPlaneLatencySampler {
   readonly #options: Options;
   readonly #samples: ControlPlaneLatencySample[] = [];
 
@@ -38,7 +38,7 @@ export class ControlPlaneSampler {
     this.#options = options;
   }
 
-  async sample<Result>(peers: OnTimeAndLateLeaders, read: Promise<Result>): Promise<Result> {
+  async sample<Result>(peers: OnTimeAndLateLeaderCounts, read: Promise<Result>): Promise<Result> {
     const [atMs, startedAt] = [this.#options.nowMs(), this.#options.clock.monotonicMs()];
     const result = await read;
     const answerMs = this.#options.clock.monotonicMs() - startedAt;

@@ -21,7 +21,7 @@ import {
 } from '../../../policy/api.ts';
 import { nodeLeaseNamespace } from '../../../policy/built-in.ts';
 import { isNamespaceNamedByLeasePolicy } from '../../../policy/classes.ts';
-import { mustReloadEvictedPolicy } from '../../../policy/group.ts';
+import { mustReloadPolicyBackWithinQuota } from '../../../policy/group.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
 import { PolicyStore } from '../../../policy/store.ts';
 import {
@@ -232,7 +232,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
    * kept in memory.
    */
   async #reread(signal: AbortSignal): Promise<number> {
-    for (const stored of [...this.store.policies].filter(mustReloadEvictedPolicy)) {
+    for (const stored of [...this.store.policies].filter(mustReloadPolicyBackWithinQuota)) {
       const { ref } = stored;
       const collection = { ...policyResources.LockPolicy, namespace: ref.namespace };
       const take = (found: WatchedObject<LockPolicyObject>): void => {
@@ -240,7 +240,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
         const isSame =
           this.watched.get(describePolicy(ref))?.latest.uid === found.uid &&
           generationOf(found.object) === stored.generation;
-        if (isSame && mustReloadEvictedPolicy(stored)) this.#store(ref, found);
+        if (isSame && mustReloadPolicyBackWithinQuota(stored)) this.#store(ref, found);
         this.#emitSoon();
       };
       const resource = { ...collection, fieldSelector: `metadata.name=${ref.name}` };

@@ -12,9 +12,9 @@ import {
   type ReplicaProcessRun,
   type ReplicaActivitySummary,
 } from '../../../stored/summary.ts';
-import { mergeSummaryRows, type ActivitySummaryRows } from './rows.ts';
+import { mergeActivitySummaryRows, type ActivitySummaryRows } from './rows.ts';
 
-export interface UnsavedSummaryBatch extends ActivitySummaryRows {
+export interface UnsavedActivitySummaryBatch extends ActivitySummaryRows {
   readonly run: ReplicaProcessRun;
   readonly watched: readonly TimePeriod[];
   readonly suspended?: readonly TimePeriod[];
@@ -50,9 +50,9 @@ const leavingMs = 10_000;
  * Returns the content of the summary ConfigMap with a replica's batch of new observations merged in. Null if it already contains the batch,
  * which happens when only the response to an earlier write was lost.
  */
-export function mergeBatchIntoSummary(
+export function mergeBatchIntoActivitySummary(
   summary: ReplicaActivitySummary,
-  batch: UnsavedSummaryBatch,
+  batch: UnsavedActivitySummaryBatch,
 ): ReplicaActivitySummary | null {
   const known = summary.runs.find(({ id }) => id === batch.run.id);
   if (known !== undefined && known.batch >= batch.run.batch) return null;
@@ -83,7 +83,7 @@ export function mergeBatchIntoSummary(
   ]);
   return {
     ...summary,
-    ...mergeSummaryRows([summary, batch], oldestMs),
+    ...mergeActivitySummaryRows([summary, batch], oldestMs),
     watched: watched.slice(-periodsMax),
     suspended: suspended.length > 0 ? suspended.slice(-periodsMax) : undefined,
     runs: runs.slice(0, runsMax).filter(({ aliveMs }) => aliveMs + 2 * idleSummarySaveIntervalMs >= oldestMs),

@@ -3,7 +3,7 @@
  * own rows.
  */
 
-export interface SummaryRowOwner {
+export interface ActivitySummaryRowOwner {
   readonly namespace: string;
   readonly lock: string;
   readonly lastMs: number;
@@ -16,7 +16,7 @@ export interface SummaryRowOwner {
 export function trimRowsFairlyToByteLimit<Row>(
   rows: readonly Row[],
   bytesMax: number,
-  ownerOf: (row: Row) => SummaryRowOwner,
+  ownerOf: (row: Row) => ActivitySummaryRowOwner,
 ): Record<'kept' | 'dropped', Row[]> {
   const sized = rows
     .map((row) => ({ row, ...ownerOf(row), bytes: Buffer.byteLength(JSON.stringify(row)) + 1 }))

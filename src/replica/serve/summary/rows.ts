@@ -1,13 +1,13 @@
 /** Pure functions that merge the rows of the summary ConfigMap (violations, holder changes and lost leaders) within their size limits. */
 import { parseLockRef } from '../../../core/lock.ts';
 import {
-  periodSpanningAll,
+  smallestPeriodContainingAll,
   mergeOverlappingPeriods,
   type TimePeriod,
 } from '../../../reports/records/coverage.ts';
 import {
   periodOfWriteCounts,
-  violationKey,
+  violationRowKeyOf,
   type ReplicaActivitySummary,
   type WriteCountsOverTime,
 } from '../../../stored/summary.ts';
@@ -48,11 +48,14 @@ const bypassPeriodsMax = 50;
  * Merges several sets of rows (violations, holder changes and lost leaders) for the summary ConfigMap. Rows that ended before `horizonMs`
  * are forgotten. If a newer row does not fit the size limits, its namespace and period are noted in `dropped`.
  */
-export function mergeSummaryRows(parts: readonly ActivitySummaryRows[], horizonMs = 0): ActivitySummaryRows {
+export function mergeActivitySummaryRows(
+  parts: readonly ActivitySummaryRows[],
+  horizonMs = 0,
+): ActivitySummaryRows {
   const all = <Key extends keyof ActivitySummaryRows>(key: Key) =>
     parts.flatMap<ActivitySummaryRows[Key][number]>((part) => part[key]);
   const violations = trimRowsFairlyToByteLimit(
-    addUp(all('violations'), ({ record }) => violationKey(record), horizonMs),
+    addUp(all('violations'), ({ record }) => violationRowKeyOf(record), horizonMs),
     bytesMax.violations,
     ({ record, tally }) => ({
       namespace: record.namespace,
@@ -143,7 +146,7 @@ function joinDropped(dropped: readonly Dropped[]): Dropped[] {
   return [...groups.values()].flatMap((group) =>
     group[0]?.of === 'bypasses'
       ? joinBypasses(group)
-      : group.reduce((a, b) => ({ ...a, ...periodSpanningAll([a, b]) })),
+      : group.reduce((a, b) => ({ ...a, ...smallestPeriodContainingAll([a, b]) })),
   );
 }
 
@@ -153,7 +156,7 @@ function joinDropped(dropped: readonly Dropped[]): Dropped[] {
  */
 function joinBypasses(bypasses: readonly TimePeriod[]): Dropped[] {
   const periods = mergeOverlappingPeriods(bypasses);
-  const older = periodSpanningAll(periods.slice(0, -bypassPeriodsMax));
+  const older = smallestPeriodContainingAll(periods.slice(0, -bypassPeriodsMax));
   const kept = older === null ? periods : [older, ...periods.slice(-bypassPeriodsMax)];
   return kept.map((period) => ({ of: 'bypasses', namespace: '', ...period }));
 }

@@ -6,9 +6,9 @@ import type { LockLossWithFacts } from '../../../reports/diagnosis/incident-reco
 import { unverifiedPeriodBeforeBypass } from '../../../reports/records/bypass.ts';
 import { mergeOverlappingPeriods, type TimePeriod } from '../../../reports/records/coverage.ts';
 import type { RejectionRecord } from '../../../reports/records/record-schema.ts';
-import { emptySummary, violationKey } from '../../../stored/summary.ts';
-import type { UnsavedSummaryBatch } from './batch.ts';
-import { mergeSummaryRows, type ActivitySummaryRows } from './rows.ts';
+import { emptyReplicaActivitySummary, violationRowKeyOf } from '../../../stored/summary.ts';
+import type { UnsavedActivitySummaryBatch } from './batch.ts';
+import { mergeActivitySummaryRows, type ActivitySummaryRows } from './rows.ts';
 import { mergeTimeBucketedCounts } from './tally.ts';
 
 /** LIMIT: the buffer is compacted after this many new rows. Sorting them takes a few milliseconds, and they take 3 MiB at most. */
@@ -16,13 +16,13 @@ const freshMax = 500;
 /** LIMIT: the buffer of unsaved records tracks no more time periods and other replicas than the summary ConfigMap can store. */
 const [periodsMax, peersMax] = [500, 200];
 
-export class UnsavedSummaryBuffer {
+export class UnsavedActivitySummaryBuffer {
   /** Whether the buffer holds a violation, a lost leader or a write that bypassed the webhook, which should be saved soon. */
   hasNews = false;
   /** The start and the end of the period that the buffered, unsaved records cover, in Unix milliseconds. */
   #fromMs: number;
   #toMs: number;
-  #rows: ActivitySummaryRows = emptySummary();
+  #rows: ActivitySummaryRows = emptyReplicaActivitySummary();
   readonly #violations = new Map<string, ActivitySummaryRows['violations'][number]>();
   readonly #changes = new Map<string, ActivitySummaryRows['changes'][number]>();
   readonly #incidents: ActivitySummaryRows['incidents'] = [];
@@ -39,7 +39,7 @@ export class UnsavedSummaryBuffer {
     const atMs = Date.parse(record.firstSeen);
     this.#fromMs = Math.min(this.#fromMs, atMs);
     this.#toMs = Math.max(this.#toMs, atMs);
-    const key = violationKey(record);
+    const key = violationRowKeyOf(record);
     const row = this.#violations.get(key) ?? { record, tally: [] };
     this.#violations.set(key, { ...row, tally: mergeTimeBucketedCounts(row.tally, [[atMs, atMs, 1]]) });
     this.hasNews = true;
@@ -64,7 +64,7 @@ export class UnsavedSummaryBuffer {
 
   addBypass(atMs: number): void {
     const dropped = [{ of: 'bypasses', namespace: '', ...unverifiedPeriodBeforeBypass(atMs) }];
-    this.#rows = mergeSummaryRows([this.#rows, { ...emptySummary(), dropped }]);
+    this.#rows = mergeActivitySummaryRows([this.#rows, { ...emptyReplicaActivitySummary(), dropped }]);
     this.hasNews = true;
   }
 
@@ -88,7 +88,7 @@ export class UnsavedSummaryBuffer {
    * Returns the buffered records as a batch that ends at `nowMs`. INVARIANT: each lock write in the batch lies within the returned
    * `period`, so that readers of the summary ConfigMap can tell which log lines it already includes.
    */
-  close(nowMs: number): Omit<UnsavedSummaryBatch, 'run'> & { readonly period: TimePeriod } {
+  close(nowMs: number): Omit<UnsavedActivitySummaryBatch, 'run'> & { readonly period: TimePeriod } {
     this.#compact();
     const period = { fromMs: this.#fromMs, toMs: Math.max(this.#toMs, nowMs) };
     return { ...this.#rows, watched: this.#watched, suspended: this.#suspended, peers: this.#peers, period };
@@ -105,7 +105,7 @@ export class UnsavedSummaryBuffer {
       incidents: this.#incidents.splice(0),
       dropped: [],
     };
-    this.#rows = mergeSummaryRows([this.#rows, fresh]);
+    this.#rows = mergeActivitySummaryRows([this.#rows, fresh]);
     this.#violations.clear();
     this.#changes.clear();
   }

@@ -16,16 +16,16 @@ import type { RejectionRecord } from '../../../reports/records/record-schema.ts'
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { ReplicaReport } from '../../../stored/presence.ts';
 import {
-  emptySummary,
-  parseSummary,
+  emptyReplicaActivitySummary,
+  parseReplicaActivitySummary,
   idleSummarySaveIntervalMs,
   summaryConfigMapDataKey,
   summaryConfigMapName,
   summaryConfigMapRef,
 } from '../../../stored/summary.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
-import { mergeBatchIntoSummary, type UnsavedSummaryBatch } from './batch.ts';
-import { UnsavedSummaryBuffer } from './unsaved.ts';
+import { mergeBatchIntoActivitySummary, type UnsavedActivitySummaryBatch } from './batch.ts';
+import { UnsavedActivitySummaryBuffer } from './unsaved.ts';
 
 interface Options extends PickDependencies<
   CommonDependencyKeys | 'controls' | 'nowMs' | 'readiness',
@@ -54,19 +54,19 @@ const lastSaveMs = 3_000;
 
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
 
-export class SummaryConfigMapWriter {
+export class ActivitySummaryConfigMapWriter {
   readonly #options: Options;
   readonly #loop: Loop;
   readonly #earlySaves = new TokenBucket(earlySaves);
   readonly #stopping = new AbortController();
   /** The id of this process in the summary ConfigMap: the replica's name and start time. Empty until `start` is called. */
   #id = '';
-  #unsaved: UnsavedSummaryBuffer;
+  #unsaved: UnsavedActivitySummaryBuffer;
   /**
    * The batch of records whose write to the summary ConfigMap is not confirmed, and may or may not be stored. It is sent again unchanged,
    * so that a duplicate can be recognized by its batch number.
    */
-  #sent: UnsavedSummaryBatch | null = null;
+  #sent: UnsavedActivitySummaryBatch | null = null;
   #batches = 0;
   /** The time of the last periodic check, if API servers were calling the webhook and this replica was ready then. Otherwise null. */
   #watching: { readonly at: MonotonicMs; readonly serverMs: number } | null = null;
@@ -74,7 +74,7 @@ export class SummaryConfigMapWriter {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#unsaved = new UnsavedSummaryBuffer(this.#nowMs);
+    this.#unsaved = new UnsavedActivitySummaryBuffer(this.#nowMs);
     this.#loop = new Loop({
       check: (signal) => this.#save(false, signal).then(() => idleSummarySaveIntervalMs),
       onError: (error) => this.#failed(error),
@@ -85,7 +85,7 @@ export class SummaryConfigMapWriter {
 
   /** Starts writing the summary ConfigMap. Call this once the API server's time is known, and before any admission request is answered. */
   start(): void {
-    this.#unsaved = new UnsavedSummaryBuffer(this.#nowMs);
+    this.#unsaved = new UnsavedActivitySummaryBuffer(this.#nowMs);
     this.#id = `${this.#options.config.replicaName}@${this.#nowMs}`;
     this.#loop.start();
     void repeatUntilAborted(() => this.#tick(), tickMs, this.#options.sleep, this.#stopping.signal);
@@ -149,7 +149,7 @@ export class SummaryConfigMapWriter {
 
   /** Writes the new records to the summary ConfigMap, after repeating the previous write if that is unconfirmed. @throws KubeError */
   async #save(hasEnded: boolean, signal: AbortSignal): Promise<void> {
-    const store = (batch: UnsavedSummaryBatch): Promise<void> =>
+    const store = (batch: UnsavedActivitySummaryBatch): Promise<void> =>
       retryOnConflict(() => this.#store(batch, signal), isRaced);
     if (this.#sent !== null) await store(this.#sent);
     this.#sent = this.#nextBatch(hasEnded);
@@ -157,11 +157,11 @@ export class SummaryConfigMapWriter {
     this.#sent = null;
   }
 
-  #nextBatch(hasEnded: boolean): UnsavedSummaryBatch {
+  #nextBatch(hasEnded: boolean): UnsavedActivitySummaryBatch {
     const { replicaName: replica, logLevel } = this.#options.config;
     this.#observe();
     const { period, ...seen } = this.#unsaved.close(this.#watching?.serverMs ?? this.#nowMs);
-    this.#unsaved = new UnsavedSummaryBuffer(period.toMs);
+    this.#unsaved = new UnsavedActivitySummaryBuffer(period.toMs);
     this.#wasWatchingAtSave = this.#watching !== null;
     this.#batches += 1;
     const isLogging = logLevel === 'info' || logLevel === 'debug';
@@ -170,12 +170,15 @@ export class SummaryConfigMapWriter {
     return { ...seen, run: { id: this.#id, replica, batch: this.#batches, ...times, ...state } };
   }
 
-  async #store(batch: UnsavedSummaryBatch, signal: AbortSignal): Promise<void> {
+  async #store(batch: UnsavedActivitySummaryBatch, signal: AbortSignal): Promise<void> {
     const { client, config } = this.#options;
     const place = summaryConfigMapRef(config.namespace);
     const stored = await get(client, place, { signal });
     const object: ConfigMap = stored ?? { metadata: { name: summaryConfigMapName, labels } };
-    const summary = mergeBatchIntoSummary(parseSummary(object) ?? emptySummary(), batch);
+    const summary = mergeBatchIntoActivitySummary(
+      parseReplicaActivitySummary(object) ?? emptyReplicaActivitySummary(),
+      batch,
+    );
     if (summary === null) return;
     const body = { ...object, data: { ...object.data, [summaryConfigMapDataKey]: JSON.stringify(summary) } };
     await sendObjectRequest(client, place, { method: stored === null ? 'POST' : 'PUT', body, signal });

@@ -17,7 +17,7 @@ import {
 } from '../../../enforcement/judge/lockout.ts';
 import { findJsonRecordsInText } from '../../../text/input/log-records.ts';
 import type { ObservedCandidateLockout } from '../evidence.ts';
-import { lockoutFromReplicaReport } from '../lockouts.ts';
+import { toObservedCandidateLockout } from '../lockouts.ts';
 import type { LogFileOrPodOrigin } from './candidate-log.ts';
 import { timestampOfLogLine } from './line-time.ts';
 
@@ -101,7 +101,7 @@ function statementsIn(line: string): readonly ObservedCandidateLockout[] {
   const found = findJsonRecordsInText(line, ({ msg }) => msg === lockoutMessage || msg === lockoutEndMessage);
   return (typeof found === 'string' ? [] : found).flatMap(({ value }) => {
     const { data } = statementSchema.safeParse(value);
-    return data === undefined ? [] : lockoutFromReplicaReport(data, data.endedAtMs ?? null);
+    return data === undefined ? [] : toObservedCandidateLockout(data, data.endedAtMs ?? null);
   });
 }
 

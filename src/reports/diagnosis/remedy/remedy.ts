@@ -41,7 +41,7 @@ import {
 import {
   stepForHardCodedDurations,
   stepToSetElectionDurations,
-  stepNamingDurationSettings,
+  stepTellingWhereDurationsAreSet,
 } from './setting-steps.ts';
 import { joinApplicableSentences, buildRemedyStep, type RemedyStep } from './step.ts';
 import { gatherRemedyInputs, type ClusterLookupsForRemedy, type RemedyInputs } from './subject.ts';
@@ -116,7 +116,7 @@ function planFor(
   const needed = outlasting({});
   const unsuited = whyProgramShouldKeepShortLease(subject, needed);
   if (unsuited !== null)
-    return { durations: null, summary: unsuited, steps: [stepNamingDurationSettings(subject)] };
+    return { durations: null, summary: unsuited, steps: [stepTellingWhereDurationsAreSet(subject)] };
   const enough = whyCurrentDurationsSuffice(subject, fault, needed);
   if (enough !== null) return { durations: null, summary: enough, steps: remainingSteps(subject, prospect) };
 

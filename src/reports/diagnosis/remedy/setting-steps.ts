@@ -88,7 +88,7 @@ function placeOfSettings({ program, deployed, settings }: RemedyInputs): string 
 }
 
 /** Tells a user who wants to raise the election durations against the diagnosis's advice where they are set. */
-export function stepNamingDurationSettings(subject: RemedyInputs): RemedyStep | null {
+export function stepTellingWhereDurationsAreSet(subject: RemedyInputs): RemedyStep | null {
   const names = Object.values(subject.program?.settings ?? {});
   if (names.length === 0) return null;
   return buildRemedyStep([
@@ -105,7 +105,7 @@ export function stepForHardCodedDurations(
   const off = settingThatDisablesElection(deployed, program);
   const ask = `No flag of ${program.name} sets them, so ask its maintainers for ${durationOptionNamesOfLibrary('client-go')}.`;
   if (replicas !== null && replicas > 1)
-    return buildRemedyStep([ask, 'Until then, leave it as it is: it has a standby already.']);
+    return buildRemedyStep([ask, 'Until then, leave it is: it has a standby already.']);
   return buildRemedyStep([
     ask,
     `Until then, a second replica shortens the gap${replicas === null ? ', if it has only one' : ''}.`,

@@ -4,12 +4,12 @@
  * so such writes alone never count as two leaders. Pure.
  */
 import { arePodsOfSameWorkload, identityContainsPodName } from '../../../core/pod-names.ts';
-import { describeResource } from '../../../enforcement/fence/resources.ts';
+import { kubectlResourceNameOf } from '../../../enforcement/fence/resources.ts';
 import type { PodBoundToToken } from '../../history/event.ts';
 import { doLeadershipTermsOverlap } from '../../history/term.ts';
 import { setInLruMap } from '../../records/lru.ts';
 import type { LockLoss } from '../evidence.ts';
-import { wasLockRenamedByRollout, type HolderPodWithPredecessors } from '../renamed.ts';
+import { wasLockRenamedByRollout, type HolderPodWithEarlierHolders } from '../renamed.ts';
 import { usualDeadlineMs } from '../timing.ts';
 import { LockLikeObjectDetector } from './possible-locks.ts';
 import type { PodRequestInAuditLog, LeadershipTermOfPod, PodElectionRole } from './role.ts';
@@ -187,7 +187,7 @@ export class ConcurrentPodWritesDetector {
     const { writer, request, pod, atMs, held, isLate } = work;
     const { own, lost, leader } = work.role;
     if (writer.locks.length === 0) writer.possibleLocks.add(request);
-    const resourceName = describeResource(request.target.apiGroup, request.target.resource);
+    const resourceName = kubectlResourceNameOf(request.target.apiGroup, request.target.resource);
     const resource = writer.resources.get(resourceName) ?? { holder: false, standby: false };
     setInLruMap(writer.resources, resourceName, resource, resourcesMax);
     // Writes are compared only within one program, because the sidecars of one pod share its token, may each have an election of their own,
@@ -318,7 +318,7 @@ function overlapOf(
 }
 
 function objectNameOf({ apiGroup, resource, namespace, name }: PodRequestInAuditLog['target']): string {
-  return `${describeResource(apiGroup, resource)}${name === '' ? '' : `/${name}`}${namespace === '' ? '' : ` in ${namespace}`}`;
+  return `${kubectlResourceNameOf(apiGroup, resource)}${name === '' ? '' : `/${name}`}${namespace === '' ? '' : ` in ${namespace}`}`;
 }
 
 function nameObject(overlap: ConcurrentPodWritesPeriod, { objectName, request }: Work): void {
@@ -378,7 +378,7 @@ function signOfTurn(first: Write, second: Work): ConcurrentPodWritesCause | null
 }
 
 function haveRenamedLock(first: Write, second: Work): boolean {
-  const successionOf = ({ pod, held }: Write): HolderPodWithPredecessors => ({
+  const successionOf = ({ pod, held }: Write): HolderPodWithEarlierHolders => ({
     pod: pod.name,
     earlierPods: second.role.terms
       .filter(({ lock, seenMs }) => held.some((term) => term.lock === lock && seenMs < term.seenMs))

@@ -66,7 +66,10 @@ export interface PodElectionRole {
  * Pairs a leadership term with the pod that wrote the lock. Null if the pod is unknown, or if the Lease has no acquireTime and so only
  * signals liveness. Some home-made elections set no acquireTime either, so they are recognised by the pod's name in the holder identity.
  */
-export function leadershipTermWithPod(lock: string, term: LeadershipTerm): LeadershipTermOfPod | null {
+export function leadershipTermOfPodIfElection(
+  lock: string,
+  term: LeadershipTerm,
+): LeadershipTermOfPod | null {
   const { record, client } = term;
   if (client?.pod == null || term.leaseMs === Infinity) return null;
   const mayBeElection =

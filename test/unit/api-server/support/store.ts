@@ -1,6 +1,6 @@
 /** The webhook configuration in the model of an API server, with ways to reject and delay writes to it. */
 import {
-  configurationName,
+  ownWebhookConfigurationName,
   ownWebhookConfigurationApiPath,
 } from '../../../../src/enforcement/cel/webhook-configuration.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
@@ -34,7 +34,7 @@ export class Store {
 
   /** Somebody else writes or deletes. */
   set(object: JsonObject | null): void {
-    const metadata = { ...objectAt(object, 'metadata'), name: configurationName };
+    const metadata = { ...objectAt(object, 'metadata'), name: ownWebhookConfigurationName };
     if (object === null) this.#model.objects.delete(ownWebhookConfigurationApiPath);
     else this.#model.api.store({ ...object, kind: 'ValidatingWebhookConfiguration', metadata });
   }

@@ -16,7 +16,7 @@ import { carryOutRotationStep } from '../../../../src/certificates/carry-out.ts'
 import type { LeafCertificate } from '../../../../src/certificates/certificate.ts';
 import { chooseServingCertificate } from '../../../../src/certificates/choose-leaf.ts';
 import { issueLeafWithIntermediates } from '../../../../src/certificates/leaf.ts';
-import type { Lifetimes } from '../../../../src/certificates/lifetimes.ts';
+import type { CertificateLifetimes } from '../../../../src/certificates/lifetimes.ts';
 import {
   planRotation,
   type RotationAction,
@@ -32,7 +32,7 @@ import { collectionPath } from '../../../simulation/api-server/resources.ts';
 import { hosts, second, t0 } from './rotation.ts';
 
 /** A year in four minutes. */
-export const quick: Lifetimes = {
+export const quick: CertificateLifetimes = {
   caValidityMs: 240 * second,
   leafValidityMs: 60 * second,
   publishDwellMs: 4 * second,

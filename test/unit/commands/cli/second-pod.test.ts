@@ -5,7 +5,7 @@ import { runLocksCommand } from '../../../../src/commands/cli/locks/locks.ts';
 import { runReviewShowCommand } from '../../../../src/commands/cli/review/show.ts';
 import {
   processIoForReviewCommand,
-  ioForReadingLogSources,
+  logReaderIoPrintingCaveats,
 } from '../../../../src/commands/cli/shared/review-io.ts';
 import { runStatusCommand } from '../../../../src/commands/cli/status/status.ts';
 import { ViolationCounts } from '../../../../src/commands/history/verdicts.ts';
@@ -55,7 +55,7 @@ it.each([
   const files = [fileOf(`${rejectionLine('11:00:00', fields)}\n`)];
   const sources = { ...common, files, cluster: false, previous: false, sinceMs: 0 };
   const answer = await checkEnforcementReadiness(sources, {
-    ...ioForReadingLogSources(processIoForReviewCommand()),
+    ...logReaderIoPrintingCaveats(processIoForReviewCommand()),
     onCaveat: () => undefined,
   });
   expect(answer).toMatchObject({ refused: [], policies: '' });

@@ -6,12 +6,12 @@ import { fenceRejectionSuffix } from '../../../../src/enforcement/fence/expressi
 import {
   auditFilterForUser,
   lockWriteAndPodDeletionFilter,
-  type EventFilter,
+  type AuditEventFilter,
 } from '../../../../src/commands/history/audit-filters.ts';
 import { scanAuditLineKeyFields } from '../../../../src/commands/history/audit-line.ts';
 import { readAuditLogs } from '../../../../src/commands/history/audit-log.ts';
 import type { AuditEventOrUnparsedLine } from '../../../../src/commands/history/audit-order.ts';
-import { AuditReader, AuditLogReadStatistics } from '../../../../src/commands/history/audit-reader.ts';
+import { AuditLogFileReader, AuditLogReadStatistics } from '../../../../src/commands/history/audit-reader.ts';
 import type { LogLineOrJsonObject } from '../../../../src/text/input/piece.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from './support/audit-events.ts';
@@ -22,7 +22,7 @@ afterEach(() => void vi.restoreAllMocks());
 const events = [...withTheft('go-lease').map(eventOf), ...eventsOf('go-lease').slice(0, 8)];
 const [first] = events as [JsonObject];
 
-async function read(text: string, filter: EventFilter = lockWriteAndPodDeletionFilter) {
+async function read(text: string, filter: AuditEventFilter = lockWriteAndPodDeletionFilter) {
   const [seen, counts] = [[] as AuditEvent[], new AuditLogReadStatistics()];
   const source = { files: ['-'], stdin: () => Readable.from([Buffer.from(text)]) };
   const error = await readAuditLogs(source, filter, (event) => seen.push(event), counts).then(
@@ -32,11 +32,14 @@ async function read(text: string, filter: EventFilter = lockWriteAndPodDeletionF
   return { seen, counts, span: counts.span, error };
 }
 
-async function readTolerantly(text: string, filter: EventFilter) {
-  function tolerantly(this: AuditReader, piece: LogLineOrJsonObject): readonly AuditEventOrUnparsedLine[] {
+async function readTolerantly(text: string, filter: AuditEventFilter) {
+  function tolerantly(
+    this: AuditLogFileReader,
+    piece: LogLineOrJsonObject,
+  ): readonly AuditEventOrUnparsedLine[] {
     return this.eventsIn(piece);
   }
-  const spy = vi.spyOn(AuditReader.prototype, 'entriesIn').mockImplementation(tolerantly);
+  const spy = vi.spyOn(AuditLogFileReader.prototype, 'entriesIn').mockImplementation(tolerantly);
   return read(text, filter).finally(() => spy.mockRestore());
 }
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
-import { freePorts, loopback } from '../../../../src/commands/sandbox/free-port.ts';
+import { freePorts, loopbackAddress } from '../../../../src/commands/sandbox/free-port.ts';
 
 // Linux chooses among some 7,000 ports, so about eleven of these would come twice if they were not held back.
 test('a port that is not in use yet is not given out again', async ({ skip }) => {
@@ -13,7 +13,7 @@ test('a port that is not in use yet is not given out again', async ({ skip }) =>
 
 test('the caller can listen on the port at once', async () => {
   const [port] = await freePorts(1);
-  await using server = createServer().listen(port, loopback);
+  await using server = createServer().listen(port, loopbackAddress);
   await once(server, 'listening');
   expect(server.address()).toMatchObject({ port });
 });

@@ -15,7 +15,7 @@ import {
 import {
   deriveStateMachineConfig,
   type StateMachineConfig,
-  type Timing,
+  type ElectionTiming,
 } from '../../../../src/election/timing.ts';
 import { wallStartMs } from './election-clock.ts';
 import type { BareEvent } from './driver.ts';
@@ -38,7 +38,7 @@ export interface Disturbance {
 export type Defect = 'counts-from-the-answer' | 'trusts-the-wall-clock' | 'overwrites';
 
 export interface Scenario {
-  readonly timing: Timing;
+  readonly timing: ElectionTiming;
   readonly candidates: number;
   /** How much faster than real time each candidate's clocks run, in thousandths. */
   readonly ratesPermille: readonly number[];

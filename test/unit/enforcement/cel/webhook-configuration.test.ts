@@ -2,12 +2,12 @@ import { describe, expect, test } from 'vitest';
 
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import {
-  desiredConfiguration,
-  type ConfigurationOptions,
+  desiredWebhookConfiguration,
+  type WebhookConfigurationOptions,
 } from '../../../../src/enforcement/cel/webhook-configuration.ts';
 import { webhookDrift } from '../../../../src/enforcement/cel/webhook-drift.ts';
 
-const options: ConfigurationOptions = {
+const options: WebhookConfigurationOptions = {
   address: { kind: 'url', url: 'https://127.0.0.1:9443/admit' },
   caBundle: 'PEM\n',
   ownNamespace: 'lockwarden-system',
@@ -18,7 +18,7 @@ const options: ConfigurationOptions = {
 
 describe('the webhook configuration', () => {
   test('has an entry for Leases and one for records, which never stop the cluster', () => {
-    const { webhooks, metadata } = desiredConfiguration(options);
+    const { webhooks, metadata } = desiredWebhookConfiguration(options);
     expect(metadata?.name).toBe('lockwarden');
     expect(metadata?.labels).toEqual({
       'app.kubernetes.io/name': 'lockwarden',
@@ -51,7 +51,7 @@ describe('the webhook configuration', () => {
   test.for(['lockwarden-system', 'kube-system', 'default'])(
     'sends the canary in %s as it sends everything else, and fails closed for dry runs on it alone',
     (ownNamespace) => {
-      const { webhooks } = desiredConfiguration({ ...options, ownNamespace });
+      const { webhooks } = desiredWebhookConfiguration({ ...options, ownNamespace });
       const canary = webhooks.at(-1) ?? {};
       const { name, rules, matchConditions, namespaceSelector, failurePolicy, ...shared } = canary;
       expect({ name, failurePolicy }).toEqual({ name: 'canary.lockwarden.dev', failurePolicy: 'Fail' });
@@ -72,7 +72,7 @@ describe('the webhook configuration', () => {
   );
 
   test('has separate entries for namespaces with options', () => {
-    const { webhooks } = desiredConfiguration({
+    const { webhooks } = desiredWebhookConfiguration({
       ...options,
       leases: {
         unguarded: ['lockwarden-system', 'lockwarden-system'],
@@ -111,7 +111,7 @@ describe('the webhook configuration', () => {
 
   test('addresses a Service inside the cluster', () => {
     const address = { kind: 'service', namespace: 'a', name: 'b', port: 443, path: '/admit' } as const;
-    const [entry] = desiredConfiguration({ ...options, address, version: '1.2.3' }).webhooks;
+    const [entry] = desiredWebhookConfiguration({ ...options, address, version: '1.2.3' }).webhooks;
     expect(entry?.clientConfig).toEqual({
       service: { namespace: 'a', name: 'b', port: 443, path: '/admit' },
       caBundle: btoa('PEM\n'),
@@ -119,11 +119,11 @@ describe('the webhook configuration', () => {
   });
 
   test('is the same for the same options', () =>
-    expect(desiredConfiguration(options)).toEqual(desiredConfiguration({ ...options })));
+    expect(desiredWebhookConfiguration(options)).toEqual(desiredWebhookConfiguration({ ...options })));
 });
 
 describe('webhookDrift', () => {
-  const desired = desiredConfiguration(options);
+  const desired = desiredWebhookConfiguration(options);
   /** As the API server stores it. */
   const stored = (): { metadata: JsonObject; webhooks: JsonObject[] } => ({
     metadata: { ...desired.metadata, uid: 'u', resourceVersion: '1', generation: 1 },

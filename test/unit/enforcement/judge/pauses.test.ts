@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { PauseDetector } from '../../../../src/enforcement/judge/pauses.ts';
+import { ProcessPauseDetector } from '../../../../src/enforcement/judge/pauses.ts';
 
 test.each([
   ['when it is read, if the process is not followed', [], 9_000, 9_000],
@@ -11,7 +11,7 @@ test.each([
   ['when it is read, once the backlog is gone', [2_000, 9_000], 10_000, 10_000],
   ['before the last of two pauses that are apart', [2_000, 9_000, 10_000, 15_000], 15_100, 10_000],
 ])('a review may have arrived %s', (_, pulses, readAt, expected) => {
-  const pauses = new PauseDetector();
+  const pauses = new ProcessPauseDetector();
   for (const at of pulses) pauses.runs(monotonicMs(at));
   expect(pauses.earliestArrival(monotonicMs(readAt))).toBe(expected);
 });

@@ -8,7 +8,7 @@ import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { LockUpdateWaiter } from '../../../../src/enforcement/judge/update-waiter.ts';
 import {
-  resolvedProcessLookup,
+  resolvedHolderProcessLookup,
   Judge,
   type JudgeDependencies,
 } from '../../../../src/enforcement/judge/judge.ts';
@@ -33,7 +33,7 @@ import {
 class Replica {
   readonly memories = new LockMemories();
   settings = builtInDefaults;
-  processOf: JudgeDependencies['processOf'] = () => resolvedProcessLookup('running');
+  processOf: JudgeDependencies['processOf'] = () => resolvedHolderProcessLookup('running');
   exists = false;
   readonly #judge: Judge;
 

@@ -5,7 +5,7 @@ import { canaryLeaseName } from '../../../../src/core/canary.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import {
   answersCachedHeartbeatQuery,
-  frozenLeaseViewsNotedIn,
+  readFrozenLeaseViewsAnnotation,
   policySkipsFrozenLeaseViews,
   heartbeatRenewTimeInRejection,
   withFrozenLeaseViewsAnnotation,
@@ -88,6 +88,6 @@ test('a stored policy shows whether it answers, and which views it ignores', () 
 test('the note leaves other annotations alone, and goes when no view is frozen', () => {
   const heartbeat = { metadata: { annotations: { team: 'platform' } } };
   const noted = withFrozenLeaseViewsAnnotation(heartbeat, [frozen, null]);
-  expect(frozenLeaseViewsNotedIn(noted)).toEqual([frozen, null]);
+  expect(readFrozenLeaseViewsAnnotation(noted)).toEqual([frozen, null]);
   expect(withFrozenLeaseViewsAnnotation(noted, [])).toEqual(heartbeat);
 });

@@ -5,7 +5,7 @@ import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/
 import {
   noOpStandInObjects,
   objectsValidateNothing,
-  standInNames,
+  standInAdmissionPolicyNames,
   standInObjects,
 } from '../../../../src/enforcement/stand-in/policies.ts';
 import {
@@ -39,7 +39,7 @@ const isBinding = (object: JsonObject): boolean => textAt(object, 'kind').endsWi
 
 describe.each(variants)('the objects %s', (_, objects) => {
   it('are two policies and two bindings of the same names, policies first', () => {
-    const names = Object.values(standInNames);
+    const names = Object.values(standInAdmissionPolicyNames);
     expect(objects.map(kindSlashNameOf)).toEqual([
       ...names.map((name) => `validatingadmissionpolicy/${name}`),
       ...names.map((name) => `validatingadmissionpolicybinding/${name}`),

@@ -4,7 +4,10 @@ import {
   installedStandInScope,
   standInTheftPolicyAndBinding,
 } from '../../../../src/enforcement/stand-in/installed.ts';
-import { standInNames, standInObjects } from '../../../../src/enforcement/stand-in/policies.ts';
+import {
+  standInAdmissionPolicyNames,
+  standInObjects,
+} from '../../../../src/enforcement/stand-in/policies.ts';
 import { metadataNameOf } from '../../../../src/enforcement/cel/admission-paths.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import {
@@ -111,7 +114,7 @@ describe('the terms of a namespace', () => {
 
 const installed = (scope: StandInScope) =>
   standInObjects({ scope, ownNamespace, username: 'lockwarden' }).filter(
-    (each) => metadataNameOf(each) === standInNames.locks,
+    (each) => metadataNameOf(each) === standInAdmissionPolicyNames.locks,
   );
 
 describe('the settings of one lock', () => {

@@ -1,7 +1,7 @@
 /** Nobody who writes locks, or reaches the port, can make the number of series grow. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { createAdmissionRequestHandler } from '../../../../src/enforcement/judge/handler.ts';
-import { Judge, resolvedProcessLookup } from '../../../../src/enforcement/judge/judge.ts';
+import { Judge, resolvedHolderProcessLookup } from '../../../../src/enforcement/judge/judge.ts';
 import { parseReview } from '../../../../src/enforcement/judge/review.ts';
 import { LockStatistics } from '../../../../src/replica/serve/lock-statistics.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
@@ -70,7 +70,7 @@ function replica() {
     memories,
     monotonicNow: () => context.clock.monotonicMs(),
     settingsFor: (lock) => builtInSettings(lock, 'lockwarden-system'),
-    processOf: () => resolvedProcessLookup('unknown'),
+    processOf: () => resolvedHolderProcessLookup('unknown'),
     metrics,
   });
   return { metrics, memories, handle: createAdmissionRequestHandler(judge) };

@@ -1,7 +1,7 @@
 import { base64url, generateSecret, SignJWT, UnsecuredJWT } from 'jose';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Authorizer, type AuthenticatedCaller } from '../../../../src/replica/read-api/authorizer.ts';
-import { readLimits } from '../../../../src/replica/read-api/limits.ts';
+import { readApiLimits } from '../../../../src/replica/read-api/limits.ts';
 import { unauthorizedError, type StatusError } from '../../../../src/replica/read-api/status-error.ts';
 import { countsOf } from '../webhook/support.ts';
 import { audience, issuer, signingKey, type FakeCluster } from './support/fake-cluster.ts';
@@ -155,7 +155,7 @@ describe('a token', () => {
     expect(cluster.asked).toEqual([]);
     await flood({});
     expect(cluster.asked.toSorted()).toEqual(keyRequests);
-    context.time.advance(readLimits.keysCooldownMs);
+    context.time.advance(readApiLimits.keysCooldownMs);
     await flood({});
     expect(cluster.asked).toHaveLength(4);
   });
@@ -174,7 +174,7 @@ describe('a token', () => {
     for (let times = 0; times < 5; times += 1) expect(await login(token)).toBe(401);
     expect(await outcomes()).toEqual({ rejected: 5 });
     expect(cluster.asked).toEqual([tokenReview]);
-    context.time.advance(readLimits.deniedTtlMs);
+    context.time.advance(readApiLimits.deniedTtlMs);
     await login(token);
     expect(cluster.asked).toHaveLength(2);
   });
@@ -199,7 +199,7 @@ describe('a token', () => {
     await warm();
     await Promise.all(Array.from({ length: 20 }, () => login(token)));
     expect(cluster.asked).toEqual([tokenReview]);
-    context.time.advance(readLimits.allowedTtlMs - 1);
+    context.time.advance(readApiLimits.allowedTtlMs - 1);
     await login(token);
     expect(cluster.asked).toHaveLength(1);
     context.time.advance(1);
@@ -240,7 +240,7 @@ describe('if the API server fails', () => {
     for (const path of ['/openid/v1/jwks', '/apis/authorization.k8s.io/v1/subjectaccessreviews'])
       cluster.broken.add(path);
     expect(await access(caller)).toBe(503);
-    context.time.advance(readLimits.keysTtlMs);
+    context.time.advance(readApiLimits.keysTtlMs);
     expect(await login(token)).toBe(503);
   });
 
@@ -268,7 +268,7 @@ describe('if the API server fails', () => {
     cluster.holding = held.promise;
     const tokens = await Promise.all(Array.from({ length: 20 }, () => cluster.mint('team:reader')));
     const pending = tokens.map((token) => login(token));
-    await expect.poll(() => cluster.asked.length, patience).toBe(readLimits.reviewsInFlightMax);
+    await expect.poll(() => cluster.asked.length, patience).toBe(readApiLimits.reviewsInFlightMax);
     held.resolve(undefined);
     expect((await Promise.all(pending)).filter((code) => code !== 200)).toEqual([503, 503, 503, 503]);
     expect(await outcomes()).toEqual({ accepted: 16, overload: 4 });
@@ -327,10 +327,10 @@ describe('a permission', () => {
     await access(caller);
     cluster.permissions.add('reader list rejections team');
     expect(await access(caller)).toBe(403);
-    context.time.advance(readLimits.deniedTtlMs);
+    context.time.advance(readApiLimits.deniedTtlMs);
     expect(await access(caller)).toBe(200);
     cluster.permissions.clear();
-    context.time.advance(readLimits.allowedTtlMs - 1);
+    context.time.advance(readApiLimits.allowedTtlMs - 1);
     expect(await access(caller)).toBe(200);
     context.time.advance(1);
     expect(await access(caller)).toBe(403);
@@ -338,13 +338,13 @@ describe('a permission', () => {
   });
 
   it('stops working within a minute of its revocation', () => {
-    const { allowedTtlMs, reauthorizeMs, reviewTimeoutMs } = readLimits;
+    const { allowedTtlMs, reauthorizeMs, reviewTimeoutMs } = readApiLimits;
     expect(allowedTtlMs + reauthorizeMs + 1_000 + 2 * reviewTimeoutMs).toBeLessThanOrEqual(60_000);
   });
 
   it('is evicted from a full cache', async () => {
     const caller = await newCaller();
-    const { cacheEntriesMax } = readLimits;
+    const { cacheEntriesMax } = readApiLimits;
     for (let index = 0; index <= cacheEntriesMax; index += 1)
       await access(caller, { namespace: `n${index}` });
     cluster.asked.length = 0;

@@ -2,7 +2,7 @@ import type * as Crypto from 'node:crypto';
 import { Agent } from 'node:https';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { LockRef } from '../../../../src/core/lock.ts';
-import { readLimits } from '../../../../src/replica/read-api/limits.ts';
+import { readApiLimits } from '../../../../src/replica/read-api/limits.ts';
 import { countsOf, valueOf } from '../webhook/support.ts';
 import { recordOf, report } from './support/records.ts';
 import { startServing, type Reply, type Serving } from './support/serving.ts';
@@ -75,7 +75,7 @@ describe('a list of rejections', () => {
     expect(rejected).toMatchObject({ status: 403, body: { kind: 'Status', reason: 'Forbidden', code: 403 } });
     expect(await serving.get(`${rejections}?namespace=`, token)).toMatchObject({ status: 403 });
     serving.cluster.permissions.add('reader list rejections ');
-    serving.time.advance(readLimits.deniedTtlMs);
+    serving.time.advance(readApiLimits.deniedTtlMs);
     expect(uids(await serving.get(rejections, token))).toEqual(['ours-2', 'theirs-1', 'ours-1']);
   });
 
@@ -319,7 +319,7 @@ describe('a watch', () => {
   });
 
   it('is limited per user and in total', async () => {
-    const { streamsPerUserMax, streamsMax } = readLimits;
+    const { streamsPerUserMax, streamsMax } = readApiLimits;
     const follow = (own: string) => serving.follow(path, own);
     for (let index = 0; index < streamsPerUserMax; index += 1) await follow(token);
     expect(await serving.get(path, token)).toMatchObject({
@@ -350,7 +350,7 @@ describe('a watch', () => {
       const { lines, ended } = await serving.follow(path, own);
       await expect.poll(() => lines.length, patience).toBe(3);
       end();
-      serving.time.advance(readLimits.reauthorizeMs);
+      serving.time.advance(readApiLimits.reauthorizeMs);
       await ended;
       expect(lines.at(-1), name).toMatchObject({ type: 'ERROR', object: { kind: 'Status', code } });
     }

@@ -1,7 +1,7 @@
 import { Writable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { readLimits } from '../../../../src/replica/read-api/limits.ts';
+import { readApiLimits } from '../../../../src/replica/read-api/limits.ts';
 import { StatusError } from '../../../../src/replica/read-api/status-error.ts';
 import {
   RejectionStream,
@@ -103,8 +103,8 @@ it.each<[string, (stream: RejectionStream) => unknown]>([
   ['the stream is closed', (stream) => stream.close(statusError)],
 ])('disconnects a blocked reader if %s', async (_, cause) => {
   const { stream, ended } = await startBlocked();
-  await pass(readLimits.stalledMs - 1);
-  await add(...Array.from({ length: readLimits.queuedMax }, (_, index) => String(index)));
+  await pass(readApiLimits.stalledMs - 1);
+  await add(...Array.from({ length: readApiLimits.queuedMax }, (_, index) => String(index)));
   expect(reader.state).toBe('open');
   await cause(stream);
   await ended;

@@ -4,7 +4,7 @@ import { WorkTimeSlicer } from '../../../../src/runtime/pacer.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import {
   emptyLockRecord,
-  syntheticManagedFieldsAt,
+  managedFieldsStampsForRenewalAt,
   type LockState,
   type Requester,
 } from '../../../../src/core/lock.ts';
@@ -31,7 +31,7 @@ const state: LockState = {
   uid: 'u',
   version: 1,
   reading: { kind: 'record', record },
-  stamps: syntheticManagedFieldsAt(null),
+  stamps: managedFieldsStampsForRenewalAt(null),
   createdAt: null,
   terminating: false,
 };

@@ -8,7 +8,7 @@ import {
 } from '../../../../src/replica/serve/components.ts';
 import {
   shutdownDeadline,
-  takeOutOfService,
+  takeReplicaOutOfService,
   type ShutdownOptions,
 } from '../../../../src/replica/serve/shutdown.ts';
 import { configure, logger, standalone, renewFixture } from './fixture.ts';
@@ -40,7 +40,7 @@ function run(
   components.add('reporting', { stop: step('reporter') });
   components.add('checks', overrides.canary ?? { stop: step('canary') });
   components.add('background', { stop: step('rest') });
-  components.add('service', { stop: (signal) => takeOutOfService(parts, signal) });
+  components.add('service', { stop: (signal) => takeReplicaOutOfService(parts, signal) });
   return {
     hurry,
     calls,

@@ -5,9 +5,9 @@ import { objectPath } from '../../../../src/api-server/paths.ts';
 import { loadKubeconfig } from '../../../../src/api-server/login/kubeconfig.ts';
 import { logCoverageOfPeriod } from '../../../../src/commands/inspect/logs/period-seen.ts';
 import { readSuspension } from '../../../../src/enforcement/judge/suspension.ts';
-import { SummaryConfigMapWriter } from '../../../../src/replica/serve/summary/writer.ts';
+import { ActivitySummaryConfigMapWriter } from '../../../../src/replica/serve/summary/writer.ts';
 import {
-  parseSummary,
+  parseReplicaActivitySummary,
   summaryConfigMapDataKey,
   summaryConfigMapRef,
 } from '../../../../src/stored/summary.ts';
@@ -20,7 +20,9 @@ import { patience } from '../../../support/patience.ts';
 
 const path = objectPath(summaryConfigMapRef('own'));
 
-async function setUp(overrides: Partial<ConstructorParameters<typeof SummaryConfigMapWriter>[0]> = {}) {
+async function setUp(
+  overrides: Partial<ConstructorParameters<typeof ActivitySummaryConfigMapWriter>[0]> = {},
+) {
   const model = await ServedModel.start();
   const client = createKubeClient(loadKubeconfig({ file: tempFile(kubeconfigText(model.server.url)) }));
   onTestFinished(() => {
@@ -28,8 +30,8 @@ async function setUp(overrides: Partial<ConstructorParameters<typeof SummaryConf
     return model.server.close();
   });
   model.objects.set('/api/v1/namespaces/own', {});
-  const start = (replicaName: string): SummaryConfigMapWriter => {
-    const writer = new SummaryConfigMapWriter({
+  const start = (replicaName: string): ActivitySummaryConfigMapWriter => {
+    const writer = new ActivitySummaryConfigMapWriter({
       ...testContext(client, { replicaName }),
       ...overrides,
       canary: { isProven: true },
@@ -38,7 +40,7 @@ async function setUp(overrides: Partial<ConstructorParameters<typeof SummaryConf
     writer.start();
     return writer;
   };
-  const summary = () => parseSummary(model.objects.get(path) ?? {});
+  const summary = () => parseReplicaActivitySummary(model.objects.get(path) ?? {});
   const total = () =>
     summary()
       ?.violations.flatMap(({ tally }) => tally)

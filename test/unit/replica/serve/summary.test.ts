@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { lockLossWithDefaults, type LockLoss } from '../../../../src/reports/diagnosis/evidence.ts';
 import type { RejectionRecord } from '../../../../src/reports/records/record-schema.ts';
 import {
-  mergeBatchIntoSummary,
-  type UnsavedSummaryBatch,
+  mergeBatchIntoActivitySummary,
+  type UnsavedActivitySummaryBatch,
 } from '../../../../src/replica/serve/summary/batch.ts';
 import { mergeTimeBucketedCounts } from '../../../../src/replica/serve/summary/tally.ts';
-import { UnsavedSummaryBuffer } from '../../../../src/replica/serve/summary/unsaved.ts';
+import { UnsavedActivitySummaryBuffer } from '../../../../src/replica/serve/summary/unsaved.ts';
 import {
-  emptySummary,
-  parseSummary,
+  emptyReplicaActivitySummary,
+  parseReplicaActivitySummary,
   summaryConfigMapDataKey,
   type ReplicaProcessRun,
   type ReplicaActivitySummary,
@@ -27,9 +27,9 @@ function violation(afterMs: number, more: Partial<RejectionRecord> = {}): Reject
 
 function batchOf(
   run: Partial<ReplicaProcessRun>,
-  fill: (unsaved: UnsavedSummaryBuffer) => void = () => undefined,
-): UnsavedSummaryBatch {
-  const unsaved = new UnsavedSummaryBuffer(t0);
+  fill: (unsaved: UnsavedActivitySummaryBuffer) => void = () => undefined,
+): UnsavedActivitySummaryBatch {
+  const unsaved = new UnsavedActivitySummaryBuffer(t0);
   fill(unsaved);
   const { period, ...seen } = unsaved.close(run.savedMs ?? t0);
   const times = { fromMs: period.fromMs, savedMs: period.toMs, aliveMs: period.toMs };
@@ -37,8 +37,11 @@ function batchOf(
   return { ...seen, run: { id: 'a@1', replica: 'a', batch: 1, ...times, ...state, ...run } };
 }
 
-function summaryOf(...batches: readonly UnsavedSummaryBatch[]): ReplicaActivitySummary {
-  return batches.reduce((summary, batch) => mergeBatchIntoSummary(summary, batch) ?? summary, emptySummary());
+function summaryOf(...batches: readonly UnsavedActivitySummaryBatch[]): ReplicaActivitySummary {
+  return batches.reduce(
+    (summary, batch) => mergeBatchIntoActivitySummary(summary, batch) ?? summary,
+    emptyReplicaActivitySummary(),
+  );
 }
 
 const countOf = (tally: WriteCountsOverTime = []): number =>
@@ -158,20 +161,22 @@ it('the summary fits a ConfigMap when every part is full', () => {
     id: long(index, 267),
     replica: long(index, 253),
   }));
-  const summary = mergeBatchIntoSummary({ ...emptySummary(), runs }, full);
+  const summary = mergeBatchIntoActivitySummary({ ...emptyReplicaActivitySummary(), runs }, full);
   const text = JSON.stringify(summary);
   expect(Buffer.byteLength(text)).toBeGreaterThan(800 * 1024);
   expect(Buffer.byteLength(text)).toBeLessThan(1024 * 1024);
-  expect(parseSummary({ data: { [summaryConfigMapDataKey]: text } })).toEqual(summary);
+  expect(parseReplicaActivitySummary({ data: { [summaryConfigMapDataKey]: text } })).toEqual(summary);
   // Runs were forgotten, and one of them may have lost records.
   expect(summary?.watched[0]?.fromMs).toBeGreaterThan(t0);
 });
 
 it('a later release’s keys are kept, and a damaged summary is not used at all', () => {
   const stored = (summary: object) =>
-    parseSummary({ data: { [summaryConfigMapDataKey]: JSON.stringify(summary) } });
-  expect(mergeBatchIntoSummary(stored({ ...emptySummary(), future: 1 })!, batchOf({}))).toMatchObject({
+    parseReplicaActivitySummary({ data: { [summaryConfigMapDataKey]: JSON.stringify(summary) } });
+  expect(
+    mergeBatchIntoActivitySummary(stored({ ...emptyReplicaActivitySummary(), future: 1 })!, batchOf({})),
+  ).toMatchObject({
     future: 1,
   });
-  expect(stored({ ...emptySummary(), violations: [{}] })).toBeNull();
+  expect(stored({ ...emptyReplicaActivitySummary(), violations: [{}] })).toBeNull();
 });

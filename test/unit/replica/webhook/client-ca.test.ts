@@ -5,7 +5,10 @@ import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type ConnectionOptions } from 'node:tls';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { createCredentials, type Credentials } from '../../../../src/commands/sandbox/credentials.ts';
+import {
+  createCredentials,
+  type ControlPlaneCredentials,
+} from '../../../../src/commands/sandbox/credentials.ts';
 import { ClientCaFile, createClientAuthFailureLogger } from '../../../../src/replica/webhook/client-ca.ts';
 import { HttpsListener } from '../../../../src/replica/webhook/https.ts';
 import { connectionLimits } from '../../../../src/replica/webhook/limits.ts';
@@ -59,7 +62,7 @@ describe.each(['TLSv1.2', 'TLSv1.3'] as const)('a listener with a client CA, ove
     onTestFinished(() => listener.drain({ settleMs: 0, graceMs: 0 }));
     listener.reload(certificate);
     const address = { host: '127.0.0.1', port: await listener.listen(0, '127.0.0.1') };
-    const call = (caller: Credentials | null, options: ConnectionOptions = {}): Conversation => {
+    const call = (caller: ControlPlaneCredentials | null, options: ConnectionOptions = {}): Conversation => {
       const identity = { cert: caller?.admin.certificate, key: caller?.admin.key };
       return converse(
         connect({ ...address, ca: certificate.caPem, maxVersion, ...identity, ...options }),

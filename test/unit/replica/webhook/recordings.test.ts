@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { createAdmissionRequestHandler } from '../../../../src/enforcement/judge/handler.ts';
-import { Judge, resolvedProcessLookup } from '../../../../src/enforcement/judge/judge.ts';
+import { Judge, resolvedHolderProcessLookup } from '../../../../src/enforcement/judge/judge.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
 import { strictEnforcementProfile } from '../../../../src/core/reasons.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
@@ -36,7 +36,7 @@ async function judge(
       memories,
       monotonicNow: () => monotonicMs(nowMs),
       settingsFor: (lock) => builtInSettings(lock, 'lockwarden-system'),
-      processOf: () => resolvedProcessLookup('running'),
+      processOf: () => resolvedHolderProcessLookup('running'),
     });
     const handle = createAdmissionRequestHandler(judge, (write, decision, reviewUid) => {
       const record = buildRejectionRecord(write, decision, { reviewUid, instance: 'replica-0', atMs: nowMs });

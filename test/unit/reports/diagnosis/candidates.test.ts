@@ -1,7 +1,7 @@
 /** Who wants a lock, and what follows from that. Times are seconds after three o'clock, and the evidence ends at 1,000. */
 import { describe, expect, it } from 'vitest';
 import {
-  workloadHoldsLockFact,
+  factThatWorkloadHoldsLock,
   workloadKeyFromPodName,
 } from '../../../../src/reports/diagnosis/abandoned.ts';
 import {
@@ -116,7 +116,7 @@ const gone: DiagnosisFact = {
   isScaledDown: false,
 };
 const holdsOther = (pod: string, second: number) =>
-  workloadHoldsLockFact(pod, { lock: 'lease/team/other', atMs: at(second), earlierPods: null });
+  factThatWorkloadHoldsLock(pod, { lock: 'lease/team/other', atMs: at(second), earlierPods: null });
 
 function candidatesOf(
   items: readonly Item[],

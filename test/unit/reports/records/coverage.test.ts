@@ -3,7 +3,7 @@ import {
   reportTimeCoverageAsJson,
   describeReportTimeCoverage,
   computeReportTimeCoverage,
-  periodSpanningAll,
+  smallestPeriodContainingAll,
   isWholePeriodCovered,
 } from '../../../../src/reports/records/coverage.ts';
 
@@ -51,7 +51,7 @@ test('the text names the longest gaps and counts the others', () => {
 });
 
 test('a period without length is never complete', () => {
-  expect(periodSpanningAll([])).toBeNull();
-  expect(periodSpanningAll([minutes(5, 6), minutes(1, 9)])).toEqual(minutes(1, 9));
+  expect(smallestPeriodContainingAll([])).toBeNull();
+  expect(smallestPeriodContainingAll([minutes(5, 6), minutes(1, 9)])).toEqual(minutes(1, 9));
   expect(isWholePeriodCovered(computeReportTimeCoverage(minutes(3, 3), [minutes(3, 3)]))).toBe(false);
 });

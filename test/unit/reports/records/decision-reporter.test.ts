@@ -4,7 +4,7 @@ import { timerSleep } from '../../../../src/runtime/ports.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { DecisionReporter } from '../../../../src/reports/records/decision-reporter.ts';
+import { AdmissionDecisionReporter } from '../../../../src/reports/records/decision-reporter.ts';
 import {
   rejectionRecordSchema,
   type RejectionRecord,
@@ -53,7 +53,7 @@ const rejection: Decision = {
 };
 const allowed = { outcome: 'Allow', violations: [] } as const;
 
-let reporter: DecisionReporter;
+let reporter: AdmissionDecisionReporter;
 let now: number;
 let storedLock: LockState | null;
 let lines: object[];
@@ -66,7 +66,7 @@ let counted: unknown[];
 beforeEach(() => {
   [now, storedLock, lines, records, events, counted, changes] = [0, null, [], [], [], [], 0];
   const logAt = (level: string) => (fields: object, msg: string) => lines.push({ level, ...fields, msg });
-  reporter = new DecisionReporter({
+  reporter = new AdmissionDecisionReporter({
     instance: 'replica-0',
     clock: { monotonicMs: () => monotonicMs(now) },
     sleep: timerSleep,

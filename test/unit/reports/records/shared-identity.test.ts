@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { syntheticManagedFieldsAt, type LockRecord, type LockState } from '../../../../src/core/lock.ts';
+import {
+  managedFieldsStampsForRenewalAt,
+  type LockRecord,
+  type LockState,
+} from '../../../../src/core/lock.ts';
 import { serverMs } from '../../../../src/core/time.ts';
 import {
   SharedIdentityDetector,
@@ -15,7 +19,7 @@ function stateAt(ms: number, changed: Partial<LockRecord> = {}): LockState {
     uid: 'uid',
     version: null,
     reading,
-    stamps: syntheticManagedFieldsAt(null),
+    stamps: managedFieldsStampsForRenewalAt(null),
     createdAt: null,
     terminating: false,
   };

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { readYaml } from '../../../../src/text/input/yaml.ts';
-import { printYaml } from '../../../../src/text/print/data.ts';
+import { formatAsYaml } from '../../../../src/text/print/data.ts';
 import { files, read } from '../../../project/style/tree.ts';
 
 const words = ['yes', 'No', 'on', 'OFF', 'y', 'n', '~', 'null', '1e3', '012', '089', '0o17', '0X1f', '0b11'];
@@ -43,7 +43,7 @@ function readByKubectl(source: string): unknown {
 }
 
 describe.each([0, 110])('YAML that is printed with a width of %d', (lineWidth) => {
-  const printed = printYaml(object, { lineWidth });
+  const printed = formatAsYaml(object, { lineWidth });
 
   it('is read back by lockwarden and by a parser of YAML 1.2', () => {
     expect(readByLockwarden(printed)).toEqual(object);
@@ -54,8 +54,8 @@ describe.each([0, 110])('YAML that is printed with a width of %d', (lineWidth) =
 });
 
 it('words and numbers of YAML 1.1 are quoted, and ordinary text is not', () => {
-  for (const word of words) expect(printYaml({ [word]: word })).toBe(`"${word}": "${word}"\n`);
-  expect(printYaml(['15s', 'orders-0'])).toBe('- 15s\n- orders-0\n');
+  for (const word of words) expect(formatAsYaml({ [word]: word })).toBe(`"${word}": "${word}"\n`);
+  expect(formatAsYaml(['15s', 'orders-0'])).toBe('- 15s\n- orders-0\n');
 });
 
 it('no other file prints YAML', () => {

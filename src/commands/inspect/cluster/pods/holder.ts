@@ -26,14 +26,14 @@ export interface HolderPodClues {
   } | null;
 }
 
-export interface LockRefWithMemory {
+export interface LockRefWithRememberedState {
   readonly lock: LockRef;
   readonly memory: LockMemory;
 }
 
 /** The clues for finding the pod of a lock's present holder; null if the lock is free. */
 export function currentHolderOfLock(
-  { lock, memory }: LockRefWithMemory,
+  { lock, memory }: LockRefWithRememberedState,
   now: Interval | null,
 ): HolderPodClues | null {
   const { stored, known } = memory;
@@ -53,7 +53,7 @@ export function currentHolderOfLock(
 
 /** The clues for finding the pod that held a lock under `identity` at `heldMs`. That pod may still be the holder. */
 export function holderOfLockAtTime(
-  read: LockRefWithMemory,
+  read: LockRefWithRememberedState,
   identity: string,
   heldMs: number,
   now: Interval | null,

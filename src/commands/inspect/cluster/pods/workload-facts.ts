@@ -9,7 +9,7 @@ import { get } from '../../../../api-server/requests.ts';
 import { replicaSets } from '../../../../api-server/resources.ts';
 import { deploymentPodSuffixPattern, workloadOf } from '../../../../core/pod-names.ts';
 import {
-  holdsLockFactFromLockState,
+  factThatWorkloadHoldsLockFromState,
   namespacedWorkloadKey,
   apiResourceByWorkloadKind,
 } from '../../../../reports/diagnosis/abandoned.ts';
@@ -33,7 +33,11 @@ export function evidenceOfPodsHoldingLocks(loader: LockLoader): readonly Diagnos
     const holder = currentHolderOfLock(history, now);
     const pod = holder?.isLive === true ? index.resolve(holder) : null;
     if (pod?.state !== 'runs' || history.last === null) return [];
-    return holdsLockFactFromLockState(history.lock, history.last.state, `${pod.namespace}/${pod.name}`);
+    return factThatWorkloadHoldsLockFromState(
+      history.lock,
+      history.last.state,
+      `${pod.namespace}/${pod.name}`,
+    );
   });
 }
 

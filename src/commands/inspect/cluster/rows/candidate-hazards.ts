@@ -31,7 +31,7 @@ import {
   candidateRisksOfLeaderlessLock,
   type WorkloadPodWithObject,
 } from './replica-findings.ts';
-import { describeRenamedLock, type LockWithLeader } from './two-locks.ts';
+import { describeRenamedLock, type LockWithLeaderPod } from './two-locks.ts';
 
 /** LIMIT: at most this many suspect pods are fetched in full, because each takes a request. */
 const podReadsMax = 200;
@@ -154,7 +154,7 @@ class CandidateReader {
   readonly #loader: LockLoader;
   readonly #workloads: WorkloadPodStore;
   /** The locks that the pods of each workload hold at present, keyed by workload. */
-  readonly #led: ReadonlyMap<string, readonly LockWithLeader[]>;
+  readonly #led: ReadonlyMap<string, readonly LockWithLeaderPod[]>;
   readonly #pods = new Map<string, WorkloadPodWithObject | null>();
 
   constructor(
@@ -197,7 +197,7 @@ class CandidateReader {
     history: LockHistory,
     holder: ElectionCandidatePod,
     replicas: readonly WorkloadPod[],
-    led: readonly LockWithLeader[],
+    led: readonly LockWithLeaderPod[],
   ): Promise<ElectionRiskMessages> {
     const listed = this.#workloads.get(holder.pod);
     if (history.record?.holder == null || listed === null) return {};
@@ -215,7 +215,7 @@ class CandidateReader {
     };
   }
 
-  #ledLock({ history, candidates, holder }: WantedLock): LockWithLeader | null {
+  #ledLock({ history, candidates, holder }: WantedLock): LockWithLeaderPod | null {
     const lock = describeLock(history.lock);
     const leader = holder && this.#workloads.get(holder.pod);
     const isLive = currentHolderOfLock(history, this.#loader.now())?.isLive === true;

@@ -6,7 +6,7 @@ import type { VersionInfo } from '../../../../api-server/objects.ts';
 import { mutatingWebhookConfigurations, webhookConfigurations } from '../../../../api-server/resources.ts';
 import { describeLock } from '../../../../core/lock.ts';
 import { fieldsOf } from '../../../../core/locks/json.ts';
-import { configurationName } from '../../../../enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationName } from '../../../../enforcement/cel/webhook-configuration.ts';
 import { mayBeElectionLock } from '../../../../reports/diagnosis/elections.ts';
 import type { DiagnosisEvidence } from '../../../../reports/diagnosis/evidence.ts';
 import { usualLeaseMs } from '../../../../reports/diagnosis/timing.ts';
@@ -78,7 +78,7 @@ async function readWebhooks({ client }: BestEffortClusterReader): Promise<readon
   const resources = { validating: webhookConfigurations, mutating: mutatingWebhookConfigurations };
   for (const [type, resource] of Object.entries(resources)) {
     await forEachListedObject(client, resource, ({ name, object }) => {
-      if (type === 'validating' && name === configurationName) return;
+      if (type === 'validating' && name === ownWebhookConfigurationName) return;
       const configuration = `${type}webhookconfiguration/${name}`;
       for (const entry of object.webhooks ?? []) webhooks.push({ configuration, entry });
     });

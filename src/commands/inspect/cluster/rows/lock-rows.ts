@@ -13,7 +13,7 @@ import {
 } from '../../../../enforcement/judge/lock-view.ts';
 import type { ProtectionState } from '../../../../enforcement/claims/protection.ts';
 import { isAddOnLock } from '../../../../policy/add-ons.ts';
-import { isNodeLease, whyExcluded } from '../../../../policy/built-in.ts';
+import { isNodeLease, describeWhyLockIsExcluded } from '../../../../policy/built-in.ts';
 import { hasApacheCamelLabel } from '../../../history/client-form.ts';
 import { policyYamlForApacheCamelLock } from '../../../history/exception.ts';
 import { findingNeedsAttention } from '../../../history/finding-codes.ts';
@@ -235,7 +235,9 @@ function ofHolder(found: DurationlessLock, { record }: LockHistory): Durationles
 }
 
 function whyNotJudged(view: LockDisplayState, snapshot: SeenLocks): string | null {
-  return view.guarded || !knowsPolicies(snapshot, view) ? null : whyExcluded(view, snapshot.ownNamespace);
+  return view.guarded || !knowsPolicies(snapshot, view)
+    ? null
+    : describeWhyLockIsExcluded(view, snapshot.ownNamespace);
 }
 
 export function problemsOfLockRow({ findings }: LockRow): readonly LockFinding[] {

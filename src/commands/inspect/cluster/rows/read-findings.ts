@@ -2,7 +2,7 @@
 import { KubeError } from '../../../../api-server/errors.ts';
 import { get } from '../../../../api-server/requests.ts';
 import { webhookConfigurations } from '../../../../api-server/resources.ts';
-import { configurationName } from '../../../../enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationName } from '../../../../enforcement/cel/webhook-configuration.ts';
 import { mayBeElectionLock } from '../../../../reports/diagnosis/elections.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import { currentHolderOfLock } from '../pods/holder.ts';
@@ -53,7 +53,7 @@ export function hasLeaderlessLock({ ownNamespace }: ClientAndNamespaces, loader:
 /** Whether lockwarden's webhook configuration exists. Null if it cannot be read. */
 export async function readIsWebhookRegistered({ client }: BestEffortClusterReader): Promise<boolean | null> {
   const configuration = await resultOrKubeError(
-    get(client, { ...webhookConfigurations, name: configurationName }),
+    get(client, { ...webhookConfigurations, name: ownWebhookConfigurationName }),
   );
   return configuration instanceof KubeError ? null : configuration !== null;
 }

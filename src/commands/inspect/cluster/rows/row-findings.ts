@@ -21,7 +21,7 @@ import { formatRfc3339Seconds } from '../../../../text/print/words.ts';
 import { apacheCamelTakeoverExplanation } from '../../../history/exception.ts';
 import type { FindingCode } from '../../../history/finding-codes.ts';
 import {
-  findingsFromMessages,
+  lockFindingsFromMessagesByCode,
   recentElectionRiskMessages,
   type ElectionRiskMessages,
   type LockFinding,
@@ -77,17 +77,17 @@ const unlessWanted =
 export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[] {
   const { view, history, settings, unguardedWhy, leaseless, policy, abandoned } = inputs;
   const unguarded = unguardedWhy && `it is not checked: ${unguardedWhy}`;
-  if (electsNobody(inputs)) return findingsFromMessages({ unguarded });
+  if (electsNobody(inputs)) return lockFindingsFromMessagesByCode({ unguarded });
   // For an abandoned lock, skip all other checks, because they are about a running election. The lease must still be expired or free, since
   // the watch may have delivered a new holder meanwhile.
   if (abandoned !== undefined && (view.lease === 'expired' || view.lease === 'free'))
-    return findingsFromMessages({
+    return lockFindingsFromMessagesByCode({
       abandoned: `${printable(abandoned)}. ${unlessWanted}`,
       unguarded,
     });
   const held = history.record?.holder == null ? null : history.record;
   const foreseen = recentElectionRiskMessages(history, inputs.ownNamespace, inputs.at, inputs.hazards);
-  const findings = findingsFromMessages({
+  const findings = lockFindingsFromMessagesByCode({
     ...foreseen,
     expired: expired(inputs),
     'no-candidate': noCandidate(inputs) ?? foreseen['no-candidate'],
@@ -138,7 +138,7 @@ function withPolicy(finding: LockFinding, { policy, onePodPolicy, settings }: Fi
 
 /** The problems of a ConfigMap lock that has no leader annotation and never expires: holders whose pods are gone. */
 export function findingsForDurationlessLock(leaseless: DurationlessLock): readonly LockFinding[] {
-  return findingsFromMessages({ 'pod-gone': holdersGone(leaseless) });
+  return lockFindingsFromMessagesByCode({ 'pod-gone': holdersGone(leaseless) });
 }
 
 /** Describes the holders of a never-expiring lock whose pods are gone, with the remedy, which differs between programs. */

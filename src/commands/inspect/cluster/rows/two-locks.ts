@@ -3,12 +3,12 @@ import { parseLockRef } from '../../../../core/lock.ts';
 import { identityContainsNodeName, identityContainsPodName } from '../../../../core/pod-names.ts';
 import {
   wasLockRenamedByRollout,
-  type HolderPodWithPredecessors,
+  type HolderPodWithEarlierHolders,
 } from '../../../../reports/diagnosis/renamed.ts';
 import { workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
 import type { WorkloadPodWithObject } from './replica-findings.ts';
 
-export interface LockWithLeader {
+export interface LockWithLeaderPod {
   readonly lock: string;
   readonly createdMs: number;
   readonly leader: WorkloadPod;
@@ -21,8 +21,8 @@ export interface LockWithLeader {
  * the suspected new lock, `led` has all locks that the workload holds, and `replicas` has its pods.
  */
 export function describeRenamedLock(
-  newer: LockWithLeader,
-  led: readonly LockWithLeader[],
+  newer: LockWithLeaderPod,
+  led: readonly LockWithLeaderPod[],
   replicas: readonly WorkloadPodWithObject[],
 ): string | undefined {
   const { own = [], older = [] } = Object.groupBy(led, ({ leader }) =>
@@ -46,7 +46,10 @@ export function describeRenamedLock(
   return `${workloadNameOf(newPod.name, newPod.object)} seems to have two leaders, because a rollout has changed its lock: the new pod ${newPod.name} holds this one, and the old pod ${oldPod.name} holds ${others}`;
 }
 
-function successionOf({ pod }: WorkloadPod, locks: readonly LockWithLeader[]): HolderPodWithPredecessors {
+function successionOf(
+  { pod }: WorkloadPod,
+  locks: readonly LockWithLeaderPod[],
+): HolderPodWithEarlierHolders {
   return { pod, earlierPods: locks.flatMap(({ earlierPods }) => earlierPods) };
 }
 
@@ -55,7 +58,7 @@ function containersOf({ object }: WorkloadPodWithObject): number {
 }
 
 /** Whether a Lease is named after its holder's pod or node. Some programs keep one Lease per pod or node, and those are not elections. */
-function isOwnLock({ lock }: LockWithLeader, { name, object }: WorkloadPodWithObject): boolean {
+function isOwnLock({ lock }: LockWithLeaderPod, { name, object }: WorkloadPodWithObject): boolean {
   const ofLock = parseLockRef(lock).name;
   return (
     identityContainsPodName(ofLock, name) || identityContainsNodeName(ofLock, object.spec?.nodeName ?? '')

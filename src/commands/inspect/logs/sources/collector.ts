@@ -1,11 +1,11 @@
 import { dryRunHolderIdentity } from '../../../../core/canary.ts';
 import { splitLogIntoLinesOrObjects } from '../../../../text/input/log-pieces.ts';
-import { FormatDetector } from '../../../../text/input/looks-like.ts';
+import { WrongFileFormatDetector } from '../../../../text/input/looks-like.ts';
 import { countWithNoun } from '../../../../text/print/words.ts';
 import { unverifiedPeriodBeforeBypass } from '../../../../reports/records/bypass.ts';
 import {
   computeReportTimeCoverage,
-  periodSpanningAll,
+  smallestPeriodContainingAll,
   type ReportTimeCoverage,
   type PeriodMissingFromReport,
 } from '../../../../reports/records/coverage.ts';
@@ -17,7 +17,7 @@ import { mayBeDamagedViolationLine, UnreadableLogPeriodTracker } from '../unread
 
 /** The parsing state of one log while it is being read. */
 interface OpenLog {
-  readonly detector: FormatDetector;
+  readonly detector: WrongFileFormatDetector;
   readonly periods: PeriodsCoveredByLogFile;
   readonly unreadable: UnreadableLogPeriodTracker;
 }
@@ -84,7 +84,7 @@ export class LogEntryCollector {
     const periods = this.#filePeriods.flatMap((file) => file.periods);
     const asked =
       fromMs === null
-        ? periodSpanningAll([...periods, ...lost.filter(datedUnreadable)])
+        ? smallestPeriodContainingAll([...periods, ...lost.filter(datedUnreadable)])
         : { fromMs, toMs: nowMs };
     return computeReportTimeCoverage(asked ?? { fromMs: nowMs, toMs: nowMs }, periods, lost);
   }
@@ -106,7 +106,7 @@ export class LogEntryCollector {
 
   /** Reads one log. Resolves to null if it has any line of lockwarden, and otherwise to a description of its content. */
   async addLog(chunks: AsyncIterable<Buffer>): Promise<string | null> {
-    const detector = new FormatDetector('a log of lockwarden');
+    const detector = new WrongFileFormatDetector('a log of lockwarden');
     const periods = new PeriodsCoveredByLogFile();
     const log = { detector, periods, unreadable: new UnreadableLogPeriodTracker() };
     if (this.#replicaLogs.size === 0) this.#filePeriods.push(periods);

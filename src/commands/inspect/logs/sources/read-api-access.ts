@@ -6,7 +6,7 @@ import { contextNamespace } from '../../../../api-server/login/kubeconfig.ts';
 import { openPortForward } from '../../../../api-server/port-forward.ts';
 import { create, get } from '../../../../api-server/requests.ts';
 import { serviceAccountTokens, webhookConfigurations } from '../../../../api-server/resources.ts';
-import { configurationName } from '../../../../enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationName } from '../../../../enforcement/cel/webhook-configuration.ts';
 import { parseNamespace } from '../../../../replica/config.ts';
 import { LockwardenError, usageError } from '../../../../runtime/errors.ts';
 import { unreadableFileError } from '../../../../text/input/files.ts';
@@ -63,7 +63,7 @@ export async function fetchReadApiToken(
 
 /** Reads the CA bundle and the host name from lockwarden's webhook configuration, to verify the certificate of a replica. */
 async function registration({ client }: LazyClusterConnection): Promise<{ ca: string; host?: string }> {
-  const configuration = await get(client, { ...webhookConfigurations, name: configurationName });
+  const configuration = await get(client, { ...webhookConfigurations, name: ownWebhookConfigurationName });
   if (configuration === null) {
     const advice = 'run `lockwarden status` to see whether it is installed';
     throw new LockwardenError('StorageFailed', `lockwarden is not registered in this cluster: ${advice}`);

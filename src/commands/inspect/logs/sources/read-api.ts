@@ -33,7 +33,7 @@ export function createReadApiRejectionSource(
   const counts = new Map<string, number>();
 
   function onRecord(raw: JsonObject): void {
-    const rejection = entryForNewlyCountedWrites(raw, counts);
+    const rejection = logEntryForNewViolatingWrites(raw, counts);
     if (rejection === null) return;
     collector.lines += 1;
     collector.add(rejection);
@@ -100,7 +100,7 @@ export function createReadApiRejectionSource(
  * The API reports the total count of each repeated rejection, and sends all records again after a reconnection. Null if nothing is new or
  * the record is invalid.
  */
-export function entryForNewlyCountedWrites(
+export function logEntryForNewViolatingWrites(
   raw: JsonObject,
   counts: Map<string, number>,
 ): LoggedViolation | null {

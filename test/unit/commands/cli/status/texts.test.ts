@@ -5,7 +5,7 @@ import {
   caBundleOfSecretState,
   encodeCaSecretData,
 } from '../../../../../src/certificates/authority-state.ts';
-import { authoritySecretName } from '../../../../../src/certificates/secret-store.ts';
+import { caSecretName } from '../../../../../src/certificates/secret-store.ts';
 import { runCertsStatusCommand } from '../../../../../src/commands/cli/certs/status.ts';
 import { runExplainCommand } from '../../../../../src/commands/cli/explain/explain.ts';
 import type { CommandIo } from '../../../../../src/commands/cli/io.ts';
@@ -21,7 +21,7 @@ import { monotonicMs } from '../../../../../src/core/time.ts';
 import { admissionObjectPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
 import {
   ownWebhookConfigurationApiPath,
-  desiredConfiguration,
+  desiredWebhookConfiguration,
 } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
 import {
   suspensionRoleBinding,
@@ -52,7 +52,7 @@ const namespace = 'lockwarden-system';
 const own = `/api/v1/namespaces/${namespace}`;
 const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
 const suspension = suspensionRoleBindingPlace(namespace);
-const secret = `${own}/secrets/${authoritySecretName}`;
+const secret = `${own}/secrets/${caSecretName}`;
 const authority = await stable(t0 - day);
 
 let cluster: Cluster;
@@ -118,7 +118,7 @@ function run(agoMs = 2_000): void {
   const address = { kind: 'service', namespace, name: 'lockwarden', port: 443, path: '/' } as const;
   const options = { address, leases: classes, records: classes, ownNamespace: namespace, notLocks: [] };
   objects.set(ownWebhookConfigurationApiPath, {
-    ...desiredConfiguration({ ...options, caBundle: caBundleOfSecretState(authority, t0) }),
+    ...desiredWebhookConfiguration({ ...options, caBundle: caBundleOfSecretState(authority, t0) }),
   });
   const scope = standInScopeFromPolicies(new PolicyStore(namespace), namespace);
   for (const object of standInObjects({ scope, ownNamespace: namespace, username: 'lockwarden' }))

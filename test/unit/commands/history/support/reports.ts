@@ -3,7 +3,7 @@ import { monotonicMs } from '../../../../../src/core/time.ts';
 import type { AuditLoggedLockWrite } from '../../../../../src/commands/history/audit-event.ts';
 import { lockWriteAndPodDeletionFilter } from '../../../../../src/commands/history/audit-filters.ts';
 import {
-  AuditReader,
+  AuditLogFileReader,
   AuditLogReadStatistics,
   extractLockWritesAndCountSkips,
 } from '../../../../../src/commands/history/audit-reader.ts';
@@ -39,7 +39,7 @@ export function newHistory(yaml = '', options: Partial<PastWriteCheckerOptions> 
 }
 
 export function writesInLine(text: string, counts: AuditLogReadStatistics): readonly AuditLoggedLockWrite[] {
-  const events = new AuditReader(counts, lockWriteAndPodDeletionFilter).eventsIn({
+  const events = new AuditLogFileReader(counts, lockWriteAndPodDeletionFilter).eventsIn({
     bytes: Buffer.from(text),
     complete: true,
   });

@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { caBundleOfSecretState } from '../../../../../src/certificates/authority-state.ts';
-import { generateNamedKeyPair, signCertificate } from '../../../../../src/certificates/authority.ts';
+import {
+  generateKeyPairForDistinguishedName,
+  signCertificate,
+} from '../../../../../src/certificates/authority.ts';
 import type { InstallationCertObjects } from '../../../../../src/commands/inspect/cluster/installation.ts';
 import { day, hosts, second, t0 } from '../../../certificates/support/rotation.ts';
 import {
@@ -137,7 +140,7 @@ describe('the state of certificates', () => {
   });
 
   it('lists a trusted certificate that has no subject', async () => {
-    const identity = await generateNamedKeyPair('');
+    const identity = await generateKeyPairForDistinguishedName('');
     const { pem } = await signCertificate(identity, identity, state.leaf!.certificate, []);
     expect(status({ configuration: configurationOf(pem) }).entries).toMatchObject([
       { trusts: [{ name: '' }] },

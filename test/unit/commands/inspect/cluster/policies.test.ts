@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import {
   ownWebhookConfigurationApiPath,
-  desiredConfiguration,
+  desiredWebhookConfiguration,
 } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
 import { readPolicies } from '../../../../../src/commands/inspect/cluster/policies.ts';
 import type { Enforcement } from '../../../../../src/core/reasons.ts';
@@ -17,7 +17,7 @@ it.each<[Enforcement | undefined, string | undefined, Enforcement]>([
   ['Deny', 'Warn', 'Warn'],
 ])('with the flag %s and the label %s, the default enforcement is %s', async (flag, label, expected) => {
   const classes = { renewals: 'skip', unguarded: [], special: [] } as const;
-  const configuration = desiredConfiguration({
+  const configuration = desiredWebhookConfiguration({
     address: { kind: 'url', url: 'https://127.0.0.1/validate' },
     caBundle: '',
     leases: classes,

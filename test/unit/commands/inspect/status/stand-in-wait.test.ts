@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import {
-  pendingStandInConditionFor,
+  reasonToWaitForStandIn,
   isStandInUnverified,
 } from '../../../../../src/commands/inspect/status/stand-in-wait.ts';
 import { toObjectReadResult } from '../../../../../src/commands/inspect/cluster/installation.ts';
@@ -55,7 +55,7 @@ it.each([
   ['no answer about a new stand-in', undefined, { agoS: 0 }, 'proof that'],
   ['no answer after the leader has had its time', undefined, { agoS: 30 }, null],
 ])('status --wait with %s', (_, seen, state, awaited) => {
-  expect(pendingStandInConditionFor(seen, installation(state))).toEqual(
+  expect(reasonToWaitForStandIn(seen, installation(state))).toEqual(
     awaited && expect.stringContaining(awaited),
   );
 });

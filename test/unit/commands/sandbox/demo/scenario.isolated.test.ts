@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { KubeClient, KubeRequest } from '../../../../../src/api-server/client.ts';
 import { KubeError } from '../../../../../src/api-server/errors.ts';
 import type { CandidateProcess } from '../../../../../src/commands/sandbox/demo/elector.ts';
-import { Scenario } from '../../../../../src/commands/sandbox/demo/scenario.ts';
+import { DemoScenario } from '../../../../../src/commands/sandbox/demo/scenario.ts';
 
 vi.mock('node:timers/promises', () => ({ setTimeout: () => Promise.resolve() }));
 
@@ -37,7 +37,7 @@ class Cluster {
     const client = { request } as KubeClient;
     const print = (line: string) => this.printed.push(line);
     const clock = { wallMs: () => 0 };
-    const scenario = new Scenario({ admin: client, rogue: client, clock, signal: this.signal, print });
+    const scenario = new DemoScenario({ admin: client, rogue: client, clock, signal: this.signal, print });
     const candidates = ['a', 'b', 'c', 'd'].map((identity) => this.#candidate(identity) as CandidateProcess);
     await scenario.run(await scenario.elect(candidates), candidates);
     expect(this.#probes).toBe(2);

@@ -11,7 +11,7 @@ import type { LockRef } from '../../../../../src/core/lock.ts';
 import type { LockDisplayState } from '../../../../../src/enforcement/judge/lock-view.ts';
 import { createMetrics } from '../../../../../src/replica/metrics/metrics.ts';
 import type { ReadApiDependencies } from '../../../../../src/replica/read-api/context.ts';
-import { readLimits, type ReadLimits } from '../../../../../src/replica/read-api/limits.ts';
+import { readApiLimits, type ReadApiLimits } from '../../../../../src/replica/read-api/limits.ts';
 import { ReadApi } from '../../../../../src/replica/read-api/read-api.ts';
 import { RecentRejectionsStore } from '../../../../../src/reports/records/recent-rejections.ts';
 import { ManualTime } from '../../../api-server/support/manual-time.ts';
@@ -61,7 +61,7 @@ export async function createContext(): Promise<TestContext> {
     sources: { replica: 'replica-0', locks: () => locks, viewOf },
     metrics: createMetrics(clock, { processMetrics: false }).readApi,
     log: logged as never,
-    limits: readLimits,
+    limits: readApiLimits,
     clock,
     nowMs,
     cluster,
@@ -71,11 +71,11 @@ export async function createContext(): Promise<TestContext> {
   };
 }
 
-export async function startServing(limits: Partial<ReadLimits> = {}): Promise<Serving> {
+export async function startServing(limits: Partial<ReadApiLimits> = {}): Promise<Serving> {
   const context = await createContext();
   const { webhook } = createMetrics(context.clock, { processMetrics: false });
   const metrics = { webhook, readApi: context.metrics };
-  const api = new ReadApi({ ...context, metrics }, { ...readLimits, ...limits });
+  const api = new ReadApi({ ...context, metrics }, { ...readApiLimits, ...limits });
   onTestFinished(() => api.close());
   api.reload(certificate);
   const address = { host: '127.0.0.1', port: await api.listen(0, '127.0.0.1'), ca: certificate.caPem };

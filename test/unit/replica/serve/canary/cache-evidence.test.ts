@@ -3,7 +3,7 @@ import { formatMicroTime } from '../../../../../src/core/locks/recorded-time.ts'
 import type { CachedHeartbeatRenewTime } from '../../../../../src/enforcement/stand-in/frozen-view.ts';
 import {
   updateStaleLeaseCacheEvidence,
-  heartbeatsInFrozenLeaseViews,
+  renewTimesInFrozenLeaseViews,
   cacheEvidenceFromPreviousLeader,
   isLeaseCacheEvidenceStable,
 } from '../../../../../src/replica/serve/canary/cache-evidence.ts';
@@ -24,7 +24,7 @@ function play(
     sightings = updateStaleLeaseCacheEvidence(sightings, { at, stored: storedAt(at), seen: seenAt(at) });
     return {
       at,
-      frozen: heartbeatsInFrozenLeaseViews(sightings),
+      frozen: renewTimesInFrozenLeaseViews(sightings),
       isSettled: isLeaseCacheEvidenceStable(sightings),
     };
   });

@@ -20,7 +20,7 @@ import {
   processStartLogMessage,
 } from '../../../../../../src/reports/records/record.ts';
 import {
-  emptySummary,
+  emptyReplicaActivitySummary,
   summaryConfigMapDataKey,
   summaryConfigMapRef,
   type ReplicaProcessRun,
@@ -134,7 +134,7 @@ export async function install(installation: Installation): Promise<Commands> {
     cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', [
       { metadata: { name: 'fence' }, spec: { policyName: `${fencePolicyNamePrefix}team.orders` } },
     ]);
-  const text = summary === 'damaged' ? '{' : JSON.stringify({ ...emptySummary(), ...summary });
+  const text = summary === 'damaged' ? '{' : JSON.stringify({ ...emptyReplicaActivitySummary(), ...summary });
   if (summary !== undefined)
     cluster.objects.set(objectPath(summaryConfigMapRef('lockwarden-system')), {
       data: { [summaryConfigMapDataKey]: text },
