@@ -3,7 +3,7 @@ import { lockKindApiInfo, lockKinds, type LockKind } from './lock.ts';
 
 const all = lockKinds.map((kind) => lockKindApiInfo[kind]);
 
-/** Regular expression fragments that match any lock kind, such as `lease|configmap|endpoints`, without enclosing parentheses. */
+/** Regular expression fragments that match any lock kind, as alternatives without enclosing parentheses. */
 export const lockKindPatterns = {
   /** Matches the lower-case singular name of any lock kind, as in `lease/NAME`. */
   singular: lockKinds.join('|').toLowerCase(),

@@ -57,7 +57,7 @@ test.each(Object.entries(firstSteps))('a thief does not get a lock if it first %
   const locks = names.map((name) => cluster.lock(name));
   for (const lock of locks)
     expect(passed(await clientGo(cluster.a).create(lock, { holder: 'a', durationS: 30 }))).toBe(true);
-  // A replica does not guard the deletion of a lock that its watch has yet to show.
+  // A replica does not protect against the deletion of a lock that its watch has yet to show.
   await locks.at(-1)?.seen();
   const attempts: (readonly [boolean, boolean])[] = [];
   for (const lock of locks) attempts.push(await steal(lock, end));

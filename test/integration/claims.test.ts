@@ -82,7 +82,7 @@ const cases: Readonly<Record<string, Case>> = {
   'slow-clock': { state: 'Enforcing', clockMs: -900_000 },
   'slow-clock-labels': { state: 'Enforcing', clockMs: -900_000, hasLabels: true, whileDown: 'Nothing' },
 };
-/** One replica judges each of its renewals, and so knows more than two would. It is compared only while lockwarden is down. */
+/** One replica checks each of its renewals, and so knows more than two would. It is compared only while lockwarden is down. */
 const untracked: Case = { state: 'WarningOnly', isUntracked: true, whileDown: 'Nothing' };
 
 interface Actor {

@@ -1,4 +1,4 @@
-/** The guard Lease, with a real API server and real processes. It is renewed only while the API server calls lockwarden. */
+/** The heartbeat, with a real API server and real processes. It is renewed only while the API server calls lockwarden. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -79,7 +79,7 @@ async function until(predicate: (reading: Reading) => boolean): Promise<number> 
   return performance.now() - begunAt;
 }
 
-describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
+describe('the heartbeat of a standalone process', { timeout: 90_000 }, () => {
   test('is renewed while it runs, in API-server time, whatever its own clock says', async () => {
     // src/runtime/clock.ts reads the wall clock in this way and in no other.
     const ahead = 'const{now}=Date;Date.now=()=>now()+3600000';
@@ -106,7 +106,7 @@ describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
     const before = await read();
     await own.delete('leases', lease);
     const ms = await until(({ uid, renewedMs }) => uid !== before.uid && renewedMs >= before.renewedMs);
-    logDuration('guard Lease back', ms);
+    logDuration('heartbeat back', ms);
     expect(ms).toBeLessThan(2_000);
     expect(isHeld(await read())).toBe(true);
   });
@@ -115,7 +115,7 @@ describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
     const process = await start();
     await until(isHeld);
     process.signal('SIGTERM');
-    logDuration('guard Lease emptied', await until((reading) => !isHeld(reading)));
+    logDuration('heartbeat emptied', await until((reading) => !isHeld(reading)));
     await process.exit;
     const messages = process.lines.map(({ msg }) => msg);
     expect(messages.indexOf('switch awake')).toBeGreaterThan(0);

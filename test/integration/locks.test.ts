@@ -205,7 +205,7 @@ describe('the locks of a cluster', () => {
     expect(changes.filter(({ name }) => name === 'orders')).toHaveLength(1);
   });
 
-  test('include system locks with -A, which are shown as unguarded', async () => {
+  test('include system locks with -A, which are shown as excluded', async () => {
     const folded = await list({ allNamespaces: true, output: 'table' });
     expect(folded.text).toMatch(/^Excluded on purpose .* in kube-system/m);
     const { text } = await list({ allNamespaces: true, output: 'wide' });

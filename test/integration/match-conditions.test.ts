@@ -266,7 +266,7 @@ describe('writes that do not concern a lock are not sent', () => {
   });
 });
 
-/** A write that lockwarden must judge, and the object that it starts from. */
+/** A write that lockwarden must check, and the object that it starts from. */
 interface JudgedWrite {
   readonly plural: Plural;
   readonly object: () => JsonObject;

@@ -192,10 +192,10 @@ test('replicas recreate a damaged canary', { timeout: 120_000 }, async () => {
   );
 });
 
-test('replicas renew the guard Lease, and recreate it after a deletion', { timeout: 120_000 }, async () => {
+test('replicas renew the heartbeat, and recreate it after a deletion', { timeout: 120_000 }, async () => {
   const own = new Namespace(client, ownNamespace);
   await untilUsed(
-    'the guard Lease renewed',
+    'the heartbeat renewed',
     ({ verb, name }) => verb === 'update' && name === 'lockwarden-guard',
   );
   // Not even the administrator may delete it.

@@ -333,7 +333,7 @@ describe('the webhook configuration', () => {
 });
 
 describe('the Leases of nodes', () =>
-  it('are judged, and counted, once a ClusterLockPolicy names their namespace', async () => {
+  it('are checked, and counted, once a ClusterLockPolicy names their namespace', async () => {
     const lock = cluster.lock('node-1', { plural: 'leases', namespace: 'kube-node-lease' });
     await accepted(clientGo(cluster.admin).create(lock, { holder: 'node-1', durationS: 60 }));
     await put(clusterPolicy('nodes'), { match: { namespaces: ['kube-node-lease'] }, enforcement: 'Deny' });

@@ -356,7 +356,7 @@ describe('with three replicas', () => {
     );
   });
 
-  describe('nothing of lockwarden’s own is judged', () => {
+  describe('nothing of lockwarden’s own is checked', () => {
     beforeAll(async () => {
       await createPolicy('nothing-passes', ['*', ownNamespace], {
         enforcement: 'Deny',

@@ -75,7 +75,7 @@ async function free(lock: string, options: Partial<ReleaseOptions> = {}): Promis
   return { exitCode, text, errors };
 }
 
-test('it works while lockwarden is down, and the stand-in guards the locks', async () => {
+test('it works while lockwarden is down, and the stand-in protects the locks', async () => {
   expect(await leader.create('unwatched', longSeconds)).toBeNull();
   await vi.waitFor(async () => {
     const taken = withSpec(await locks.get('leases', 'unwatched'), {

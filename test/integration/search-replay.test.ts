@@ -69,7 +69,7 @@ beforeAll(async () => {
     stranger: await podWriter(podNames.stranger),
     collector: { locks: new Namespace(collector, team.name), userInfo: { username: collectorName } },
   };
-  // A new registration takes effect within a second. These writes may fail, because no replica judges yet.
+  // A new registration takes effect within a second. These writes may fail, because no replica checks yet.
   for (let count = 0; router.calls === 0; count++) await failureOf(admin.post('leases', `probe-${count}`));
 });
 
@@ -227,7 +227,7 @@ if (file === undefined) {
     await replay({ ...usual, ...setup }, lines);
   });
 
-  test('a ConfigMap that is deleted and applied again at once stays guarded', async () => {
+  test('a ConfigMap that is deleted and applied again at once stays protected', async () => {
     const setup = { ...usual, kind: 'ConfigMap' } as const;
     const { locks } = writers.stranger;
     for (let round = 0; round < 12; round++) {

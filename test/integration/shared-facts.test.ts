@@ -31,7 +31,7 @@ beforeAll(async () => {
   await client.request({ method: 'POST', path: configurationsPath, body: router.configuration });
   a = await createCandidate(team, 'elector', 'a-0');
   b = await createCandidate(team, 'elector', 'b-0');
-  // A new registration takes effect within a second. These writes may fail, because no replica judges yet.
+  // A new registration takes effect within a second. These writes may fail, because no replica checks yet.
   while (router.calls === 0) {
     await failureOf(a.locks.post('leases', 'probe', {}));
     await failureOf(a.locks.delete('leases', 'probe'));

@@ -13,7 +13,7 @@ import { startCluster } from './support/cluster.ts';
 import { createOwnNamespace } from './support/requests.ts';
 import { runLockwarden, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
-/** LIMIT: the guard Lease lasts ten seconds, and a busy machine adds to that. */
+/** LIMIT: the heartbeat lasts ten seconds, and a busy machine adds to that. */
 const patience = { timeout: 45_000, interval: 250 };
 const standInMessage = 'lockwarden is down';
 const webhookMessage = 'admission webhook "leases.lockwarden.dev" denied the request';

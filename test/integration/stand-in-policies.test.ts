@@ -359,7 +359,7 @@ describe('a standalone process', () => {
       await untilInCharge(client);
       expect((await theft('guarded'))?.message).toContain('admission webhook');
       await process?.kill();
-      // The guard Lease is still fresh, so the stand-in is asleep, and the webhook does not answer.
+      // The heartbeat is still fresh, so the stand-in is asleep, and the webhook does not answer.
       expect(await theft('unguarded')).toBeNull();
       // Stamps have whole seconds, so the theft's stamp may be up to a second in the past.
       await sleep(11_500);

@@ -48,7 +48,7 @@ let ns: Namespace;
 let own: Namespace;
 let locks = 0;
 
-/** Sets the guard Lease to have been renewed `ageMs` ago, for ten seconds. */
+/** Sets the heartbeat to have been renewed `ageMs` ago, for ten seconds. */
 async function renewGuard(ageMs: number): Promise<void> {
   const spec = { holderIdentity: 'lockwarden', leaseDurationSeconds: 10, renewTime: microTime(-ageMs) };
   await own.put('leases', heartbeatLeaseName, (object) => withSpec(object, spec));
@@ -166,7 +166,7 @@ describe('while awake, the stand-in', () => {
     expect(await take(name)).toBeNull();
   });
 
-  test('judges by the holder’s stamp, whatever its clock says', async () => {
+  test('checks by the holder’s stamp, whatever its clock says', async () => {
     const [fast, slow] = [await lock(2), await lock()];
     const at = (ms: number) => (object: JsonObject) => withSpec(object, { renewTime: microTime(ms) });
     await ns.put('leases', fast, at(3_600_000));
@@ -327,7 +327,7 @@ describe('while awake, the stand-in', () => {
     await expect(takeFrom('upgrade', `manager_${randomUUID()}`)).rejects.toThrow('takes the lock');
   });
 
-  test('guards a lock that seventy leaders have applied, each under its own field manager', async () => {
+  test('protects a lock that seventy leaders have applied, each under its own field manager', async () => {
     const name = 'applied';
     const apply = (leader: number, leaseDurationSeconds: number): Promise<KubeError | null> => {
       const spec = { holderIdentity: `leader-${leader}`, leaseDurationSeconds, renewTime: microTime() };
@@ -472,7 +472,7 @@ test('the policies of ten thousand tenants do not affect each other, whatever th
   await changeStandIn(client, scope);
 }, 120_000);
 
-describe('the guard Lease', () => {
+describe('the heartbeat', () => {
   test('puts the stand-in to sleep when it is renewed, and wakes it when it is not', async () => {
     await renewGuard(0);
     const name = await lock(600);

@@ -112,7 +112,7 @@ describe.each(available ?? [])('an upgrade from $name', (release) => {
     locks.takeAnswers().filter((answer) => !answer.includes(policyMessage));
 
   /**
-   * The manifests of 407db8d name the guard Lease in the stand-in's binding, and later ones leave that to the leader. So applying them wakes the
+   * The manifests of 407db8d name the heartbeat in the stand-in's binding, and later ones leave that to the leader. So applying them wakes the
    * switch until the leader has put the name back. Meanwhile the stand-in rejects the thieves.
    */
   async function untilStandInSleeps(): Promise<void> {

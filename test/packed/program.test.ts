@@ -103,7 +103,7 @@ describe('the program of the image', () => {
     expect(licences).toContain('Permission is hereby granted');
   });
 
-  it('guards a cluster until SIGTERM, and ends with 0', async () => {
+  it('protects a cluster until SIGTERM, and ends with 0', async () => {
     const plane = await startControlPlane({ binaries: inject('binaries') });
     try {
       const client = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));

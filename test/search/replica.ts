@@ -26,7 +26,7 @@ export interface Replica {
   readonly areFactsLate: boolean;
   /** The answer to a lookup that took too long for its review. */
   readonly lateAnswer: { readonly state: LockState; readonly attribution: LeaseEndedBy } | null;
-  /** It has yet to learn of a write that the other replica has judged. This and the next field are the truth, which the replica cannot know. */
+  /** It has yet to learn of a write that the other replica has checked. This and the next field are the truth, which the replica cannot know. */
   readonly isBehind: boolean;
   /** Its watch has not shown the last renewal as it happened. */
   readonly hasMissedRenewal: boolean;

@@ -50,7 +50,7 @@ function playFault(
   );
 }
 
-test.for(exposures)('the stand-in guards an API server that cannot reach the webhook, if %s', (exposure) =>
+test.for(exposures)('the stand-in protects an API server that cannot reach the webhook, if %s', (exposure) =>
   playFault('one API server cannot reach the webhook', { connectedTo: 'well', exposure }, async (fault) => {
     const { scenario, failing, workload, stealThrough } = fault;
     const { leaders } = workload;

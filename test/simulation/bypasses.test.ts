@@ -384,7 +384,7 @@ test.for([
   ['delete', 'op-1', 'delete'],
   ['release', 'op-0', undefined],
   ['delete', 'op-0', undefined],
-] as const)('a replica that wakes within the lease of op-0 judges a %s by %s late', ([step, name, change]) =>
+] as const)('a replica that wakes within the lease of op-0 checks a %s by %s late', ([step, name, change]) =>
   play(
     async (scenario) => {
       const stage = new Stage(scenario.cluster, 'team', 'a bypass');

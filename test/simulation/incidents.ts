@@ -81,7 +81,7 @@ export class Incidents {
     this.#exits.push({ holder, at: now, isEarly: now - renewedAt <= timing.renewMs });
   }
 
-  /** A thief has freed a lock without leaving a stamp of its own. Only a replica that has judged the write can tell that from a release. */
+  /** A thief has freed a lock without leaving a stamp of its own. Only a replica that has checked the write can tell that from a release. */
   releaseWasForged(lock: string, witness: Replica | undefined): void {
     this.#happenings.push({
       causes: ['Released'],

@@ -1,4 +1,4 @@
-/** A replica whose watches are behind does not know what the others have judged. */
+/** A replica whose watches are behind does not know what the others have checked. */
 import { expect, test } from 'vitest';
 import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
 import { leaseDialects } from './dialects.ts';

@@ -100,7 +100,7 @@ const needAllFaults: readonly Invariant[] = [
   'no protection is reported that is not there',
   'protection that is there is reported',
   'the gauges are true',
-  'a bypass is reported only for a write that no replica has judged',
+  'a bypass is reported only for a write that no replica has checked',
   'a CA is given up only if its Secret is lost or damaged',
   'no honest write gets a warning',
   'a replica that has seen a renewal knows its age',

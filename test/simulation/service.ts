@@ -20,7 +20,7 @@ export class Service {
   keepsConnections = false;
   /** The reviews of these namespaces go over one connection, to the oldest endpoint. */
   readonly sticky = new Set<string>();
-  /** The replica that gets all reviews, for scripts that depend on who judges a write. */
+  /** The replica that gets all reviews, for scripts that depend on who checks a write. */
   pinned: Replica | null = null;
   /** By the name of a pod: the replica that gets its reviews. */
   readonly routes = new Map<string, Replica>();
@@ -61,7 +61,7 @@ export class Service {
           resolve(result);
         });
       if (this.isBlocked || node.isCutOffFromPods || process.isCutOff) return;
-      // A paused replica judges the review when it wakes up, although the API server has given up by then.
+      // A paused replica checks the review when it wakes up, although the API server has given up by then.
       process.receive(network.latencyMs(), () => {
         const failure = scheduler.now < timeout.at ? this.#shakeHands(node, replica, webhook) : null;
         if (failure !== null) answer(failure);

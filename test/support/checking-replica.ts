@@ -23,7 +23,7 @@ export class JudgingReplica {
     });
   }
 
-  /** Judges a change of the lock. A null `before` is a creation, and a null `after` a deletion. */
+  /** Checks a change of the lock. A null `before` is a creation, and a null `after` a deletion. */
   async judge(
     change: Pick<LockWrite, 'before' | 'after' | 'requester' | 'releaseReason'>,
     dryRun = false,

@@ -34,9 +34,9 @@ export interface Route {
   delete(requester: Requester): Promise<Decision>;
   /** The write of `lockwarden release`. `failed`: it is allowed, and then not stored. */
   release(requester: Requester, how?: 'stored' | 'failed' | 'dry run'): Promise<Decision>;
-  /** Judges a write that is then not stored. A creation has the uid of the next one, so that several replicas can judge the same write. */
+  /** Checks a write that is then not stored. A creation has the uid of the next one, so that several replicas can judge the same write. */
   attempt(requester: Requester, options: RecordOptions): Promise<Decision>;
-  /** Judges a deletion that is then not carried out. */
+  /** Checks a deletion that is then not carried out. */
   attemptDelete(requester: Requester): Promise<Decision>;
 }
 
@@ -198,7 +198,7 @@ export class World {
     return outcomeOf(await this.#carryOut(this.#first, requester, null));
   }
 
-  /** Stores a write that nobody judges: a plain renewal, or one during an outage. */
+  /** Stores a write that nobody checks: a plain renewal, or one during an outage. */
   writeUnjudged(manager: string, options: RecordOptions): void {
     this.store(this.#withUid(this.#stamped(manager, options)));
   }

@@ -46,7 +46,7 @@ export function needsGo(test: string): boolean {
 
 /** Whether it may build kustomize, Helm or promtool. */
 function buildsTools(test: string): boolean {
-  return test.startsWith('test/integration/') && uses(test, /\b(?:ensureGoProgram|installedProgram)\(/);
+  return test.startsWith('test/integration/') && uses(test, /\b(?:buildGoProgramIfNotCached|installedProgram)\(/);
 }
 
 function uses(test: string, pattern: RegExp): boolean {

@@ -1,5 +1,5 @@
 /**
- * Replicas in the test's own process, without their HTTPS server and registration. Each watches Leases, judges writes and shares
+ * Replicas in the test's own process, without their HTTPS server and registration. Each watches Leases, checks writes and shares
  * facts. One webhook receives the API server's reviews and routes them to the replica that the test has chosen.
  */
 import { EventEmitter, once } from 'node:events';
@@ -39,7 +39,7 @@ export interface TimedFacts {
 }
 
 export class Replica {
-  /** Facts about writes that this replica judged and then saw stored. */
+  /** Facts about writes that this replica checked and then saw stored. */
   readonly published: TimedFacts[] = [];
   readonly received: TimedFacts[] = [];
   readonly handler: ReturnType<typeof createAdmissionRequestHandler>;

@@ -40,7 +40,7 @@ export async function kubeconfigOfServiceAccount(
 
 /**
  * A client with the identity of the namespace controller, which does not run here. Unlike an administrator, it may delete the
- * guard Lease.
+ * heartbeat.
  */
 export async function namespaceController(
   { kubeconfig, server, authority }: ControlPlane,

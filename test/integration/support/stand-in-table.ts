@@ -1,6 +1,6 @@
 /**
- * Checks that the stand-in never rejects what the webhook would allow. Each write goes to two equal Leases. The stand-in judges one. It
- * ignores the other, which shows what the API server would have stored, and the core judges that.
+ * Checks that the stand-in never rejects what the webhook would allow. Each write goes to two equal Leases. The stand-in checks one. It
+ * ignores the other, which shows what the API server would have stored, and the core checks that.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -98,7 +98,7 @@ export function comparedWithWebhook(namespace: () => Namespace, ignored: string)
     await sleep(shortS * 1_000);
   });
 
-  test.each(cases)('judges a write that $what (live: $isLive, with a label: $isLabelled)', async (each) => {
+  test.each(cases)('checks a write that $what (live: $isLive, with a label: $isLabelled)', async (each) => {
     const { name, change, refused, isLive, isLabelled } = each;
     const write = (lock: string): Promise<JsonObject> =>
       namespace().put(

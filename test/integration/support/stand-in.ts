@@ -16,7 +16,7 @@ import { ownNamespace } from './requests.ts';
 
 export { ownNamespace };
 
-/** Puts the policies in force, with a guard Lease of a minute ago. Returns lockwarden's namespace. */
+/** Puts the policies in force, with a heartbeat of a minute ago. Returns lockwarden's namespace. */
 export async function installStandIn(client: KubeClient, scope: StandInScope): Promise<Namespace> {
   const own = await Namespace.create(client, ownNamespace);
   const spec = { holderIdentity: 'lockwarden', leaseDurationSeconds: 10, renewTime: microTime(-60_000) };

@@ -14,7 +14,7 @@ const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
 /** LIMIT: a cluster on two cores is about ten times slower than an idle machine. */
 const polling = { timeout: 120_000, interval: 500 };
 
-/** The last two are left alone by thieves, so that their own release is the first write that lockwarden judges. */
+/** The last two are left alone by thieves, so that their own release is the first write that lockwarden checks. */
 const workloads = {
   'client-go': {},
   'controller-runtime': { isManager: true },

@@ -63,7 +63,7 @@ it('docs/ARCHITECTURE.md names every file that writes to a cluster', () => {
   const writes = [
     /method(?::| =) [^,\n]*'(?:POST|PUT|PATCH|DELETE)'/,
     /import \{[^}]*\b(?:create|update|patch|remove)\b[^}]*\} from '[^']*\/requests\.ts'/,
-    /patchConfigMap\(|new KeptObject/,
+    /patchConfigMap\(|new ObjectReconciler/,
   ];
   const writers = files('src/**/*.ts')
     // The client only declares the methods, and a login posts to its provider.

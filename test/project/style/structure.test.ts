@@ -49,10 +49,10 @@ describe('a component of a replica', () => {
   const components = files('src/replica/serve/**/*.ts').filter((path) => !wiring.includes(path));
   const codeOf = (path: string): string =>
     read(path).replaceAll(/^import [^;]*;|\/\*.*?\*\/|\/\/ [^\n]*/gms, '');
-  const declarations = /\bContextParts<[^>]*>/g;
+  const declarations = /\bPickDependencies<[^>]*>/g;
 
   it('takes neither the whole context nor the whole config', () => {
-    const whole = /\bContext\b|(?<!Pick<)\bServeConfig\b|\bContextParts<[^>]*\bkeyof\b/;
+    const whole = /\bReplicaDependencies\b|(?<!Pick<)\bServeConfig\b|\bPickDependencies<[^>]*\bkeyof\b/;
     expect(components.filter((path) => whole.test(codeOf(path)))).toEqual([]);
   });
 
@@ -60,7 +60,7 @@ describe('a component of a replica', () => {
     // A component that passes its options on also names what the receiver reads.
     const passesOn = /\.\.\.(?:this\.#)?options\b|(?:new \w+|super|Check)\(\s*(?:this\.#)?options[,)]/;
     const checked = components.filter(
-      (path) => codeOf(path).includes('ContextParts<') && !passesOn.test(codeOf(path)),
+      (path) => codeOf(path).includes('PickDependencies<') && !passesOn.test(codeOf(path)),
     );
     const unread = checked.flatMap((path) => {
       const names =

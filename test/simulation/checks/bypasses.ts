@@ -1,4 +1,4 @@
-/** lockwarden reports a theft that no replica has judged, and raises no other alarm (docs/review.md). */
+/** lockwarden reports a theft that no replica has checked, and raises no other alarm (docs/review.md). */
 import { describeLock, lockKinds, type LockRef } from '../../../src/core/lock.ts';
 import { listAt, textAt } from '../../../src/core/locks/json.ts';
 import { webhookBypassLogMessage } from '../../../src/reports/records/bypass.ts';
@@ -10,7 +10,7 @@ import { rejects, toleranceMsOf } from '../policies.ts';
 import type { LogLine, Replica } from '../replica.ts';
 import { impreciseMs, isAnswered, type Check, type LockWrite, type Write } from './check.ts';
 
-const truthful = 'a bypass is reported only for a write that no replica has judged';
+const truthful = 'a bypass is reported only for a write that no replica has checked';
 /** A report may wait for ten seconds for a silent replica, so a watch must show the write in this time. */
 const showsMs = 12_000;
 export const reportsMs = 30_000;
@@ -127,7 +127,7 @@ export class Bypasses implements Check {
         'the release was forged': looksHonest && mayBeSilent,
       });
       trace.check(
-        'a theft that no replica has judged is reported',
+        'a theft that no replica has checked is reported',
         (this.#reportedAt.get(keyOf(lock, after.holder)) ?? -Infinity) >= now,
         `${actor.identity} ${actor.intent ?? ''} (${lock}) at ${Math.round(now)} ms`,
         excuse,

@@ -98,7 +98,7 @@ export class Candidates implements Check {
       return;
     }
     if (!write.attempt.dryRun) incidents.happened(['BlockedByAdmission'], workload.lock.name);
-    // The replica that judges a release may know another policy than the one that sent it. Releases has a check for those.
+    // The replica that checks a release may know another policy than the one that sent it. Releases has a check for those.
     if (actor.role === 'lockwarden') return;
     // A candidate that has won only one half of a dual lock takes both again.
     const takesAgain =

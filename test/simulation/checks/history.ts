@@ -97,7 +97,7 @@ export class History implements Check {
     term.isRegular =
       write.workload.spec.skewMs > 100 ||
       !(api.nowMs() + write.workload.spec.zoneMs - write.after.renewedMs > 500);
-    // The replica that judged the write needs a moment to tell the others which pod it came from.
+    // The replica that checked the write needs a moment to tell the others which pod it came from.
     scheduler.after(2_000, () => {
       term.isWitnessed = isAnswered(write) && !protection.wasDisturbedAfter(now - 12_000);
     });

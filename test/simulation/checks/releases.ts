@@ -25,7 +25,7 @@ export class Releases implements Check {
     this.#cluster = cluster;
   }
 
-  /** A release is judged as it is sent, because nothing can stop it afterwards. */
+  /** A release is checked as it is sent, because nothing can stop it afterwards. */
   sent(actor: Actor, request: KubeRequest): void {
     const { trace, protection } = this.#cluster;
     const workload = this.#cluster.releasedBy(actor, request);

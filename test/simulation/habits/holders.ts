@@ -133,7 +133,7 @@ export const ofHolders: Habits = {
   },
   'a person frees a lock while lookups of pods are slow': async (stage) => {
     const [first, next] = [stage.pod(), stage.pod()];
-    // Only the replica that has judged a release could suspect it.
+    // Only the replica that has checked a release could suspect it.
     stage.cluster.service.sticky.add(stage.namespace);
     await stage.hold(first, first.name, 'passes');
     stage.delayLookups(4_000);

@@ -23,7 +23,7 @@ it.each<[string, Partial<LockWrite>]>([
   expect(isDryRunTakeoverOfCanary({ ...attempt, ...change }, 'own')).toBe(false),
 );
 
-it('a dry-run update is a canary request, and is judged by the defaults under its own policy name', () => {
+it('a dry-run update is a canary request, and is checked by the defaults under its own policy name', () => {
   expect(isDryRunTakeoverOfCanary(attempt, 'own')).toBe(true);
   const enforcement = { ...builtInDefaults.enforcement, HandedOn: 'Deny', DeadHolderTakeover: 'Deny' };
   expect(canaryLeasePolicySettings).toEqual({ ...builtInDefaults, policy: 'built-in canary', enforcement });

@@ -131,7 +131,7 @@ describe('the observed age of a lease', () => {
     expect(known(memory, takeover(heldByA), 1100).observation?.ageMs).toEqual({ min: 0, max: 1000 });
   });
 
-  it('says nothing about another pair: a stale old object is judged by its own stamps', () => {
+  it('says nothing about another pair: a stale old object is checked by its own stamps', () => {
     const memory = afterStored(
       afterStored(emptyLockMemory, heldByA, ms(0), true),
       renewedByA,
@@ -294,7 +294,7 @@ describe('bindings between holders and pods', () => {
     expect(remembered).toEqual(uids.slice(4));
   });
 
-  it('bindings are unknown after a change of holder that this replica did not judge', () => {
+  it('bindings are unknown after a change of holder that this replica did not check', () => {
     const memory = afterStored(boundToA, heldByB, ms(20_000), true);
     const facts = known(memory, update(heldByB, heldByA, pod('a')), 21_000).bindings;
     expect(facts).toMatchObject({ holderPod: null, requesterAsserted: null, requesterSuperseded: false });

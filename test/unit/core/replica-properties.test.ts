@@ -9,7 +9,7 @@ import { World } from '../../support/world.ts';
 
 /**
  * Well-behaved candidates: `web-0` keeps its identity across pods, and `dep` has a new identity in each process.
- * A thief may delete the lock at any time. Every write is judged by one replica, and also by a reference replica
+ * A thief may delete the lock at any time. Every write is checked by one replica, and also by a reference replica
  * that sees all writes.
  */
 const step = fc.record({

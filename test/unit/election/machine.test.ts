@@ -225,7 +225,7 @@ describe('a candidate', () => {
     expect(driver.phase).toBe('acquiring');
   });
 
-  it('judges expiry by the time of the request, not of the response', () => {
+  it('checks expiry by the time of the request, not of the response', () => {
     const driver = new Driver(leaseWith(held('bing'))).lead().pass(14_000).serve(1_000);
     expect(driver.reported).toEqual(['leader bing']);
     expect(driver.phase).toBe('acquiring');

@@ -35,7 +35,7 @@ describe('a namespace of OpenShift', () => {
     ['a policy of its own', [local(scheduler, 'own', strict)]],
   ])('is spared with %s', (_, policies) => expect(treatmentOf(scheduler, ...policies)).toEqual(spared));
 
-  it('is guarded once a ClusterLockPolicy names it, and never waits for lockwarden', () =>
+  it('is protected once a ClusterLockPolicy names it, and never waits for lockwarden', () =>
     expect(
       treatmentOf(scheduler, cluster('named', { ...strict, match: { namespaces: [scheduler] } })),
     ).toEqual(guarded));

@@ -43,7 +43,7 @@ describe('matchesPattern', () => {
   });
 });
 
-describe('durationMs', () =>
+describe('parseDurationToMs', () =>
   it.each([
     ['500ms', 500],
     ['1.5s', 1_500],

@@ -131,7 +131,7 @@ it.each<[object, boolean]>([
   expect(isNamespaceNamedByLeasePolicy(storeWith(cluster('c', { match })), 'kube-node-lease')).toBe(expected),
 );
 
-describe('webhookCallClasses', () => {
+describe('groupNamespacesByWebhookSettings', () => {
   const unguarded = ['kube-node-lease', 'kube-public', 'kube-system', ownNamespace, 'longhorn-system'];
   const on = { failurePolicy: 'Fail', inspectRenewals: true } as const;
   const off = { failurePolicy: 'Ignore', inspectRenewals: false } as const;
@@ -174,7 +174,7 @@ describe('webhookCallClasses', () => {
     expect(classesOf(...policies).special.flatMap(({ namespaces }) => namespaces)).toEqual(expected),
   );
 
-  it('guards a named system namespace without options, and never its own', () => {
+  it('protects a named system namespace without options, and never its own', () => {
     const classes = classesOf(cluster('p', { ...on, match: { namespaces: ['kube-system', ownNamespace] } }));
     expect(classes).toEqual({ unguarded: unguarded.filter((name) => name !== 'kube-system'), special: [] });
   });

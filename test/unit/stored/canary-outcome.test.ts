@@ -86,7 +86,7 @@ test.for<[string, KubeError, string]>([
   ]),
 );
 
-test('an allowed attempt was judged only if it has a warning from lockwarden', () => {
+test('an allowed attempt was checked only if it has a warning from lockwarden', () => {
   expect(canaryFailureOfAllowedTakeover([])).toMatchObject({ cause: 'allowed' });
   expect(canaryFailureOfAllowedTakeover(['unknown field "spec.x"'])).toMatchObject({ cause: 'allowed' });
   const warning = 'lockwarden could not check this write, and let it pass: it took too long [CouldNotJudge]';

@@ -134,7 +134,7 @@ export function allowedLeases(open: typeof startTestCluster): void {
       );
     });
 
-    it('case 34: it judges a patch again when another write comes first, each time under a new uid', async () => {
+    it('case 34: it checks a patch again when another write comes first, each time under a new uid', async () => {
       const gate = await startGate(cluster.admin);
       try {
         const lock = cluster.lock('case-34');

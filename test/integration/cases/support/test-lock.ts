@@ -169,7 +169,7 @@ export class TestLock implements Place {
     const answer = await write();
     const tookMs = Math.round(performance.now() - sentAt);
     if (answer.status >= 300 || isExpected(answer) || tookMs < requestLimits.judgeTimeoutMs) return answer;
-    throw new Error(`the write passed too late to have been judged, after ${tookMs} ms`);
+    throw new Error(`the write passed too late to have been checked, after ${tookMs} ms`);
   }
 
   #lines(): readonly RejectionRecord[] {

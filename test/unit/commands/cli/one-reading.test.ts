@@ -189,7 +189,7 @@ describe('a request that fails', () => {
   );
 });
 
-it('`locks` calls no lock unguarded while a policy that may cover it is unread', async () => {
+it('`locks` calls no lock excluded while a policy that may cover it is unread', async () => {
   cluster.leases('kube-system', { scheduler: { holder } });
   const { intercept } = cluster;
   cluster.intercept = (asked) => {

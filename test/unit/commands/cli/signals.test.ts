@@ -5,8 +5,8 @@ import { expect, test } from 'vitest';
 
 const signals = fileURLToPath(new URL('../../../../src/commands/cli/signals.ts', import.meta.url));
 const script = `
-  const { untilSignalled } = await import(${JSON.stringify(signals)});
-  const { first } = untilSignalled();
+  const { listenForShutdownSignals } = await import(${JSON.stringify(signals)});
+  const { first } = listenForShutdownSignals();
   console.log('listening');
   setInterval(() => undefined, 1_000);
   console.log(await first);

@@ -1,4 +1,4 @@
-/** The recorded writes of published programs (test/fixtures/programs), judged as `preflight` judges an audit log. */
+/** The recorded writes of published programs (test/fixtures/programs), checked as `preflight` checks an audit log. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
@@ -33,7 +33,7 @@ const withoutLease: Readonly<Record<string, DurationlessLockProgram>> = {
   spring: 'Spring Cloud Kubernetes',
 };
 
-/** The lock of a coordinated election is in kube-system, which is judged only by name. */
+/** The lock of a coordinated election is in kube-system, which is checked only by name. */
 const policy = clusterPolicy('match: { namespaces: [kube-system] }, enforcement: Deny');
 /** lockwarden released cert-manager's lock once, as this user. A recording lacks the pod's status, which proved the holder's end. */
 const withRelease = clusterPolicy(

@@ -27,7 +27,7 @@ describe.each(recordings())('the recording %s', (name) => {
   it.each([
     ['the log has only what was sent', atRequest],
     ['`omitManagedFields`', withoutStamps],
-  ])('is judged by the times of the log, with the limit: %s', (limit, reduce) => {
+  ])('is checked by the times of the log, with the limit: %s', (limit, reduce) => {
     const report = replayed(eventsOf(name).map(reduce));
     expect(report).toMatchObject({ records: [], limits: [expect.stringContaining(limit)] });
     expect(report.judged).toBeGreaterThan(20);

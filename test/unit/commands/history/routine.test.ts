@@ -7,7 +7,7 @@ import { eventOf, eventsOf, microTime, type AuditEvent } from './support/audit-e
 import { lease, orders, t0, type Written } from './support/leases.ts';
 import { clusterPolicy, newHistory, replayed } from './support/reports.ts';
 
-/** The report, and the memory that the next write would be judged with. */
+/** The report, and the memory that the next write would be checked with. */
 function outcomeOf(events: readonly AuditEvent[], history: PastWriteChecker) {
   return {
     report: replayed(events, history),

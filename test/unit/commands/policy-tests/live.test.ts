@@ -86,7 +86,7 @@ const listOf = (...names: string[]): JsonObject => ({
   items: names.map((name) => ({ metadata: { name, uid: name, resourceVersion: '1' } })),
 });
 
-/** Answers as a guarded cluster with these objects, and accepts all writes, which it collects. Actors are not created. */
+/** Answers as a protected cluster with these objects, and accepts all writes, which it collects. Actors are not created. */
 function serve(objects: Record<string, JsonObject> = {}): readonly Asked[] {
   const createActors = vi.spyOn(LiveActors.prototype, 'create').mockResolvedValue();
   onTestFinished(() => createActors.mockRestore());

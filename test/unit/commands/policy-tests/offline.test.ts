@@ -6,7 +6,7 @@ afterEach(removeSuiteFiles);
 
 const passing = { passed: true, why: null };
 
-it.each(['Lease', 'ConfigMap', 'Endpoints'])('judges a whole election on a %s', async (kind) => {
+it.each(['Lease', 'ConfigMap', 'Endpoints'])('checks a whole election on a %s', async (kind) => {
   const steps = [
     `5s b takeOver ${premature}`,
     '10s a renew allow',

@@ -56,7 +56,7 @@ orders /suites/orders.locktest.yaml
 │             at /suites/orders.locktest.yaml:16
 └─ FAILED nothing (excluded)
           0s  b takeOver  allow (lockwarden is not asked)
-      lockwarden does not guard lease/kube-system/lock: nothing is tested (say \`coveredBy: []\` if that is meant)
+      lockwarden excludes lease/kube-system/lock: nothing is tested (say \`coveredBy: []\` if that is meant)
       at /suites/orders.locktest.yaml:17
 
 Some FAILED. Next: correct the policy or the expectation; --run NAME repeats one test.
@@ -126,7 +126,7 @@ Some FAILED. Next: correct the policy or the expectation; --run NAME repeats one
 at ${file}:16</failure>
     </testcase>
     <testcase name="nothing" classname="orders" file="${file}" line="17" time="0.000">
-      <failure message="lockwarden does not guard lease/kube-system/lock: nothing is tested (say \`coveredBy: []\` if that is meant)">at ${file}:17</failure>
+      <failure message="lockwarden excludes lease/kube-system/lock: nothing is tested (say \`coveredBy: []\` if that is meant)">at ${file}:17</failure>
     </testcase>
   </testsuite>
 </testsuites>

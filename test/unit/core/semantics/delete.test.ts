@@ -123,7 +123,7 @@ describe('D3: the holder deletes its own lock', () =>
   }));
 
 describe('D4: another deletes a live lock', () => {
-  it('D4: allowed and recorded; the name is guarded by a tombstone', () => {
+  it('D4: allowed and recorded; the name is protected by a tombstone', () => {
     const known = facts({ observation: live, bindings: { ...bindings, holderProcess: 'running' } });
     const decision = judge(remove(heldByA), known);
     expect(decision.outcome).toBe('Allow');

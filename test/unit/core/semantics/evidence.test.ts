@@ -26,7 +26,7 @@ const tolerance = 1000;
 const now = (ms: number) => ({ min: t0 + ms, max: t0 + ms });
 const stampedNow = (ms: number) => serverTimeBoundsOfWrite(serverMs(t0 + ms), null);
 
-describe('E1: an observed age is judged exactly', () => {
+describe('E1: an observed age is checked exactly', () => {
   const verdict = (ageMs: number) => expiryOf(untracked, observedFor(ageMs), null, tolerance).verdict;
 
   it('E1: live up to the tolerance before the end, expired from there on', () => {
@@ -208,7 +208,7 @@ describe('S: a stale renew time', () => {
     stored(record({ holder: 'b', renewed, transitions: 1, ...options }), t0 + 15_000, 'b', heldByA);
   const judge = (after: LockState) =>
     decide(update(heldByA, after), facts({ serverNow: at(t0 + 15_000) }), builtInDefaults);
-  /** Judges a lock without stamps, whose age is known only from observation. */
+  /** Checks a lock without stamps, whose age is known only from observation. */
   const judgeUntracked = (renewed: number, known: Partial<DecisionFacts>) => {
     const after = stored(record({ holder: 'b', renewed, transitions: 1 }), t0 + 15_000, null);
     return decide(update(untracked, after), facts({ serverNow: at(t0 + 15_000), ...known }), builtInDefaults);

@@ -22,7 +22,7 @@ async function heldByA(options: WorldOptions = {}): Promise<World> {
 
 describe.each([false, true])('while the watch lags (slow lookups: %s)', (slow) => {
   it.each([0, 1])(
-    'E7: a deletion that another webhook rejected guards nothing (%i renewals)',
+    'E7: a deletion that another webhook rejected protects nothing (%i renewals)',
     async (renewals) => {
       const world = await heldByA({ slow });
       world.deliver();
@@ -62,7 +62,7 @@ describe('a lock that is deleted before the watch has shown it', () => {
     await expectQuiet(world, b, { holder: 'b' });
   });
 
-  it('C3: is guarded once the watch shows it, if a stranger deleted it', async () => {
+  it('C3: is protected once the watch shows it, if a stranger deleted it', async () => {
     const world = await heldByA();
     await world.delete(stranger);
     world.deliver();

@@ -85,7 +85,7 @@ describe('U20: a pod that keeps the lock for others', () => {
       expect(clausesOf(decide(handOn('one', 'two'), storedBy('keeper-0'), settings))).toEqual(['U15 Deny']);
   });
 
-  it('U20: is judged no more strictly than any early takeover', () => {
+  it('U20: is checked no more strictly than any early takeover', () => {
     const settings = enforcing({ ...compatibleEnforcementProfile, PrematureTakeover: 'Audit' });
     expect(clausesOf(decide(handOn('one', 'two'), storedBy('keeper-0'), settings))).toEqual(['U20 Audit']);
   });

@@ -74,7 +74,7 @@ class Lock {
     return reasonsOf(this.write(...write));
   }
 
-  /** A renewal that no replica judges. */
+  /** A renewal that no replica checks. */
   renewUnjudged(ms: number): void {
     const renewed = record({ ...this.#fields, renewed: t0 + ms });
     this.#state = { ...stored(renewed, t0 + ms, 'client', this.#state), version: ms };

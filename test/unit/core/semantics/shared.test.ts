@@ -7,7 +7,7 @@ const release = { holder: null, durationS: 1 };
 
 let world: World;
 
-/** `a` holds the lock; A has judged it. */
+/** `a` holds the lock; A has checked it. */
 beforeEach(async () => {
   world = new World({ replicas: ['A', 'B'] });
   world.livingPods.add('a').add('b');
@@ -15,7 +15,7 @@ beforeEach(async () => {
   world.advance(1000);
 });
 
-describe('E7: what other replicas have judged', () => {
+describe('E7: what other replicas have checked', () => {
   it('E7: an assertion is published once for each new holder or pod, and not for renewals', async () => {
     expect(world.published).toHaveLength(1);
     const renewed = async (at: string, by: ReturnType<typeof pod>): Promise<number> => {
@@ -32,7 +32,7 @@ describe('E7: what other replicas have judged', () => {
     expect(await renewed('B', pod('a', 'a-new'))).toBe(2);
   });
 
-  it('E7: a write that was judged but not stored is not published', async () => {
+  it('E7: a write that was checked but not stored is not published', async () => {
     world.advance(15_000);
     await world.at('A').attempt(pod('b'), { holder: 'b', transitions: 4 });
     await world.at('A').attemptDelete(pod('b'));
@@ -53,7 +53,7 @@ describe('E7: what other replicas have judged', () => {
     expect((await world.at('C').attempt(pod('b'), release)).violations).toEqual([]);
   });
 
-  it('E7: a deletion is guarded against only while the lease can be live', async () => {
+  it('E7: a deletion is protected against only while the lease can be live', async () => {
     await world.at('A').delete(pod('b'));
     world.join('C');
     world.share('C');

@@ -481,7 +481,7 @@ describe('U12 to U15: takeover', () => {
     expect(reasonsOf(judge(update(first, second, pod('c'))))).toEqual(['U15 PrematureTakeover Deny']);
   });
 
-  it('U15: terminating objects are judged too', () => {
+  it('U15: terminating objects are checked too', () => {
     const before = { ...heldByA, terminating: true };
     const after = { ...then(before, 3000, { holder: 'b' }), terminating: true };
     expect(judge(update(before, after), facts({ observation: observedFor(3000) })).outcome).toBe('Deny');

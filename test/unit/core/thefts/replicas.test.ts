@@ -119,7 +119,7 @@ describe('well-behaved clients', () => {
   });
 
   it.each(['A', 'B'])(
-    'a restarted pod whose renewal A judged releases at %s, without new shared facts',
+    'a restarted pod whose renewal A checked releases at %s, without new shared facts',
     async (at) => {
       world.livingPods.delete('a');
       world.livingPods.add('a-new');
@@ -202,7 +202,7 @@ describe('well-behaved clients', () => {
     expect((await world.at('B').write(thief, { holder: 'b' })).violations).toEqual([]);
   });
 
-  it('it is free if no replica judged these writes, and a replica starts after it was deleted again', async () => {
+  it('it is free if no replica checked these writes, and a replica starts after it was deleted again', async () => {
     world.shareWithAll();
     await world.at('A').delete(thief);
     world.shareWithAll();
@@ -214,7 +214,7 @@ describe('well-behaved clients', () => {
     expect((await world.at('C').write(thief, { holder: 'b' })).violations).toEqual([]);
   });
 
-  it('it is free if no replica judged the write that took it back', async () => {
+  it('it is free if no replica checked the write that took it back', async () => {
     world.shareWithAll();
     await world.at('A').delete(thief);
     world.writeUnjudged('a', { holder: 'a' });
@@ -247,7 +247,7 @@ describe('well-behaved clients', () => {
     expect((await world.at('C').write(thief, { holder: 'b' })).violations).toEqual([]);
   });
 
-  it('a change of holder that no replica judged invalidates the bindings on all replicas', async () => {
+  it('a change of holder that no replica checked invalidates the bindings on all replicas', async () => {
     world.advance(15_000);
     world.writeUnjudged('b', { holder: 'b', transitions: 1 });
     world.advance(15_000);

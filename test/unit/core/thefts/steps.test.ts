@@ -124,7 +124,7 @@ describe('a thief who knows about stamps', () => {
     expect((await world.patch(thief, (state) => withEntries(state, []))).allowed).toBe(false);
   });
 
-  it('resets them while taking an expired lock, and is guarded by what was observed from then on', async () => {
+  it('resets them while taking an expired lock, and is protected by what was observed from then on', async () => {
     const world = await heldWorld();
     world.advance(16_000);
     const taken = await world.write(pod('c'), { holder: 'c', transitions: 1 });
@@ -384,7 +384,7 @@ describe('well-behaved clients', () => {
     expect(taken.decision.violations).toMatchObject([{ reason: 'UncertainExpiry', enforcement: 'Warn' }]);
   });
 
-  it('a restarted lockwarden judges tracked locks by the stamps at once', async () => {
+  it('a restarted lockwarden checks tracked locks by the stamps at once', async () => {
     const world = await heldWorld();
     world.restart();
     expect((await world.write(thief, { holder: 'b', transitions: 1 })).decision.violations).toMatchObject([

@@ -375,7 +375,7 @@ describe('a cluster', () => {
   }
 
   it.each([0, 60_000])(
-    'is judged by the holders that were listed, if the other reads take %i ms',
+    'is checked by the holders that were listed, if the other reads take %i ms',
     (laterMs) =>
       expect(verdict(storeWith(), [lock], null, { holder: 'laptop' }, laterMs).answer).toBe('partly'),
   );

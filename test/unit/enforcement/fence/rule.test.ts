@@ -123,7 +123,7 @@ describe('a fence', () => {
   it('lets a write pass that changes nothing, since it gets no time', () =>
     expect(rejection({ object: written(1) })).toBeNull());
 
-  it('judges objects without any times', () => {
+  it('checks objects without any times', () => {
     expect(
       rejection({ object: { spec: { replicas: 2 } }, oldObject: { spec: { replicas: 1 } } }),
     ).not.toBeNull();

@@ -156,7 +156,7 @@ describe('the memories of all locks', () => {
     expect(shared).toMatchObject([{ asserted: [{ holder: 'b', version: 6 }] }]);
   });
 
-  it('share only writes that were judged here and then stored', () => {
+  it('share only writes that were checked here and then stored', () => {
     const reported: unknown[] = [];
     const memories = new LockMemories();
     memories.onFacts((ref, facts) => void reported.push([ref, facts]));

@@ -54,7 +54,7 @@ describe('an answer', () => {
     }),
   );
 
-  it('to an unjudged write allows it with a warning', () =>
+  it('to an unchecked write allows it with a warning', () =>
     expect(allowedWithoutCheckResponse('u1', 'it took too long').response).toEqual({
       uid: 'u1',
       allowed: true,

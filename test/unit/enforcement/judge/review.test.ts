@@ -101,7 +101,7 @@ describe('a large review', () => {
     return leaseReviewBody({ object: { padding: 'x'.repeat(bytes - frame.length) } });
   };
 
-  it('is judged at 7 MiB, and up to the limit', () => {
+  it('is checked at 7 MiB, and up to the limit', () => {
     expect(parseReview(padded(7 * 1024 * 1024)).ok).toBe(true);
     expect(parseReview(padded(reviewBytesMax)).ok).toBe(true);
   });
@@ -125,7 +125,7 @@ describe('a large review', () => {
     });
   });
 
-  it('with a thousand managedFields entries before and after is judged', () => {
+  it('with a thousand managedFields entries before and after is checked', () => {
     const fields = (n: number): unknown => ({
       manager: `m${n}`,
       operation: 'Update',

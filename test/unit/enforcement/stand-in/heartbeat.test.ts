@@ -127,7 +127,7 @@ const untilHeldBy = (holder: string): Promise<void> =>
 
 const unhurried = new AbortController().signal;
 
-describe('the guard Lease', () => {
+describe('the heartbeat', () => {
   test('is created without a holder, and renewed only by a proof', async () => {
     const heartbeat = start('a');
     await until(() =>

@@ -55,7 +55,7 @@ describe.each(variants)('the objects %s', (_, objects) => {
       });
   });
 
-  it('reject nothing if the guard Lease is missing', () => {
+  it('reject nothing if the heartbeat is missing', () => {
     const refs = objects.filter(isBinding).map((object) => specOf(object)['paramRef']);
     const guardLease = {
       name: 'lockwarden-guard',
@@ -107,7 +107,7 @@ describe('the stand-in', () => {
     }
   });
 
-  it('reads the guard Lease for all that the webhook rejects only while a lease is live', () => {
+  it('reads the heartbeat for all that the webhook rejects only while a lease is live', () => {
     const [locks] = objectsOf();
     const spec = specOf(locks ?? {});
     const variables = new Map(

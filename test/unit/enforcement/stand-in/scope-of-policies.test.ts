@@ -87,13 +87,13 @@ describe('the terms of a namespace', () => {
     ['have its tolerance', [team({ tolerance: '4s' })], { toleranceMs: 4_000 }],
     ['exclude and ignore audited locks', [named(['c', 'b-*'], lenient)], { excludeNames: ['b-*', 'c'] }],
     [
-      'include only the locks that a policy guards',
+      'include only the locks that a policy covers',
       [auditAll, team({ ...deny, match: { names: ['orders-*'], excludeNames: ['orders-dev'] } })],
       { names: ['orders-*'], excludeNames: ['orders-dev'] },
     ],
     ['exclude what that policy excludes', [auditAll, denyMost], { excludeNames: ['legacy', 'old-*'] }],
     [
-      'include it if another policy guards it',
+      'include it if another policy covers it',
       [auditAll, denyMost, named(['legacy'], { ...deny, tolerance: '3s' })],
       {
         excludeNames: ['old-*'],

@@ -34,7 +34,7 @@ const scopeOf = (
 const sizeOf = (scope: StandInScope): number =>
   Buffer.byteLength(JSON.stringify(scopeLookupCelVariables(scope)));
 
-describe('fitToSizeLimit', () => {
+describe('fitScopeToObjectSizeLimit', () => {
   it('keeps a small scope', () => {
     const scope = scopeOf([['team', withUsers(1_000)]]);
     expect(fitScopeToObjectSizeLimit(scope)).toEqual(scope);

@@ -12,7 +12,7 @@ import {
 
 const long = 'a'.repeat(63);
 
-describe('exampleNameFor', () => {
+describe('exampleNameForPattern', () => {
   it.each([
     ['orders', 'orders'],
     ['*', 'x'],
@@ -55,7 +55,7 @@ describe('exampleNameFor', () => {
       }),
     ));
 
-  it('withOverlaps and shareNames: find all common names, and only those', () =>
+  it('patternsWithTheirOverlaps and shareNames: find all common names, and only those', () =>
     fc.assert(
       fc.property(pattern, pattern, name, (a, b, some) => {
         const { patterns } = patternsWithTheirOverlaps([[a], [b]], { overlaps: Infinity, steps: Infinity });
@@ -90,7 +90,7 @@ describe('exampleNameFor', () => {
   );
 });
 
-describe('labelsSatisfying', () => {
+describe('labelsSatisfyingSelectors', () => {
   const isTeam = { matchLabels: { 'kubernetes.io/metadata.name': 'team' } };
 
   const a = (operator: LabelSelectorRequirement['operator'], ...values: string[]) => ({

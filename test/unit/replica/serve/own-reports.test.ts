@@ -15,7 +15,7 @@ it.each<[string, readonly number[], number, number]>([
   ['now, once the others have had their time', [0, 5, 40, 45, 50, 55], 56, 56],
   ['the start of the first of two outages in a row', [0, 5, 40, 80], 81, 5],
   ['the start of the second of two that lie apart', [0, 5, 40, 50, 60, 100], 101, 60],
-])('replicas are judged as of %s', (_, reportsS, nowS, expectedS) => {
+])('replicas are checked as of %s', (_, reportsS, nowS, expectedS) => {
   const own = reportsS.reduce<LastReplicaReportAndOutage | null>(
     (before, atS) => nextLastReplicaReportAndOutage(before, atS * 1_000),
     null,

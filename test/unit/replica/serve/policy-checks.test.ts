@@ -86,7 +86,7 @@ async function conditionOf(spec: object, type = 'LocksOut'): Promise<string> {
 const condition = (expression: string) => ({ conditions: [{ name: 'c', expression }] });
 const typo = { candidates: { serviceAccounts: ['odrers'] } };
 
-describe('with a holder that the replica has judged', () => {
+describe('with a holder that the replica has checked', () => {
   beforeEach(judgeAcquisition);
 
   it.each<[string, object]>([

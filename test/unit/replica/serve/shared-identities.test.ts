@@ -28,7 +28,7 @@ class Replica {
     this.renew(0);
   }
 
-  /** Stores a renewal of each lock. With `pod`, this replica judges it first, and stores it unless it is rejected. */
+  /** Stores a renewal of each lock. With `pod`, this replica checks it first, and stores it unless it is rejected. */
   renew(gapMs: number, pod?: string, outcome: Decision['outcome'] = 'Allow', dryRun = false): void {
     const { memories } = this.#context;
     time.advance(gapMs);
@@ -119,7 +119,7 @@ test('the tokens prove nothing about pods that pass the lock on by deleting it',
   expect(replica.events).toEqual([]);
 });
 
-test('the tokens prove that three pods take turns, if this replica judges only some of their renewals', () => {
+test('the tokens prove that three pods take turns, if this replica checks only some of their renewals', () => {
   const replica = new Replica();
   for (const pod of ['a', undefined, 'c', undefined, 'b', undefined, 'a']) replica.renew(1_000, pod);
   expect(logged()).toMatchObject([{ isProven: true }]);

@@ -86,7 +86,7 @@ test('a standalone process continues after a roster timeout and a failed removal
   expect(logger.lines).toEqual(['error webhook configuration not removed']);
 });
 
-test('the guard Lease is left to expire if the roster does not answer', async () => {
+test('the heartbeat is left to expire if the roster does not answer', async () => {
   const { calls, done } = run({}, { roster: { leave: (signal) => untilAborted(signal).then(() => false) } });
   await done;
   expect(calls.join(' ')).toBe('canary heartbeat drain resign reporter rest');

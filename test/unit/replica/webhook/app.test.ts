@@ -90,7 +90,7 @@ describe('a review', () => {
     },
   );
 
-  it('of 7 MiB is judged', async () => {
+  it('of 7 MiB is checked', async () => {
     const { post } = await start();
     const body = leaseReviewBody({ object: { padding: 'x'.repeat(7 * 1024 * 1024) } });
     expect((await post(body)).review).toEqual(allowedResponse(reviewUid));
@@ -98,7 +98,7 @@ describe('a review', () => {
 
   it('is answered in order if requests are pipelined', async () => {
     const { raw } = await start(async (request) => {
-      // The first is judged last: order is the connection's business.
+      // The first is checked last: order is the connection's business.
       if (request.name === 'first') await new Promise((resolve) => setTimeout(resolve, 5));
       return allowedResponse(request.uid);
     });

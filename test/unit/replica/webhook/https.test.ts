@@ -257,7 +257,7 @@ describe('draining', () => {
     await expect(open(port)).rejects.toThrow(/ECONNREFUSED/);
   });
 
-  it('closes the connection of a review that was being judged when it began', async () => {
+  it('closes the connection of a review that was being checked when it began', async () => {
     const { judge, release } = heldJudge();
     const { port, listener, metrics } = await startWebhook(judge);
     const conversation = converse(await open(port), review);

@@ -16,7 +16,7 @@ function under(enforcement: Enforcement): Settings {
   };
 }
 
-describe('a write that could not be judged', () => {
+describe('a write that could not be checked', () => {
   it('passes with a warning by default', () => {
     const { response } = responseForUncheckedWrite(request, 'it took too long', () => builtInDefaults);
     expect(response).toMatchObject({ uid: 'review-1', allowed: true });

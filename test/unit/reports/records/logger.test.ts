@@ -157,9 +157,9 @@ describe('a log that cannot be written', () => {
   /** A program that logs to its standard output, and reports on its standard error. */
   function run(body: string): ReturnType<typeof spawn> {
     const source = `
-      import { createLogging } from '${new URL('../../../../src/reports/records/logger.ts', import.meta.url).pathname}';
+      import { createLoggerWithFlushAndClose } from '${new URL('../../../../src/reports/records/logger.ts', import.meta.url).pathname}';
       let dropped = 0;
-      const logging = createLogging({ level: 'info', pretty: false, fd: 1, onDrop: () => dropped++ });
+      const logging = createLoggerWithFlushAndClose({ level: 'info', pretty: false, fd: 1, onDrop: () => dropped++ });
       ${body}`;
     return spawn(process.execPath, ['--input-type=module', '-e', source]);
   }

@@ -14,7 +14,7 @@ function uids(
   return recent.list({ ...everything, ...filter }).rejections.map(({ record }) => record.reviewUid);
 }
 
-describe('RecentRejections', () => {
+describe('RecentRejectionsStore', () => {
   it('lists the newest first, by namespace and time, in stable pages', () => {
     const recent = new RecentRejectionsStore();
     for (const [index, namespace] of ['a', 'b', 'a', 'b', 'a'].entries()) {

@@ -26,7 +26,7 @@ class Descriptor {
   }
 }
 
-describe('LineSink', () => {
+describe('NonBlockingLogLineWriter', () => {
   it('writes the lines of one turn together, after it', async () => {
     const descriptor = new Descriptor(Infinity, 'EIO');
     descriptor.sink.write('a\n');

@@ -56,7 +56,7 @@ async function data() {
   };
 }
 
-/** Resolves to the names of the locks that are judged afterwards. */
+/** Resolves to the names of the locks that are checked afterwards. */
 async function applyAdvice(): Promise<readonly string[]> {
   for (const document of parseAllDocuments((await data()).addOns?.policy ?? '')) {
     const policy = document.toJS() as JsonObject;

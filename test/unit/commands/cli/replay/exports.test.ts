@@ -177,7 +177,7 @@ describe('the same events', () => {
     expect(await verdicts(linesOf(late))).toMatchObject({ exitCode: 3, notJudged: { gap: 0, late: 0 } });
   });
 
-  it('are judged in the format of GKE if it has their objects', async () => {
+  it('are checked in the format of GKE if it has their objects', async () => {
     const { exitCode, errors } = await run(JSON.stringify(events.map((event) => googleEntry(event, true))));
     expect(exitCode).toBe(3);
     expect(errors).toContain('names neither pods nor groups');

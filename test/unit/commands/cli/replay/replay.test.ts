@@ -29,7 +29,7 @@ describe('the report', () => {
     const { exitCode, text, errors } = await run({ files: [fileOf(stolen)] });
     expect(exitCode).toBe(0);
     expect(text).toMatch(
-      /^\d+ writes to locks judged: 1 would have been rejected, 0 warned about, 0 recorded\.\n/,
+      /^\d+ writes to locks checked: 1 would have been rejected, 0 warned about, 0 recorded\.\n/,
     );
     expect(text).toContain('checked against the built-in defaults.');
     expect(text).toMatch(/\nLOCK +REASON +WOULD BE +WHO +COUNT +LAST\n/);
@@ -48,7 +48,7 @@ describe('the report', () => {
     );
   });
 
-  it('asks for a policy, not a longer log, if no lock is guarded', async () => {
+  it('asks for a policy, not a longer log, if no lock is protected', async () => {
     const { text } = await run({ files: [fileOf(honest.replaceAll('el-go-lease-453f', 'kube-system'))] });
     expect(text).toMatch(/\nNext: .* give -f a ClusterLockPolicy that names their namespace\.\n$/);
   });
@@ -80,7 +80,7 @@ describe('the report', () => {
   it('of a log in which nothing would have been rejected says so', async () => {
     const { exitCode, text } = await run({ files: [fileOf(honest)], failOn: 'any' });
     expect(exitCode).toBe(0);
-    expect(text).toMatch(/judged: 0 would have been rejected, 0 warned about, 0 recorded\.\n/);
+    expect(text).toMatch(/checked: 0 would have been rejected, 0 warned about, 0 recorded\.\n/);
     expect(text).not.toContain('REASON');
   });
 });

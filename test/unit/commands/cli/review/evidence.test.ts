@@ -169,7 +169,7 @@ describe('--may-enforce', () => {
     ['a theft under an audit-only policy', {}, { all: { enforcement: 'Audit' } }, 'no'],
     ['a theft of a lock with an exception', {}, { 'team/p': { ...named, enforcement: 'Warn' } }, 'yes'],
     ['a writer that is exempt by now', jane, { 'team/p': { exempt: { users: ['jane'] } } }, 'yes'],
-  ])('judges %s', async (_, more, policies, answer) =>
+  ])('checks %s', async (_, more, policies, answer) =>
     expect((await ask(more, policies)).answer).toBe(answer),
   );
 

@@ -40,7 +40,7 @@ describe('lockwarden review show', () => {
   it('names the writer, the holder, the evidence, the rule, the repeats and a remedy', async () => {
     const chapters = await chaptersOf(...night);
     expect(chapters).toMatchObject({
-      Who: 'The write came from the pod `b-0` (uid pod-b) as serviceaccount team/candidate. The replica `replica-0` judged it.',
+      Who: 'The write came from the pod `b-0` (uid pod-b) as serviceaccount team/candidate. The replica `replica-0` checked it.',
       Tried:
         'It tried to take the lock over, with `b-0` as its holder. It was rejected: the API server stored nothing.',
       'Held by':

@@ -47,7 +47,7 @@ const { kubeconfig } = clusterPerTest((started) => {
   });
 });
 
-/** The guard Lease, renewed so many seconds ago. */
+/** The heartbeat, renewed so many seconds ago. */
 function proof(agoSeconds: number, holderIdentity = 'replica-a'): JsonObject {
   const renewTime = new Date(t0 - agoSeconds * 1_000).toISOString().replace('Z', '000Z');
   return { spec: { holderIdentity, leaseDurationSeconds: 10, renewTime, leaseTransitions: 0 } };

@@ -102,7 +102,7 @@ it.each<[string, number, JsonObject, JsonObject | undefined, JsonObject | null, 
   ['a lock of Spring without a leader', -52, ofSpring, {}, null, [{ cause: 'NoCandidate', ongoing: true }]],
   ['a handover of Spring', -2, ofSpring, {}, null, []],
   ['a lock that Spring left long ago', -200_000, ofSpring, {}, null, []],
-])('judges %s', async (_, written, metadata, data, status, incidents) => {
+])('checks %s', async (_, written, metadata, data, status, incidents) => {
   configMap(written, metadata, data);
   cluster.lists.set(pods, [{ ...podObject('a'), ...(status && { status }) }]);
   expect(await report()).toMatchObject({ incidents, hasLock: 'yes' });

@@ -122,7 +122,7 @@ describe('explain', () => {
   });
 
   it.each([
-    ['rejected while the name of a deleted lock is guarded', null, 2_000, 'other', 'Deny'],
+    ['rejected while the name of a deleted lock is protected', null, 2_000, 'other', 'Deny'],
     ['rejected if it was created again without a holder', freed, 2_000, 'other', 'Deny'],
     ['warned about if nobody knows who deleted it', null, 2_000, 'unknown', 'Warn'],
     ['free once the lease of the deleted lock has expired', null, 20_000, 'other', 'Free'],

@@ -27,7 +27,7 @@ export interface Given {
   readonly locks: LockHistoryStore;
   readonly store?: PolicyStore;
   readonly pods?: PodIndex;
-  /** The monotonic time as of which the locks are judged. */
+  /** The monotonic time as of which the locks are checked. */
   readonly atMs?: number;
   readonly context?: Partial<PoliciesFencesAndHolders>;
   readonly objects?: Partial<LockwardenHealthObjects>;

@@ -129,7 +129,7 @@ describe('an abandoned lock', () => {
     ['the workload came back, and lost it again', [vacancy(300, 400)], [], [300]],
     ['it is still vacant, and the other lock is not held', [vacancy(0, 400)], [], [0]],
     ['it is still vacant, and the other lock is held', [vacancy(0, 400)], [holds], []],
-  ])('in a stored incident is judged anew if %s', (_, losses, facts, outages) => {
+  ])('in a stored incident is checked anew if %s', (_, losses, facts, outages) => {
     const evidence = { ...emptyDiagnosisEvidence(), losses: [...losses], facts: [...facts] };
     addLockLossToEvidence(evidence, { loss: vacancy(0, 40), facts: [holds] });
     const { incidents, abandoned } = diagnoseLockLosses(evidence);
@@ -143,7 +143,7 @@ describe('an abandoned lock', () => {
     ['while its last pod ended', 20, true],
     ['long ago', 200, true],
     ['just now', 990, false],
-  ])('of a deleted workload, for which a request failed %s, is judged by that', (_, second, isAbandoned) => {
+  ])('of a deleted workload, for which a request failed %s, is checked by that', (_, second, isAbandoned) => {
     const gone: DiagnosisFact = { kind: 'gone', workload, atMs: at(0), isScaledDown: false };
     const evidence = {
       ...emptyDiagnosisEvidence(),

@@ -119,10 +119,10 @@ describe('a listed lock', () => {
   );
 
   it.each([
-    ['kube-system', 'orders', 'only where a ClusterLockPolicy gives that name'],
+    ['kube-system', 'orders', 'unless a ClusterLockPolicy gives that name'],
     ['lockwarden-system', 'lockwarden', 'it is lockwarden’s own'],
     ['kyverno', 'kyverno-health', 'known to elect nobody'],
-  ])('%s/%s is unguarded, with a reason', (namespace, name, why) => {
+  ])('%s/%s is excluded, with a reason', (namespace, name, why) => {
     const row = rowOf({ durationS: null }, {}, { ...orders, namespace, name });
     expect(row).toMatchObject({ guarded: false, enforcement: null, policies: [] });
     expect(row.findings).toEqual([{ code: 'unguarded', message: expect.stringContaining(why) as string }]);

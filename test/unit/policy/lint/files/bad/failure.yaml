@@ -10,7 +10,7 @@ spec:
       - team
       - kube-system # ! FailWhereNeeded `kube-system` never waits for lockwarden
       - kube-node-lease # ! FailWhereNeeded failurePolicy: Ignore
-      - lockwarden-system # ! NeverCovered never guarded by itself # ! FailWhereNeeded never waits
+      - lockwarden-system # ! NeverCovered are always excluded # ! FailWhereNeeded never waits
 ---
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
