@@ -20,7 +20,7 @@ spec:
             summary: The API server does not ask lockwarden, so at most the stand-in protects locks.
             description:
               '{{ $labels.instance }} has not had its canary rejected for two minutes: locks change hands
-              unjudged. Look for `canary not proven` in its log, whose `remedy` says what to do. Electors go
+              unchecked. Look for `canary not proven` in its log, whose `remedy` says what to do. Electors go
               on working, so nothing of yours is down because of it.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
         - alert: LockwardenFailing
@@ -273,8 +273,8 @@ spec:
             summary: lockwarden does not see a kind of lock.
             description:
               'The watch of {{ $labels.instance }} on {{ $labels.kind }} is disconnected, silent or behind:
-              such locks are checked only with the times in their managedFields. Look for `watch on locks interrupted` in its log; a
-              permission may be missing. Deleting the pod restarts the watch.'
+              such locks are checked only with the times in their managedFields. Look for `watch on locks
+              interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
         - alert: LockwardenUnjudged
           expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
@@ -283,9 +283,9 @@ spec:
           annotations:
             summary: Writes to locks were not checked.
             description:
-              '{{ $value | humanize }} reviews of {{ $labels.instance }} were not checked within ten minutes ({{
-              $labels.cause }}). `late`: give it more CPU. `failed`: a defect; the log says `judgement failed`
-              with its stack. It can wait for the morning.'
+              '{{ $value | humanize }} reviews of {{ $labels.instance }} were not checked within ten minutes
+              ({{ $labels.cause }}). `late`: give it more CPU. `failed`: a defect; the log says `judgement
+              failed` with its stack. It can wait for the morning.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
         - alert: LockwardenSlow
           expr: >-

@@ -366,7 +366,7 @@ data:
               "refId": "A",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
               "expr": "sum by (cause) (rate(lockwarden_admission_unjudged_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval]))",
-              "legendFormat": "unjudged: {{ "{{" }}cause}}"
+              "legendFormat": "unchecked: {{ "{{" }}cause}}"
             },
             {
               "refId": "B",
