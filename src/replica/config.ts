@@ -139,7 +139,7 @@ export function parseServeConfig(options: RawServeFlags): ServeConfig {
  */
 const replicaGraceMs = 100_000;
 /**
- * LIMIT: the default shutdown wait of a process that runs alone. It removes the webhook configuration, and then only calls in flight
+ * LIMIT: the default shutdown wait of a standalone process (`--webhook-url`). It removes the webhook configuration, and then only calls in flight
  * remain, which take at most two seconds.
  */
 const standaloneGraceMs = 2_500;

@@ -65,7 +65,7 @@ export function failureWeakensProtection(failure: ReplicaTaskFailure): boolean {
   return opens !== undefined || outdatesSettings;
 }
 
-/** The failed task that weakens the protection of locks most; undefined if none weakens it. */
+/** Of a replica's failing tasks, such as pod lookups, the one that weakens the protection of locks most; undefined if none does. */
 export function worstFailureOf(failures: readonly ReplicaTaskFailure[]): ReplicaTaskFailure | undefined {
   return (
     failures.find((each) => failedTaskTraitsOf(each).outdatesSettings) ??

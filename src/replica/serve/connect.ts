@@ -63,7 +63,7 @@ async function connectOnce(options: Options, signal: AbortSignal): Promise<void>
   });
 }
 
-/** A process that runs alone is not installed from manifests, so it creates lockwarden's namespace itself. */
+/** A standalone process (`--webhook-url`) is not installed from manifests, so it creates lockwarden's namespace itself. */
 async function createNamespace({ config, client, logger }: Options, signal: AbortSignal): Promise<void> {
   try {
     await create(client, namespaces, { metadata: { name: config.namespace } }, { signal });

@@ -133,8 +133,8 @@ export class ReplicaCertificates implements LeaderTask {
 
   observe(configuration: WebhookConfiguration | null): void {
     this.#view.observe(configuration);
-    // Only a process with a leader election stays unready until API servers have loaded the CA. A process that runs alone is called at its
-    // own URL, whether it is ready or not.
+    // Only a process with a leader election stays unready until API servers have loaded the CA. A standalone process (`--webhook-url`) is
+    // called at its own URL, whether it is ready or not.
     if (!this.#options.isStandalone) this.#firstTrust.observe(configuration);
     this.#changed();
   }
@@ -226,8 +226,8 @@ export class ReplicaCertificates implements LeaderTask {
   #planned(plan: RotationPlan | null): void {
     const { isStandalone, metrics, serverTime } = this.#options;
     metrics.certificates.nextStep.set((plan?.next.atMs ?? 0) / 1000);
-    // A process that runs alone does not publish its plan for the certificate rotation. Nobody else reads it, and publishing would only
-    // wake the process itself.
+    // A standalone process (`--webhook-url`) does not publish its plan for the certificate rotation. Nobody else reads it, and publishing
+    // would only wake the process itself.
     if (isStandalone) return;
     this.#plan = plan && certRotationPlanToReport(this.#plan, plan, serverTime.atLeastMs ?? 0);
     this.#report();

@@ -36,7 +36,7 @@ type Options = ConfigMapPublisherOptions &
     readonly leadership: Pick<Leadership, 'wakeTasks' | 'leads'>;
   };
 
-/** The list of lockwarden's replicas and their states. A process that runs alone lists only itself, in memory. */
+/** The list of lockwarden's replicas and their states. A standalone process (`--webhook-url`) lists only itself, in memory. */
 export class ReplicaRoster extends ConfigMapPublisher<Options> {
   readonly #name: string;
   readonly #observed: SingleObjectWatch<ConfigMap>;

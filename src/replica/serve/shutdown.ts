@@ -32,7 +32,7 @@ const serviceSettleMs = 15_000;
  * replica's readiness directly, so it reacts sooner than kube-proxy.
  */
 const urlSettleMs = 5_000;
-/** LIMIT: a stopping process that runs alone accepts connections only briefly, because it has removed the webhook configuration. */
+/** LIMIT: a stopping standalone process (`--webhook-url`) accepts connections only briefly, because it has removed the webhook configuration. */
 const standaloneSettleMs = 200;
 /**
  * LIMIT: after a second SIGTERM or the end of the grace period, components get this much more time to stop. A normal stop takes a tenth of
@@ -52,7 +52,7 @@ const wakeStandInTimeoutMs = 1_000;
 
 /**
  * Resolves when the shutdown must stop waiting for components: `hurryMs` after a second termination signal (`hurry`), or `hurryMs` after
- * the time allowed for draining connections and for the last ConfigMap writes. For a process that runs alone, only the signal counts.
+ * the time allowed for draining connections and for the last ConfigMap writes. For a standalone process (`--webhook-url`), only the signal counts.
  */
 export async function shutdownDeadline(options: Shared, hurry: AbortSignal): Promise<void> {
   const { config, isStandalone, sleep } = options;
@@ -70,7 +70,7 @@ export async function takeReplicaOutOfService(options: ShutdownOptions, hurry: A
   // On a second termination signal, the drain is called again, which closes all remaining connections at once.
   void untilAborted(hurry).then(() => drain(options));
   // The shutdown is announced first, which activates the stand-in if this is the last replica. That must happen before the webhook stops
-  // answering, so a process that runs alone waits for it before it unregisters the webhook. A replica with an election need not wait,
+  // answering, so a standalone process (`--webhook-url`) waits for it before it unregisters the webhook. A replica with an election need not wait,
   // because draining its connections takes long enough.
   const steps: Promise<unknown>[] = [announce(options, hurry)];
   if (isStandalone) {

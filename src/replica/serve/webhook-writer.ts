@@ -197,7 +197,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
   #changed(): void {
     if (!this.#observed.known) return;
     this.#options.certificates.observe(this.#observed.object);
-    // A process that runs alone counts the webhook as registered only after its own write, because the stored configuration may be left
+    // A standalone process (`--webhook-url`) counts the webhook as registered only after its own write, because the stored configuration may be left
     // over from a dead process.
     if (!this.#options.isStandalone) this.#setRegistered(this.#hasEntries);
     this.recheck();

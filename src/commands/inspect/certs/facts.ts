@@ -150,7 +150,7 @@ function writtenAtMs(secret: Secret | null): number | null {
 
 type Stamp = NonNullable<ObjectMeta['managedFields']>[number];
 
-/** The newest timestamp among the matching `managedFields` entries. The API server sets these timestamps, not the client. */
+/** The newest timestamp among an object's managedFields entries that pass a filter. The API server sets these, not the client. */
 function stampedAtMs(object: KubeObject | null, matches: (entry: Stamp) => boolean): number | null {
   const entries = (object?.metadata?.managedFields ?? []).filter(matches);
   const stamps = entries.flatMap((entry) => timestampToUnixMs(entry.time) ?? []);

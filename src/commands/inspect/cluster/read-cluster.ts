@@ -67,7 +67,7 @@ export async function readClusterSnapshot(scope: ClientAndNamespaces): Promise<S
   return { snapshot: await completeSnapshotWithHealth(reading, loader, parts), loader };
 }
 
-/** Reads the policies, fences, holders and evidence for the loaded locks. Set `only` if the command is about one lock. */
+/** Reads the policies, fences, holders and signs of problems for the loaded locks. Set `only` if the command is about one lock. */
 export async function readSnapshotLockDetails(
   reading: BestEffortClusterReader,
   loader: LockLoader,

@@ -20,7 +20,7 @@ export interface KnownProgramElectionSettings {
   readonly client?: string;
   /**
    * The names of the program's settings for the lease duration, renew deadline and retry period; empty if the durations are hard-coded.
-   * Names that begin with two dashes are flags. Other names are environment variables, unless `place` is set.
+   * Names that begin with two dashes are flags. Others are environment variables, unless `place` says where they are set.
    */
   readonly settings: Readonly<Partial<Record<keyof LeaderElectionDurations, string>>>;
   /**

@@ -33,7 +33,7 @@ import {
 } from './replica-findings.ts';
 import { describeRenamedLock, type LockWithLeaderPod } from './two-locks.ts';
 
-/** LIMIT: at most this many suspect pods are fetched in full, because each takes a request. */
+/** LIMIT: at most this many pods are read in full to confirm a risk to an election, because each takes a request. */
 const podReadsMax = 200;
 
 const unchecked = 'stuck rollouts and idle candidates were not checked';
