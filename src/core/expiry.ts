@@ -159,9 +159,10 @@ function ageSince(stamp: ServerMs, now: Interval): Interval {
  */
 function narrow(bounds: readonly Interval[], toleranceMs: number): Interval {
   let narrowed = unboundedAge;
-  for (const bound of bounds) {
+  for (const [index, bound] of bounds.entries()) {
     const both = intersect(narrowed, bound) ?? gap(narrowed, bound, toleranceMs);
-    if (both === null) return bounds.reduce(enclosingInterval);
+    // The estimates that have agreed so far count as one. Otherwise one without a maximum would undo the maximum of the others.
+    if (both === null) return bounds.slice(index).reduce(enclosingInterval, narrowed);
     narrowed = both;
   }
   return narrowed;
