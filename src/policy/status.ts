@@ -153,6 +153,12 @@ function enforcing({
   return [reason === 'Enforcing' ? 'True' : 'False', reason, firstOf([`its locks: ${counts}`, ...gaps])];
 }
 
+const protectorNames: Readonly<Partial<Record<string, string>>> = {
+  Switch: 'the stand-in',
+  Closed: 'failing closed',
+  Nothing: 'nothing',
+};
+
 function standIn({
   whileDown,
   gapsWhileDown = [],
@@ -164,7 +170,7 @@ function standIn({
   const hasGap = protections.includes('Nothing');
   if (isTooLarge && (protections.length === 0 || hasGap)) return ['False', 'TooLarge', tooLarge];
   if (protections.length === 0) return ['Unknown', 'NoLocks', 'there is no lock that the policy covers'];
-  const counts = protections.map((protection) => `${protection} for ${whileDown[protection] ?? 0}`);
+  const counts = protections.map((protection) => `${protectorNames[protection] ?? protection} for ${whileDown[protection] ?? 0}`);
   const message = `while lockwarden is down, its locks are protected by: ${counts.join(', ')}`;
   if (!hasGap && gapsWhileDown.length > 0) return ['False', 'Milder', firstOf([message, ...gapsWhileDown])];
   return [hasGap ? 'False' : 'True', commonReason(protections), firstOf([message, ...gapsWhileDown])];

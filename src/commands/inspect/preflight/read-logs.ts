@@ -10,7 +10,7 @@ import { PolicyStore } from '../../../policy/store.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
 
 const caveatOfLogs =
-  'other webhooks, stuck rollouts and idle candidates were not checked, because an audit log does not show them';
+  'other webhooks, stuck rollouts and missing candidates were not checked, because an audit log does not show them';
 const caveatOfPolicies = 'no policies were read from a cluster, so the built-in defaults apply';
 
 /** @throws LockwardenError for an audit log that cannot be used */

@@ -130,6 +130,6 @@ async function checkOtherLocks(
   if (covered.length === 0) return;
   const rest = covered.length > namedMax ? [`${covered.length - namedMax} more`] : [];
   throw testSetupError(
-    `the suite’s policies would apply to locks that it did not create: ${joinAsEnglishList([...covered.slice(0, namedMax), ...rest])}; use another namespace or cluster, or run it without --cluster`,
+    `the suite’s policies would apply to locks that it did not create: ${joinAsEnglishList([...covered.slice(0, namedMax), ...rest])}; they cannot be narrowed to the tested locks, as when an installed policy is equally specific. Use another namespace or cluster, or run it without --cluster`,
   );
 }

@@ -66,7 +66,7 @@ describe('the status writer', () => {
         body: { metadata: { resourceVersion: '7' } },
       },
     ]);
-    expect(JSON.stringify(statusWritten())).toContain('Nothing for 1, Switch for 1');
+    expect(JSON.stringify(statusWritten())).toContain('nothing for 1, the stand-in for 1');
     expect(statusWritten()).toMatchObject({ observedGeneration: 1, locksMatched: 2, rejections: 0 });
     expect(JSON.stringify(statusWritten())).toContain('2026-03-01T12:00:00Z');
   });

@@ -36,7 +36,7 @@ import { describeRenamedLock, type LockWithLeaderPod } from './two-locks.ts';
 /** LIMIT: at most this many pods are read in full to confirm a risk to an election, because each takes a request. */
 const podReadsMax = 200;
 
-const unchecked = 'stuck rollouts and idle candidates were not checked';
+const unchecked = 'stuck rollouts and missing candidates were not checked';
 
 /**
  * Finds the risks that the candidates' pods show for each lock in `elections`, keyed by lock. `evidence` comes from
@@ -65,7 +65,7 @@ export async function readCandidatePodRisks(
   );
   if (unknown.length > 0)
     reading.note(
-      `idle candidates were not checked for ${countWithNoun(unknown.length, 'released lock')}, because the last holder’s pod is not known`,
+      `missing candidates were not checked for ${countWithNoun(unknown.length, 'released lock')}, because the last holder’s pod is not known`,
     );
   const reader = new CandidateReader(reading, loader, workloads, locks);
   const hazards = new Map<string, ElectionRiskMessages>();
@@ -230,7 +230,7 @@ class CandidateReader {
     const unread = replicas.filter(({ pod }) => !this.#pods.has(pod));
     if (this.#pods.size + unread.length > podReadsMax) {
       this.#reading.note(
-        'some workloads were not checked for stuck rollouts and idle candidates: they have too many pods',
+        'some workloads were not checked for stuck rollouts and missing candidates: they have too many pods',
       );
       return [];
     }

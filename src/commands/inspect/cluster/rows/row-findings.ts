@@ -101,7 +101,7 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
     // a newer managedFields timestamp.
     'clock-off': isLockwardensOwnLock(view, inputs.ownNamespace)
       ? null
-      : holderClockSkewWarning(history, ' (--watch tells)'),
+      : holderClockSkewWarning(history, ' (--watch can prove it)'),
     durations: leaseTooLongWarning(view, held) ?? (settings && held && durations(held, settings, history)),
     untimed:
       settings !== null && leaseless === null && view.lease === 'untimed'

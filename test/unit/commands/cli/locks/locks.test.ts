@@ -214,7 +214,7 @@ describe('lockwarden locks', () => {
         expect.stringMatching(/^other webhooks were not checked: `eve` may not list mutating/),
         expect.stringMatching(/^earlier near misses were not checked: `eve` may not list events/),
         expect.stringMatching(
-          /^stuck rollouts and idle candidates were not checked: `eve` may not list pods/,
+          /^stuck rollouts and missing candidates were not checked: `eve` may not list pods/,
         ),
         expect.stringMatching(/^shared identities were not checked: `eve` may not list events/),
       ],
@@ -226,7 +226,7 @@ describe('lockwarden locks', () => {
     cluster.leases('team', { orders: { holder: null, durationS: 1, renewedAgoMs: 60_000 } });
     const status = { containerStatuses: [{ state: { running: { startedAt: '2026-03-01T10:00:00Z' } } }] };
     cluster.lists.set('/api/v1/namespaces/team/pods', [{ ...pod(deployed), status }]);
-    expect((await run()).errors).toContain('idle candidates were not checked for 1 released lock');
+    expect((await run()).errors).toContain('missing candidates were not checked for 1 released lock');
     const event = {
       ...pod('orders.1'),
       involvedObject: { kind: 'Lease', namespace: 'team', name: 'orders' },
