@@ -170,7 +170,9 @@ function standIn({
   const hasGap = protections.includes('Nothing');
   if (isTooLarge && (protections.length === 0 || hasGap)) return ['False', 'TooLarge', tooLarge];
   if (protections.length === 0) return ['Unknown', 'NoLocks', 'there is no lock that the policy covers'];
-  const counts = protections.map((protection) => `${protectorNames[protection] ?? protection} for ${whileDown[protection] ?? 0}`);
+  const counts = protections.map(
+    (protection) => `${protectorNames[protection] ?? protection} for ${whileDown[protection] ?? 0}`,
+  );
   const message = `while lockwarden is down, its locks are protected by: ${counts.join(', ')}`;
   if (!hasGap && gapsWhileDown.length > 0) return ['False', 'Milder', firstOf([message, ...gapsWhileDown])];
   return [hasGap ? 'False' : 'True', commonReason(protections), firstOf([message, ...gapsWhileDown])];

@@ -1,6 +1,6 @@
 /** Finds and explains the problems and anomalies of one lock, for the lock's row in `lockwarden locks`. Pure. */
 import { flappingHolderChangesMin, flappingWindowMs } from '../../../../core/flapping.ts';
-import type { LockRecord, LockRef } from '../../../../core/lock.ts';
+import { releasedLeaseDurationMs, type LockRecord, type LockRef } from '../../../../core/lock.ts';
 import {
   deadHolderPodReportsOf,
   type DurationlessLock,
@@ -86,6 +86,9 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
       unguarded,
     });
   const held = history.record?.holder == null ? null : history.record;
+  // A release sets the lease to one second, and some clients leave their identity in the lock. That says nothing about their leases.
+  const mayBeReleased = view.lease === 'expired' && held?.leaseDurationMs === releasedLeaseDurationMs;
+  const timed = mayBeReleased ? null : held;
   const foreseen = recentElectionRiskMessages(history, inputs.ownNamespace, inputs.at, inputs.hazards);
   const findings = lockFindingsFromMessagesByCode({
     ...foreseen,
@@ -102,7 +105,7 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
     'clock-off': isLockwardensOwnLock(view, inputs.ownNamespace)
       ? null
       : holderClockSkewWarning(history, ' (--watch can prove it)'),
-    durations: leaseTooLongWarning(view, held) ?? (settings && held && durations(held, settings, history)),
+    durations: leaseTooLongWarning(view, held) ?? (settings && timed && durations(timed, settings, history)),
     untimed:
       settings !== null && leaseless === null && view.lease === 'untimed'
         ? missingLeaseTimingWarning(held)
