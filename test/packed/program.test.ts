@@ -70,7 +70,7 @@ describe('the program of the image', () => {
   it('is a few megabytes, and can be read by everybody', async () => {
     const paths = globSync('**/*', { cwd: folder });
     const stats = await Promise.all(paths.map((path) => stat(join(folder, path))));
-    // LIMIT: 7 MiB as measured, 2 of them maps to the sources; the generated models of client-node alone would be 5.
+    // LIMIT: 8 MiB as measured, 3 of them maps to the sources; the generated models of client-node alone would be 5.
     expect(stats.reduce((sum, { size }) => sum + size, 0)).toBeLessThan(10 * 1024 * 1024);
     for (const each of stats) expect(each.mode & 0o777).toBe(each.isDirectory() ? 0o755 : 0o644);
   });

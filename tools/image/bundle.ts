@@ -61,7 +61,10 @@ export async function bundle(folder: string, { isOneFile = false } = {}): Promis
     // The `main` of jsonc-parser is a UMD module, whose imports a bundler cannot follow.
     mainFields: ['module', 'main'],
     plugins: [replacing],
-    // Not minified: names in a stack trace are worth a megabyte on a disk. `NODE_OPTIONS=--enable-source-maps` gives lines, too.
+    // Comments and indentation go, but names stay for stack traces. `NODE_OPTIONS=--enable-source-maps` gives lines, too.
+    minifyWhitespace: true,
+    // Node prints the whole line of an uncaught error.
+    lineLimit: 200,
     sourcemap: 'linked',
     sourcesContent: false,
     // licences.ts collects the full licence texts instead.
