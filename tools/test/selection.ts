@@ -46,7 +46,9 @@ export function needsGo(test: string): boolean {
 
 /** Whether it may build kustomize, Helm or promtool. */
 function buildsTools(test: string): boolean {
-  return test.startsWith('test/integration/') && uses(test, /\b(?:buildGoProgramIfNotCached|installedProgram)\(/);
+  return (
+    test.startsWith('test/integration/') && uses(test, /\b(?:buildGoProgramIfNotCached|installedProgram)\(/)
+  );
 }
 
 function uses(test: string, pattern: RegExp): boolean {
