@@ -81,7 +81,7 @@ export class CelCostMeter {
     };
   }
 
-  /** Runs a CEL evaluation, and charges its steps to `budget`. @throws Error if the budget runs out */
+  /** Runs a CEL evaluation, and charges its steps to `budget`. @throws Error if the budget is used up */
   within<T>(budget: CelStepBudget, evaluate: () => T): T {
     this.#budget = budget;
     return evaluate();

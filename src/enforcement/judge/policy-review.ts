@@ -111,7 +111,7 @@ export class PolicyAdmissionLinter {
 
   /**
    * Warns of current holders that this policy would keep from taking their locks again. The generator yields after each lock, so that the
-   * caller can stop when time runs out.
+   * caller can stop at its deadline.
    */
   *#lockOuts(policy: Policy): Generator<readonly string[]> {
     const { store, locksIn, holdingOf } = this.#facts;
@@ -186,7 +186,7 @@ export class PolicyAdmissionLinter {
   }
 }
 
-/** Appends the warnings of each step to `found`. Returns false if time ran out before the last step. */
+/** Appends the warnings of each step to `found`. Returns false if the deadline passed before the last step. */
 function collect(steps: Iterable<readonly string[]>, found: string[], isLate: () => boolean): boolean {
   let hasOverrun = false;
   for (const step of steps) {

@@ -11,7 +11,7 @@ import { quotedList, shortFingerprint } from './words.ts';
 export interface RotationProgress {
   /** One line of output for each completed step of the certificate rotation, even if no poll saw the step happen. */
   readonly done: readonly string[];
-  /** What the rotation still needs, as text to print after "waiting for". Null once every replica serves the new certificate. */
+  /** The rotation's missing step, as text to print after "waiting for". Null once every replica serves the new certificate. */
   readonly waitsFor: string | null;
 }
 

@@ -55,7 +55,7 @@ export interface ClusterProblem {
   readonly remedy: string;
   /** When `lockwarden status` exits with code 1 because of this problem: always, only with --enforcing, or never. */
   readonly fails: 'always' | 'enforcing' | 'never';
-  /** What `lockwarden status --wait` prints after "waiting for" while this problem lasts. Absent if it does not wait for it. */
+  /** The text that `status --wait` prints after "waiting for" while this problem lasts. Absent if it does not wait for it. */
   readonly awaited?: string;
 }
 

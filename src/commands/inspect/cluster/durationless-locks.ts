@@ -24,7 +24,7 @@ import { countWithNoun } from '../../../text/print/words.ts';
 import { forEachListedObject, type ClientAndNamespaces } from './read.ts';
 import type { BestEffortClusterReader } from './reading.ts';
 
-/** What is needed, besides the lock object, to check whether the holder of a lock without a lease duration still runs. */
+/** The inputs, besides the lock object, for checking whether the holder of a lock without a lease duration still runs. */
 export interface DurationlessLockInputs {
   /** The pod that lockwarden's replicas saw acquire this Lease, or null. */
   holderPodOf(lock: LockRef): PodRef | null;

@@ -3,7 +3,7 @@ import type { KubeError, MissingPermission } from '../../../api-server/errors.ts
 import { joinAsEnglishList } from '../../../text/print/words.ts';
 
 export interface UnreadData {
-  /** What the command does not know because it could not read the data, as a clause such as "fences are not known". */
+  /** The consequence of the failed read for the command's answer, as a clause such as "fences are not known". */
   readonly consequence: string;
   /** The error of the denied or failed request. Null if no request failed, and `consequence` gives the reason itself. */
   readonly error: KubeError | null;

@@ -46,8 +46,8 @@ export interface FetchedLockWithHolder {
   /** The status of the holder's pod. Null if it is not known. */
   readonly holderReport?: PodProcessStatus | null;
   /**
-   * What lockwarden remembers of a deleted or released lock's last holder, so that it can keep protecting that holder's lease. Null if it
-   * remembers nothing.
+   * The remembered last holder of a deleted or released lock, whose lease lockwarden keeps protecting. Null if lockwarden remembers no
+   * such holder.
    */
   readonly tombstone: LeaseTombstone | null;
   /** Bounds on the API server's time when the lock was read, in Unix milliseconds. */

@@ -65,7 +65,7 @@ export interface SettingValueWithSource {
 /** One of lockwarden's rules, how it is enforced for this lock, and the policy or default that says so. */
 export interface RuleEnforcementWithSource {
   readonly reason: ViolationReason;
-  /** What really happens to a violating write. This is milder than configured if the rule lacks the setting in `needs`. */
+  /** The rule's actual enforcement. It is milder than configured if the rule lacks the setting in `needs`. */
   readonly enforcement: Enforcement;
   readonly from: string;
   /** The name of a missing setting without which the rule does nothing, or less than it could. */
@@ -73,7 +73,7 @@ export interface RuleEnforcementWithSource {
 }
 
 /**
- * What would happen if a candidate that meets the policy's requirements tried to take the lock now. The outcome `Free` means that the lock
+ * The predicted result of a takeover now, by a candidate that meets the policy's requirements. The outcome `Free` means that the lock
  * has no holder, and the write gets no warning or rejection.
  */
 interface ExplainedTakeover {
@@ -133,7 +133,7 @@ export interface LockExplanation {
   /** How the lock would pass to a new leader if its holder died now. Null if nobody holds the lock, or that is not known. */
   readonly ifHolderDies: FailoverForecast | null;
   readonly releaseCommand: string;
-  /** What protects the lock while lockwarden's webhook is down, such as the stand-in. `Unknown` if that could not be read. */
+  /** The lock's protection while lockwarden's webhook is down, such as the stand-in. `Unknown` if that could not be read. */
   readonly whileDown: ProtectionWhileWebhookIsDown['by'] | 'Unknown';
   /** Why a takeover before the lease expires would pass while lockwarden is down. Null if it would be rejected. */
   readonly gapWhileDown: ExplainedProtectionGap | null;

@@ -63,7 +63,7 @@ export interface FenceVerificationOptions {
   readonly sleep: (ms: number) => Promise<unknown>;
 }
 
-/** What is known about a fence before any dry run is sent, such as the weaknesses that the cluster's objects show. */
+/** The findings about a fence before any dry run is sent, such as the weaknesses that the cluster's objects show. */
 interface Survey {
   readonly gaps: readonly FenceProtectionGap[];
   readonly notes: readonly string[];

@@ -31,7 +31,7 @@ export interface LogCoverageQuery {
   /** The namespace whose records must be complete; null means all namespaces. */
   readonly namespace: string | null;
   /**
-   * Which records must be complete. A rule violation (`violations`) is known only to the replica that checked the write, whereas every
+   * The records that must be complete. A rule violation (`violations`) is known only to the replica that checked the write, whereas every
    * replica sees every loss of a leader (`incidents`).
    */
   readonly of: 'violations' | 'incidents';

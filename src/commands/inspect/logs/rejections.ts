@@ -39,7 +39,7 @@ export function isFromAuditLogReplay({ instance }: LoggedViolation['record']): b
 export const outcomeLabelByEnforcement = { Deny: 'rejected', Warn: 'warned', Audit: 'recorded' } as const;
 export const outcomeColorByEnforcement = { Deny: 'red', Warn: 'yellow', Audit: 'gray' } as const;
 
-/** What happened to a write that violated a rule, as text for display, such as `rejected` or `would have been warned`. */
+/** The outcome of a write that violated a rule, as text for display, such as `rejected` or `would have been warned`. */
 export function violationOutcomeLabelOf({ record }: Pick<LoggedViolation, 'record'>): string {
   const outcome = `${isFromAuditLogReplay(record) ? 'would have been ' : ''}${outcomeLabelByEnforcement[record.enforcement]}`;
   return record.dryRun ? `${outcome} (dry run)` : outcome;

@@ -31,7 +31,7 @@ export interface ReleaseOutcome {
   readonly was: HolderStatus | null;
   /** Set after a release: whether the previous holder may still be running, and could acquire the lock again. */
   readonly mayComeBack?: boolean;
-  /** Who acquired the lock within seconds of the release, or null. Checked only if the previous holder may still be running. */
+  /** The holder that took the lock within seconds of the release, or null. Checked only if the previous holder may still run. */
   readonly nextHolder?: string | null;
 }
 

@@ -58,7 +58,7 @@ export interface WritesThatWouldBeRejected {
 
 export interface SettingsPreventingEnforcement {
   /**
-   * What sets the cluster's default enforcement to something other than Deny: a label of lockwarden's namespace, or a flag of the replicas.
+   * The source of the cluster's default enforcement, if that is not Deny: a label of lockwarden's namespace, or a flag of the replicas.
    * Null if the default is Deny.
    */
   readonly byDefault: 'label' | 'flag' | null;

@@ -70,7 +70,7 @@ export function isStandInUnverified(answers: readonly CachedHeartbeatRenewTime[]
   return answers.length === 0 ? isNew(objects) : !answers.every((seen) => isCurrent(seen, objects));
 }
 
-/** What `lockwarden status --wait` still waits for before the stand-in counts as working, or null if nothing. */
+/** The reason why `lockwarden status --wait` does not yet count the stand-in as working; null if there is none. */
 export async function readReasonToWaitForStandIn(
   scope: ClientAndNamespaces,
   objects: LockwardenHealthObjects,
