@@ -106,9 +106,9 @@ export default defineConfig({
         'src/{api-server,certificates,enforcement,policy,reports,replica/metrics,replica/probe,replica/serve,runtime}/**/*.ts',
       ],
       excludeFiles: [
-        'src/api-server/{client,deadline,login/exec-plugin,login/oidc,login/stored-login}.ts',
+        'src/kube-client/{client,deadline,login/exec-plugin,login/oidc,login/stored-login}.ts',
         'src/runtime/{ports,until}.ts',
-        'src/reports/records/sink.ts',
+        'src/webhook/log/sink.ts',
       ],
       rules: {
         'no-restricted-globals': ['error', ...timers.map((name) => ({ name, message: simulated }))],

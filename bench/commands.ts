@@ -9,9 +9,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { ServedModel } from '../test/simulation/api-server/http.ts';
-import { kubeconfigText } from '../test/unit/api-server/support/fake-api-server.ts';
-import { lease, orders, t0 } from '../test/unit/commands/history/support/leases.ts';
-import { install, metadataOf } from '../test/unit/commands/inspect/support/installed.ts';
+import { kubeconfigText } from '../test/unit/kube-client/support/fake-api-server.ts';
+import { lease, orders, t0 } from '../test/unit/inspect/support/leases.ts';
+import { install, metadataOf } from '../test/unit/inspect/support/installed.ts';
 import { root } from '../tools/image/bundle.ts';
 import { buildProgram } from '../tools/image/program.ts';
 import { cpuSecondsOfChildren } from './support/processes.ts';

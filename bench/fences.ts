@@ -6,9 +6,9 @@
  */
 import { parseArgs } from 'node:util';
 
-import { createKubeClient } from '../src/api-server/client.ts';
-import { fencePolicyAndBindings, fenceAdmissionPolicyNameOf } from '../src/enforcement/fence/objects.ts';
-import { Namespace } from '../test/unit/api-server/support/cluster.ts';
+import { createKubeClient } from '../src/kube-client/client.ts';
+import { fencePolicyAndBindings, fenceAdmissionPolicyNameOf } from '../src/features/fences/objects.ts';
+import { Namespace } from '../test/unit/kube-client/support/cluster.ts';
 import { createFencedTeam, install, podNames } from '../test/integration/support/fenced-team.ts';
 import { allPermissions, createTestNamespace } from '../test/support/identities.ts';
 import { startPlane } from './support/control-plane.ts';

@@ -11,9 +11,9 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { buildGoProgramIfNotCached } from '../src/commands/sandbox/go-program.ts';
-import { formatKubeconfig } from '../src/commands/sandbox/kubeconfig.ts';
-import { Namespace } from '../test/unit/api-server/support/cluster.ts';
+import { buildGoProgramIfNotCached } from '../src/commands/start/sandbox/go-program.ts';
+import { formatKubeconfig } from '../src/commands/start/sandbox/kubeconfig.ts';
+import { Namespace } from '../test/unit/kube-client/support/cluster.ts';
 import { ownNamespace } from '../test/integration/support/stand-in.ts';
 import { buildProgram } from '../tools/image/program.ts';
 import { installCrds, startPlane } from './support/control-plane.ts';

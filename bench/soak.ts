@@ -7,10 +7,10 @@ import { readdir, readlink } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { admissionCollectionPathOf } from '../src/enforcement/cel/admission-paths.ts';
+import { admissionCollectionPathOf } from '../src/webhook/registration/admission-paths.ts';
 import { listAt, textAt } from '../src/core/locks/json.ts';
-import { freePorts, loopbackAddress } from '../src/commands/sandbox/free-port.ts';
-import { noOpStandInObjects } from '../src/enforcement/stand-in/policies.ts';
+import { freePorts, loopbackAddress } from '../src/commands/start/sandbox/free-port.ts';
+import { noOpStandInObjects } from '../src/features/stand-in/policies.ts';
 import { Balancer } from '../test/integration/support/balancer.ts';
 import { collectedHeapMiB, inspectable } from '../test/integration/support/heap.ts';
 import { createOwnNamespace, createPolicy, ownNamespace } from '../test/integration/support/requests.ts';

@@ -9,20 +9,20 @@
  *   review   the warnings for one more object
  *   lock     the settings of a lock with a new name, and its conditions
  */
-import type { KubeClient } from '../src/api-server/client.ts';
+import type { KubeClient } from '../src/kube-client/client.ts';
 import { emptyLockRecord } from '../src/core/lock.ts';
 import { violationReasonDescriptions } from '../src/core/reasons.ts';
-import { FenceQuota } from '../src/enforcement/fence/limits.ts';
-import { listFences } from '../src/enforcement/fence/listed.ts';
-import { fencePolicyAndBindings } from '../src/enforcement/fence/objects.ts';
-import { builtInResources } from '../src/enforcement/fence/resources.ts';
-import { PolicyAdmissionLinter } from '../src/enforcement/judge/policy-review.ts';
-import type { AdmissionRequest } from '../src/enforcement/judge/review.ts';
-import { checkHolderCanBeReelected } from '../src/policy/lint/lock-out.ts';
+import { FenceQuota } from '../src/features/fences/limits.ts';
+import { listFences } from '../src/features/fences/listed.ts';
+import { fencePolicyAndBindings } from '../src/features/fences/objects.ts';
+import { builtInResources } from '../src/features/fences/resources.ts';
+import { PolicyAdmissionLinter } from '../src/features/lint/policy-review.ts';
+import type { AdmissionRequest } from '../src/webhook/judge/review.ts';
+import { checkHolderCanBeReelected } from '../src/features/lint/lock-out.ts';
 import { groupNamespacesByWebhookSettings } from '../src/policy/classes.ts';
 import type { PolicyRef } from '../src/policy/policy-ref.ts';
 import { PolicyStore } from '../src/policy/store.ts';
-import { standInScopeFromPolicies } from '../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../src/features/stand-in/scope-of-policies.ts';
 import { collectedHeapBytes } from '../test/support/heap.ts';
 import { writeResult } from './support/result.ts';
 

@@ -8,14 +8,14 @@ import { fileURLToPath } from 'node:url';
 import { format } from 'prettier';
 import { parse, stringify } from 'yaml';
 import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../src/policy/api.ts';
-import { fenceColumns, lockFenceKindDefinition } from '../src/enforcement/fence/api.ts';
+import { fenceColumns, lockFenceKindDefinition } from '../src/features/fences/api.ts';
 import { buildCrd, type CustomResourceDefinition } from '../src/policy/crd.ts';
 import { editorSchemaOf } from '../src/policy/json-schema.ts';
-import { rejectionRecordJsonSchema } from '../src/reports/records/json-schema.ts';
-import { suiteJsonSchema } from '../src/commands/policy-tests/format.ts';
+import { rejectionRecordJsonSchema } from '../src/webhook/log/json-schema.ts';
+import { suiteJsonSchema } from '../src/commands/test/format.ts';
 import type { JsonObject } from '../src/core/locks/json.ts';
-import { leaseWatchAnchorObjects } from '../src/enforcement/cel/anchors.ts';
-import { noOpStandInObjects } from '../src/enforcement/stand-in/policies.ts';
+import { leaseWatchAnchorObjects } from '../src/webhook/registration/anchors.ts';
+import { noOpStandInObjects } from '../src/features/stand-in/policies.ts';
 import { dashboard } from './monitoring/dashboard.ts';
 import { prometheusRule } from './monitoring/prometheus-rule.ts';
 import { commandReference, fieldReference } from './reference.ts';
@@ -23,14 +23,14 @@ import { suiteReference } from './suite-reference.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const header =
-  '# Generated from src/policy/api.ts or src/enforcement/fence/api.ts by `npm run generate`. Do not edit.\n';
+  '# Generated from src/policy/api.ts or src/features/fences/api.ts by `npm run generate`. Do not edit.\n';
 
 const standInHeader = `# Admission policies that protect Leases while lockwarden is down. They reject nothing until the leader fills them in.
 # INVARIANT: this file has no field that the leader changes, so \`kubectl apply\` never reverts the leader's writes.
-# Generated from src/enforcement/stand-in/policies.ts by \`npm run generate\`. Do not edit.
+# Generated from src/features/stand-in/policies.ts by \`npm run generate\`. Do not edit.
 `;
 const anchorHeader = `# This policy matches nothing. It keeps API servers watching Leases when other policies are deleted.
-# Generated from src/enforcement/cel/anchors.ts by \`npm run generate\`. Do not edit.
+# Generated from src/webhook/registration/anchors.ts by \`npm run generate\`. Do not edit.
 `;
 
 function formatYaml(text: string): Promise<string> {

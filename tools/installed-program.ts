@@ -4,7 +4,7 @@ import {
   buildGoProgramIfNotCached,
   type GoProgram,
   type GoBuildOptions,
-} from '../src/commands/sandbox/go-program.ts';
+} from '../src/commands/start/sandbox/go-program.ts';
 
 /** Resolves to the command to run. @throws LockwardenError `ToolMissing`, `ToolFailed` */
 export async function installedProgram(program: GoProgram, options: GoBuildOptions = {}): Promise<string> {

@@ -1,7 +1,7 @@
 /** The reference pages of the CRD fields and of the commands, from their definitions. `npm run generate` writes them. */
 import type { Command, Option } from 'commander';
-import { buildCommandTree } from '../src/commands/cli/program.ts';
-import { lockFenceKindDefinition } from '../src/enforcement/fence/api.ts';
+import { buildCommandTree } from '../src/commands/program.ts';
+import { lockFenceKindDefinition } from '../src/features/fences/api.ts';
 import type { JsonSchema } from '../src/text/input/json-schema.ts';
 import {
   clusterLockPolicyKindDefinition,
@@ -56,7 +56,7 @@ export function fieldReference(): string {
     `## ${kind.kind}\n\n${kind.description}${note}\n\n${table(titles, rows)}`;
   return `${[
     '# Fields of policies and fences',
-    generatedBy('src/policy/api.ts and src/enforcement/fence/api.ts'),
+    generatedBy('src/policy/api.ts and src/features/fences/api.ts'),
     'All kinds have the `apiVersion` `lockwarden.dev/v1alpha1`. [Policies](policies.md) and [fences](fences.md) explain how to use them.',
     section(lockPolicyKindDefinition, rowsOf(lockPolicyKindDefinition)),
     section(

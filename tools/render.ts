@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import type { JsonObject } from '../src/core/locks/json.ts';
-import { buildGoProgramIfNotCached } from '../src/commands/sandbox/go-program.ts';
+import { buildGoProgramIfNotCached } from '../src/commands/start/sandbox/go-program.ts';
 import { ownVersion } from '../src/runtime/version.ts';
 
 /** The checkout. */

@@ -1,6 +1,6 @@
 /** The reference page of policy tests, from their schema. `npm run generate` writes it. */
 import type { JsonSchema } from '../src/text/input/json-schema.ts';
-import { stepActionDescriptions, suiteJsonSchema } from '../src/commands/policy-tests/format.ts';
+import { stepActionDescriptions, suiteJsonSchema } from '../src/commands/test/format.ts';
 import { code, generatedBy, table, typeOf } from './reference.ts';
 
 /** The fields whose values have a section of their own, with its title and the words before the link. */
@@ -52,7 +52,7 @@ function* rowsOf(schema: JsonSchema, prefix: string, linked: Map<string, JsonSch
 export function suiteReference(): string {
   const parts = [
     '# Format of policy tests',
-    generatedBy('src/commands/policy-tests/format.ts'),
+    generatedBy('src/commands/test/format.ts'),
     '[Policy tests](policy-tests.md) explains how to write and run a suite. A duration is a number with a unit: `500ms`, `15s`, `1m30s`.',
   ];
   const linked = new Map([['Suite', suiteJsonSchema]]);

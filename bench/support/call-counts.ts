@@ -1,7 +1,7 @@
 /** Reads from the metrics how often each webhook was called, to verify that a benchmark measured what it should. */
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { sumOf, type ServeProcess } from '../../test/integration/support/serve-process.ts';
-import { textOf } from '../../test/unit/api-server/support/cluster.ts';
+import { textOf } from '../../test/unit/kube-client/support/cluster.ts';
 import { conditionalEntryName, leasesEntryName, peerEntryName } from './registration.ts';
 
 export interface CallCounts {

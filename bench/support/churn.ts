@@ -1,9 +1,9 @@
 /** The load of bench/soak.ts. Every lock and pod has a new name, so anything that a replica keeps for a name adds up. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import type { KubeError } from '../../src/api-server/errors.ts';
+import type { KubeError } from '../../src/kube-client/errors.ts';
 import { messageOf } from '../../src/runtime/errors.ts';
-import { failureOf, withSpec } from '../../test/unit/api-server/support/cluster.ts';
+import { failureOf, withSpec } from '../../test/unit/kube-client/support/cluster.ts';
 import { createCandidate, type Candidate } from '../../test/integration/support/candidate.ts';
 import type { TestNamespace } from '../../test/support/identities.ts';
 

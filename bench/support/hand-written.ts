@@ -2,10 +2,10 @@
  * ValidatingAdmissionPolicies that an operator might write against early takeovers. They compare the recorded times, because CEL has no
  * clock. They miss clock skew, stamps, releases and deletions, which does not matter for the comparison.
  */
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { any, celString } from '../../src/enforcement/cel/cel.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { any, celString } from '../../src/webhook/registration/cel.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { leaderAnnotation, withRecord, type Namespace } from '../../test/unit/api-server/support/cluster.ts';
+import { leaderAnnotation, withRecord, type Namespace } from '../../test/unit/kube-client/support/cluster.ts';
 import { enforceIn } from './policy.ts';
 import { untilRejected } from './rejection.ts';
 import { recordOf } from './writes.ts';

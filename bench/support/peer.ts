@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-import { freePorts } from '../../src/commands/sandbox/free-port.ts';
-import { buildGoProgramIfNotCached } from '../../src/commands/sandbox/go-program.ts';
+import { freePorts } from '../../src/commands/start/sandbox/free-port.ts';
+import { buildGoProgramIfNotCached } from '../../src/commands/start/sandbox/go-program.ts';
 import { issueServingCertificate } from '../../test/support/serving-certificate.ts';
 
 const address = '127.0.0.1';

@@ -1,5 +1,5 @@
 /** Admission policies for one namespace. */
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 
 const group = '/apis/admissionregistration.k8s.io/v1';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 import { parse } from 'yaml';
 
-import { lockCountThatFitsInHeap } from '../../src/enforcement/judge/lock-memories.ts';
+import { lockCountThatFitsInHeap } from '../../src/webhook/judge/lock-memories.ts';
 import { root } from '../../tools/image/bundle.ts';
 import { environmentOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
 

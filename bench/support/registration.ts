@@ -1,10 +1,10 @@
 /** Registers the webhooks that are compared with lockwarden. */
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import {
   ownWebhookConfigurationApiPath,
   webhookConfigurationsApiPath,
-} from '../../src/enforcement/cel/webhook-configuration.ts';
+} from '../../src/webhook/registration/webhook-configuration.ts';
 import type { Peer } from './peer.ts';
 
 /** lockwarden's own entry for Leases. */

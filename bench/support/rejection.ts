@@ -1,8 +1,8 @@
 /** Uses dry runs to wait until a rule is in force. */
-import type { KubeRequest } from '../../src/api-server/client.ts';
+import type { KubeRequest } from '../../src/kube-client/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { pollUntil } from '../../src/runtime/until.ts';
-import { failureOf, type Namespace, type Plural } from '../../test/unit/api-server/support/cluster.ts';
+import { failureOf, type Namespace, type Plural } from '../../test/unit/kube-client/support/cluster.ts';
 
 /** A held lock, and a write to it that must be rejected. */
 export interface Violation {

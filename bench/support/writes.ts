@@ -7,7 +7,7 @@ import {
   withSpec,
   type Namespace,
   type Plural,
-} from '../../test/unit/api-server/support/cluster.ts';
+} from '../../test/unit/kube-client/support/cluster.ts';
 
 /** Resolves to the latency in milliseconds. @throws KubeError if the write is rejected */
 export type Write = () => Promise<number>;

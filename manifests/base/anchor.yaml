@@ -1,5 +1,5 @@
 # This policy matches nothing. It keeps API servers watching Leases when other policies are deleted.
-# Generated from src/enforcement/cel/anchors.ts by `npm run generate`. Do not edit.
+# Generated from src/webhook/registration/anchors.ts by `npm run generate`. Do not edit.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

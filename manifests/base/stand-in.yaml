@@ -1,6 +1,6 @@
 # Admission policies that protect Leases while lockwarden is down. They reject nothing until the leader fills them in.
 # INVARIANT: this file has no field that the leader changes, so `kubectl apply` never reverts the leader's writes.
-# Generated from src/enforcement/stand-in/policies.ts by `npm run generate`. Do not edit.
+# Generated from src/features/stand-in/policies.ts by `npm run generate`. Do not edit.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

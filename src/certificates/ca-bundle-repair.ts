@@ -4,11 +4,11 @@
  */
 import { splitBundle, bundleWithAddedAuthorities } from './bundle.ts';
 import { messageOf } from '../runtime/errors.ts';
-import type { KubeClient } from '../api-server/client.ts';
-import { isKubeErrorOfKind } from '../api-server/errors.ts';
-import { getOrThrow, update } from '../api-server/requests.ts';
+import type { KubeClient } from '../kube-client/client.ts';
+import { isKubeErrorOfKind } from '../kube-client/errors.ts';
+import { getOrThrow, update } from '../kube-client/requests.ts';
 import type { Logger, MonotonicClock } from '../runtime/ports.ts';
-import { webhookConfigurationPlace } from '../enforcement/cel/webhook-configuration.ts';
+import { webhookConfigurationPlace } from '../webhook/registration/webhook-configuration.ts';
 import { caBundleOfWebhook } from './observed-bundle.ts';
 
 interface CaBundleRepairOptions {

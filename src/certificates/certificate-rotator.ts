@@ -2,7 +2,7 @@
  * The leader's control loop for certificate rotation: plans the next step, and writes its result to the CA Secret. Each step is one write,
  * so the leader may change between any two steps.
  */
-import { isKubeErrorOfKind, KubeError } from '../api-server/errors.ts';
+import { isKubeErrorOfKind, KubeError } from '../kube-client/errors.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
 import type { LeaderTask } from '../election/leader-task.ts';

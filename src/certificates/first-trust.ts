@@ -2,7 +2,7 @@
  * Keeps a newly started replica unready, and so out of the Service, until API servers have had time to load its CA from the `caBundle`. A
  * running replica serves its previous certificate during such a wait (choose-leaf.ts), but a new replica has no previous certificate.
  */
-import type { WebhookConfiguration } from '../api-server/objects.ts';
+import type { WebhookConfiguration } from '../kube-client/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 import { serverTimestampResolutionMs } from '../core/time.ts';
 

@@ -3,7 +3,7 @@
  * servers do not report which webhook configuration they have loaded, so a CA rotation waits a fixed time after each change.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Webhook, WebhookConfiguration } from '../api-server/objects.ts';
+import type { Webhook, WebhookConfiguration } from '../kube-client/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 import type { CertificateLifetimes } from './lifetimes.ts';
 

@@ -1,10 +1,10 @@
 /** Stores lockwarden's own CA in one Secret. Each write is a compare-and-swap, so a paused leader cannot undo its successor's writes. */
 import { asText } from '../core/locks/json.ts';
-import { defaultRequestTimeoutMs } from '../api-server/client.ts';
-import type { Secret } from '../api-server/objects.ts';
-import { SingleObjectWatch, type SingleObjectWatchOptions } from '../api-server/single-object-watch.ts';
-import type { ObjectApiLocation } from '../api-server/paths.ts';
-import { secrets } from '../api-server/resources.ts';
+import { defaultRequestTimeoutMs } from '../kube-client/client.ts';
+import type { Secret } from '../kube-client/objects.ts';
+import { SingleObjectWatch, type SingleObjectWatchOptions } from '../kube-client/single-object-watch.ts';
+import type { ObjectApiLocation } from '../kube-client/paths.ts';
+import { secrets } from '../kube-client/resources.ts';
 import type { Term } from '../election/term.ts';
 import {
   certificatesInCaSecret,

@@ -1,9 +1,9 @@
 /** The entry point of the `lockwarden` executable. It runs the subcommand, and turns errors into a message and an exit code. */
 import { inspect } from 'node:util';
 import { CommanderError } from 'commander';
-import { buildCommandTree } from './cli/program.ts';
+import { buildCommandTree } from './program.ts';
 import { exitCodeOf, LockwardenError, systemErrorCodeOf } from '../runtime/errors.ts';
-import { asLockwardenError, KubeError } from '../api-server/errors.ts';
+import { asLockwardenError, KubeError } from '../kube-client/errors.ts';
 import { printableLines } from '../text/print/text.ts';
 import { ownVersion } from '../runtime/version.ts';
 
@@ -12,7 +12,7 @@ export async function main(args: readonly string[]): Promise<number> {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', ignoreGoneReader);
   // `demo-candidate` is internal: the demo of `lockwarden start` runs this executable again for each candidate of its election.
   if (args[0] === 'demo-candidate') {
-    const { runCandidate } = await import('./sandbox/demo/candidate.ts');
+    const { runCandidate } = await import('./start/demo/candidate.ts');
     return runCandidate(args.slice(1));
   }
   const program = buildCommandTree(ownVersion());

@@ -1,7 +1,7 @@
 /**
  * Finds out whether a webhook replica should wait briefly before it decides on a write, because information that could change the decision
  * is on its way. A thief can delete and recreate a lock faster than a watch event or another replica's report arrives.
- * `src/enforcement/judge/update-waiter.ts` does the waiting.
+ * `src/webhook/judge/update-waiter.ts` does the waiting.
  */
 import { admittedLeaseEndingWrites } from './admitted.ts';
 import {

@@ -1,9 +1,9 @@
 /** Records Kubernetes Events about leader changes on the election's Lease, where `kubectl describe lease` shows them. */
 import { hostname } from 'node:os';
-import type { KubeConnectionConfig } from '../api-server/client.ts';
-import type { EventsApiEvent } from '../api-server/objects.ts';
-import { collectionPath } from '../api-server/paths.ts';
-import { events } from '../api-server/resources.ts';
+import type { KubeConnectionConfig } from '../kube-client/client.ts';
+import type { EventsApiEvent } from '../kube-client/objects.ts';
+import { collectionPath } from '../kube-client/paths.ts';
+import { events } from '../kube-client/resources.ts';
 import { formatMicroTime } from '../core/locks/recorded-time.ts';
 import { responseBodyOf, leaseClientOf, type LeaseClient } from './lease-lock.ts';
 import type { ElectionEvent } from './options.ts';

@@ -4,10 +4,10 @@
  * The lock caches nothing, so a failed write is never mistaken for the stored state. Each update is based on the Lease that was read: it
  * keeps unknown fields (`strategy`, `preferredHolder`, future ones), and includes the resource version, which makes it a compare-and-swap.
  */
-import { createKubeClient, type KubeConnectionConfig, type KubeRequest } from '../api-server/client.ts';
-import { kubeErrorFromStatus, KubeError } from '../api-server/errors.ts';
-import { collectionPath, objectPath } from '../api-server/paths.ts';
-import { leases } from '../api-server/resources.ts';
+import { createKubeClient, type KubeConnectionConfig, type KubeRequest } from '../kube-client/client.ts';
+import { kubeErrorFromStatus, KubeError } from '../kube-client/errors.ts';
+import { collectionPath, objectPath } from '../kube-client/paths.ts';
+import { leases } from '../kube-client/resources.ts';
 import { messageOf } from '../runtime/errors.ts';
 import { asText, jsonValueAt, isObject, type JsonObject } from '../core/locks/json.ts';
 import { readPodNamespaceAndIdentity } from './pod.ts';

@@ -1,5 +1,5 @@
 /** Lets a standby learn of renewals from a watch of the Lease, so that it sends no requests while the leader keeps renewing. */
-import { isOlderResourceVersion } from '../api-server/resource.ts';
+import { isOlderResourceVersion } from '../kube-client/resource.ts';
 import type { ElectionLock } from './lease-lock.ts';
 import { leaseRecordFromSpec, type LeaseObject } from './record.ts';
 

@@ -6,26 +6,26 @@ import { describe, expect, it } from 'vitest';
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { parseCaSecret } from '../../src/certificates/read-authority.ts';
 import { fingerprintsOfVerifyingCas } from '../../src/certificates/verify.ts';
-import { hasSuspensionCheck, suspensionRbacRule } from '../../src/enforcement/cel/suspension.ts';
+import { hasSuspensionCheck, suspensionRbacRule } from '../../src/webhook/registration/suspension.ts';
 import {
   lockLossEventAnnotation,
   leaderLostLogMessage,
   parseLockLossWithFacts,
-} from '../../src/reports/diagnosis/incident-record.ts';
+} from '../../src/features/diagnosis/incident-record.ts';
 import { leaseRecordFromSpec } from '../../src/election/record.ts';
-import { fencePolicyAndBindings } from '../../src/enforcement/fence/objects.ts';
-import { parseFence } from '../../src/enforcement/fence/parse.ts';
-import { readSuspension, suspensionRoleBinding } from '../../src/enforcement/judge/suspension.ts';
+import { fencePolicyAndBindings } from '../../src/features/fences/objects.ts';
+import { parseFence } from '../../src/features/fences/parse.ts';
+import { readSuspension, suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
 import { defaultEnforcementFromLabels } from '../../src/policy/built-in.ts';
 import type { Labels } from '../../src/policy/selector.ts';
-import { webhookBypassEventAnnotation, parseWebhookBypass } from '../../src/reports/records/bypass.ts';
-import { recentWebhookBypasses } from '../../src/stored/bypasses.ts';
-import { parseLockFactsLine } from '../../src/stored/fact-entry.ts';
+import { webhookBypassEventAnnotation, parseWebhookBypass } from '../../src/features/bypasses/bypass.ts';
+import { recentWebhookBypasses } from '../../src/features/bypasses/bypasses.ts';
+import { parseLockFactsLine } from '../../src/webhook/facts/fact-entry.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { parsePolicy } from '../../src/policy/policy.ts';
 import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
-import { readReplicaReports } from '../../src/stored/presence.ts';
-import { parseReplicaActivitySummary } from '../../src/stored/summary.ts';
+import { readReplicaReports } from '../../src/webhook/replica/presence.ts';
+import { parseReplicaActivitySummary } from '../../src/features/summary/summary.ts';
 import { files, read } from '../project/style/tree.ts';
 import { releases } from '../support/releases.ts';
 

@@ -3,16 +3,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { isPathNotServedError } from '../../src/api-server/errors.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { isPathNotServedError } from '../../src/kube-client/errors.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { leaseWatchAnchorObjects } from '../../src/enforcement/cel/anchors.ts';
+import { leaseWatchAnchorObjects } from '../../src/webhook/registration/anchors.ts';
 import {
   admissionCollectionPathOf,
   admissionObjectPathOf,
-} from '../../src/enforcement/cel/admission-paths.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { failureOf, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
+} from '../../src/webhook/registration/admission-paths.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { failureOf, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 
 const patience = { timeout: 30_000, interval: 100 };

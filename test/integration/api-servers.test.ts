@@ -5,15 +5,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
-import { createKubeClient } from '../../src/api-server/client.ts';
-import { readApiServerAddressAndTime } from '../../src/api-server/greeting.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
+import { createKubeClient } from '../../src/kube-client/client.ts';
+import { readApiServerAddressAndTime } from '../../src/kube-client/greeting.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { readStatusReport } from '../../src/commands/inspect/status/read-status.ts';
+import { readStatusReport } from '../../src/commands/status/read-status.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import { webhookBypassLogMessage } from '../../src/reports/records/bypass.ts';
-import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
-import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
+import { webhookBypassLogMessage } from '../../src/features/bypasses/bypass.ts';
+import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
+import { failureOf, microTime, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { createFencedTeam, podNames, work, type FencedTeam } from './support/fenced-team.ts';
 import { patience } from './support/installation.ts';
 import { ownNamespace } from './support/requests.ts';

@@ -1,9 +1,9 @@
 /** The audit-only installation, applied once to a cluster that has never seen lockwarden. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { failureOf, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { failureOf, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount, objectsOf } from './support/manifests.ts';
 import { ReplicaSet } from './support/replica-set.ts';

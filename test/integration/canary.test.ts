@@ -5,13 +5,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import type { Server } from '../../src/replica/serve/server.ts';
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { Server } from '../../src/webhook/server.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { freePorts, loopbackAddress } from '../../src/commands/sandbox/free-port.ts';
-import { CanaryLeaseClient } from '../../src/stored/canary-lease.ts';
-import { failureOf, Namespace, withMetadata, withSpec } from '../unit/api-server/support/cluster.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { freePorts, loopbackAddress } from '../../src/commands/start/sandbox/free-port.ts';
+import { CanaryLeaseClient } from '../../src/webhook/canary/canary-lease.ts';
+import { failureOf, Namespace, withMetadata, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 import { crdsPath, policyCrds } from './support/crds.ts';
 import { createRecordedServer, type LogLine } from './support/in-process-server.ts';

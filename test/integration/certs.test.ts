@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { Namespace } from '../unit/api-server/support/cluster.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { Namespace } from '../unit/kube-client/support/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';
 import { startCluster } from './support/cluster.ts';
 import { Load } from './support/load.ts';

@@ -5,17 +5,17 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { createKubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
+import { createKubeClient } from '../../src/kube-client/client.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { processIo } from '../../src/commands/cli/io.ts';
 import { garbageCollectorUser } from '../../src/core/identity.ts';
 import type { LockKind } from '../../src/core/lock.ts';
 import type { ViolationReason } from '../../src/core/reasons.ts';
-import type { LockExplanation } from '../../src/commands/inspect/explain/explanation.ts';
-import { readLockExplanation } from '../../src/commands/inspect/explain/read-explanation.ts';
-import { readStatusReport } from '../../src/commands/inspect/status/read-status.ts';
-import type { ProtectionState } from '../../src/enforcement/claims/protection.ts';
-import { theftMethodsFor, type TheftMethod } from '../../src/enforcement/claims/thefts.ts';
+import type { LockExplanation } from '../../src/commands/explain/explanation.ts';
+import { readLockExplanation } from '../../src/commands/explain/read-explanation.ts';
+import { readStatusReport } from '../../src/commands/status/read-status.ts';
+import type { ProtectionState } from '../../src/features/protection/protection.ts';
+import { theftMethodsFor, type TheftMethod } from '../../src/features/protection/thefts.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { LockPolicySpec } from '../../src/policy/api.ts';
 import {
@@ -24,7 +24,7 @@ import {
   Namespace,
   withMetadata,
   withRecord,
-} from '../unit/api-server/support/cluster.ts';
+} from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace } from '../support/identities.ts';
 import { Installation, patience } from './support/installation.ts';
 import { createPolicy, getObject, ownNamespace } from './support/requests.ts';

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { AuthenticationV1Api, VersionApi } from '@kubernetes/client-node';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import type { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
+import { startControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import type { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
 import { connect, createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { startElector, untilRenewed } from './support/pod-elector.ts';
 

@@ -3,14 +3,14 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { readManifests, type Manifest } from '../../src/text/input/manifests.ts';
-import type { LintFinding, LintRule } from '../../src/policy/lint/finding.ts';
-import { lint } from '../../src/policy/lint/lint.ts';
-import { isPolicy } from '../../src/policy/lint/read-policy.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { failureOf, Namespace } from '../unit/api-server/support/cluster.ts';
+import type { LintFinding, LintRule } from '../../src/features/lint/finding.ts';
+import { lint } from '../../src/features/lint/lint.ts';
+import { isPolicy } from '../../src/features/lint/read-policy.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { failureOf, Namespace } from '../unit/kube-client/support/cluster.ts';
 import { rejections } from '../unit/policy/rejections.ts';
 import { files, read } from '../project/style/tree.ts';
 import { startCluster } from './support/cluster.ts';
@@ -382,7 +382,7 @@ describe('lint', () => {
     const teams = ['other', 'gold', 'silver', 'bronze', 'alone', 'supplied', 'prod', 'dev', 'test'];
     for (const each of [...teams, 'istio-system', 'lockwarden-system']) await Namespace.create(client, each);
     const policies = [
-      ...files('test/unit/policy/lint/files/*/*.yaml').flatMap((path) => policiesIn(path, read(path))),
+      ...files('test/unit/features/lint/files/*/*.yaml').flatMap((path) => policiesIn(path, read(path))),
       ...[...specs, ...metadata].flatMap((text) =>
         policiesIn(text, `apiVersion: lockwarden.dev/v1alpha1\nkind: ClusterLockPolicy\n${text}\n`),
       ),

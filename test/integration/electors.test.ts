@@ -4,11 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
-import type { KubeError } from '../../src/api-server/errors.ts';
-import { holderChangedLogMessage } from '../../src/reports/records/record.ts';
-import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { CandidateProcess, type CandidateProcessOptions } from '../../src/commands/sandbox/demo/elector.ts';
-import { failureOf } from '../unit/api-server/support/cluster.ts';
+import type { KubeError } from '../../src/kube-client/errors.ts';
+import { holderChangedLogMessage } from '../../src/webhook/log/record.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { CandidateProcess, type CandidateProcessOptions } from '../../src/commands/start/demo/elector.ts';
+import { failureOf } from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { candidate, identityForms } from '../support/identity-forms.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

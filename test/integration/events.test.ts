@@ -3,11 +3,11 @@ import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 
 import { timerSleep } from '../../src/runtime/ports.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { EventRecorder } from '../../src/api-server/event-recorder.ts';
-import type { EventContent } from '../../src/api-server/event.ts';
+import { EventRecorder } from '../../src/kube-client/event-recorder.ts';
+import type { EventContent } from '../../src/kube-client/event.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { Namespace } from '../unit/api-server/support/cluster.ts';
-import { RecordingLogger } from '../unit/api-server/support/recorder.ts';
+import { Namespace } from '../unit/kube-client/support/cluster.ts';
+import { RecordingLogger } from '../unit/kube-client/support/recorder.ts';
 import { clientFor } from './support/requests.ts';
 
 const client = clientFor(inject('kubeconfig'));

@@ -6,18 +6,18 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
 import {
   failureOf,
   microTime,
   Namespace,
   withMetadata,
   withSpec,
-} from '../unit/api-server/support/cluster.ts';
+} from '../unit/kube-client/support/cluster.ts';
 import { files, read } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { objectsIn } from '../../tools/render.ts';

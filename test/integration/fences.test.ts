@@ -3,25 +3,25 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 import { parse } from 'yaml';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { runFenceProveCommand } from '../../src/commands/cli/fence/prove.ts';
-import { runFenceSuggestCommand } from '../../src/commands/cli/fence/suggest.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
+import { runFenceProveCommand } from '../../src/commands/fence/prove.ts';
+import { runFenceSuggestCommand } from '../../src/commands/fence/suggest.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { findFenceProtectionGaps } from '../../src/enforcement/fence/gaps.ts';
-import { FenceReconciler } from '../../src/enforcement/fence/reconciler.ts';
+import { findFenceProtectionGaps } from '../../src/features/fences/gaps.ts';
+import { FenceReconciler } from '../../src/features/fences/reconciler.ts';
 import {
   fencePolicyAndBindings,
   fenceObjectsWithExpiredRenewTime,
-} from '../../src/enforcement/fence/objects.ts';
-import { builtInResources } from '../../src/enforcement/fence/resources.ts';
-import { readServedResources } from '../../src/enforcement/fence/served.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
+} from '../../src/features/fences/objects.ts';
+import { builtInResources } from '../../src/features/fences/resources.ts';
+import { readServedResources } from '../../src/features/fences/served.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
 import { objectsWith } from '../../tools/render.ts';
-import { failureOf, microTime, Namespace, textOf } from '../unit/api-server/support/cluster.ts';
-import { RecordingLogger } from '../unit/api-server/support/recorder.ts';
+import { failureOf, microTime, Namespace, textOf } from '../unit/kube-client/support/cluster.ts';
+import { RecordingLogger } from '../unit/kube-client/support/recorder.ts';
 import { allPermissions, type PodIdentity } from '../support/identities.ts';
 import { startCluster } from './support/cluster.ts';
 import {
@@ -36,7 +36,7 @@ import {
 import { startLateApiServer } from './support/late-api-server.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { clientFor } from './support/requests.ts';
-import { testIo } from '../unit/commands/cli/support/io.ts';
+import { testIo } from '../unit/commands/support/io.ts';
 
 /** LIMIT: an API server learns of a new policy within a second or so, and of a Lease within milliseconds. */
 const patience = { timeout: 20_000, interval: 20 };

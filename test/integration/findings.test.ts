@@ -7,15 +7,15 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { runLocksCommand, type LocksCommandOptions } from '../../src/commands/cli/locks/locks.ts';
-import { runPreflightCommand } from '../../src/commands/cli/preflight/preflight.ts';
-import type { LockRow } from '../../src/commands/inspect/cluster/rows/lock-rows.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { runLocksCommand, type LocksCommandOptions } from '../../src/commands/locks/locks.ts';
+import { runPreflightCommand } from '../../src/commands/preflight/preflight.ts';
+import type { LockRow } from '../../src/inspect/cluster/rows/lock-rows.ts';
 import { textAt } from '../../src/core/locks/json.ts';
 import { formatRfc3339Seconds } from '../../src/text/print/words.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import type { CandidateProcessOptions } from '../../src/commands/sandbox/demo/elector.ts';
-import { resultOf, testIo } from '../unit/commands/cli/support/io.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import type { CandidateProcessOptions } from '../../src/commands/start/demo/elector.ts';
+import { resultOf, testIo } from '../unit/commands/support/io.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { startCluster } from './support/cluster.ts';

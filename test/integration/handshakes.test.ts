@@ -11,7 +11,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { parseExternalCertificate } from '../../src/certificates/read-external.ts';
 import { firstToExpireInChain } from '../../src/certificates/verify.ts';
-import { buildGoProgramIfNotCached } from '../../src/commands/sandbox/go-program.ts';
+import { buildGoProgramIfNotCached } from '../../src/commands/start/sandbox/go-program.ts';
 import { Random } from '../simulation/random.ts';
 import {
   altNames,

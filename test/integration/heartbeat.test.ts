@@ -3,10 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { Namespace } from '../unit/api-server/support/cluster.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { Namespace } from '../unit/kube-client/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 import { ownNamespace } from './support/replica-set.ts';
 import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';

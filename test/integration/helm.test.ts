@@ -1,14 +1,14 @@
 /** The life of a Helm release on a real API server, with a leader that writes to the release's objects. It runs with the `helm` in PATH. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { findOwnNamespace } from '../../src/commands/inspect/cluster/own-namespace.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { findOwnNamespace } from '../../src/inspect/cluster/own-namespace.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { prometheusPatches } from '../../tools/deploy/patches.ts';
 import { helm } from '../../tools/helm.ts';
 import { objectsIn, renderedWith } from '../../tools/render.ts';
-import { failureOf, microTime, Namespace } from '../unit/api-server/support/cluster.ts';
+import { failureOf, microTime, Namespace } from '../unit/kube-client/support/cluster.ts';
 import { root } from '../project/style/tree.ts';
 import { startCluster } from './support/cluster.ts';
 import { installCrds } from './support/crds.ts';

@@ -6,13 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMicroTime } from '../../src/core/locks/recorded-time.ts';
-import { leaseWatchAnchorPolicyName } from '../../src/enforcement/cel/anchors.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { leaseWatchAnchorPolicyName } from '../../src/webhook/registration/anchors.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
-import { failureOf, Namespace } from '../unit/api-server/support/cluster.ts';
+import { failureOf, Namespace } from '../unit/kube-client/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
 import { configurationPath } from './support/authority.ts';
 import { startCluster } from './support/cluster.ts';

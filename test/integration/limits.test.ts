@@ -1,12 +1,12 @@
 /** The admission policy `lockwarden-limits`, for a renamed account in another namespace. permissions.test.ts runs replicas under it. */
 import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { KubeClient, KubeRequest } from '../../src/api-server/client.ts';
-import { requestToken } from '../../src/api-server/login/identity.ts';
+import type { KubeClient, KubeRequest } from '../../src/kube-client/client.ts';
+import { requestToken } from '../../src/kube-client/login/identity.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { formatKubeconfig } from '../../src/commands/sandbox/kubeconfig.ts';
+import { formatKubeconfig } from '../../src/commands/start/sandbox/kubeconfig.ts';
 import { objectsWith } from '../../tools/render.ts';
-import { failureOf } from '../unit/api-server/support/cluster.ts';
+import { failureOf } from '../unit/kube-client/support/cluster.ts';
 import { startCluster, type Cluster } from './support/cluster.ts';
 import { Applier } from './support/manifests.ts';
 import { bindClusterRole, clientFor, configurationPath, getObject, mergePatch } from './support/requests.ts';

@@ -4,19 +4,19 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { runLocksCommand, type LocksCommandOptions } from '../../src/commands/cli/locks/locks.ts';
+import { runLocksCommand, type LocksCommandOptions } from '../../src/commands/locks/locks.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import type { KubeClient } from '../../src/api-server/client.ts';
-import type { LockRow } from '../../src/commands/inspect/cluster/rows/lock-rows.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
-import { withRecord } from '../unit/api-server/support/cluster.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import type { LockRow } from '../../src/inspect/cluster/rows/lock-rows.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
+import { withRecord } from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { installCrds } from './support/crds.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
-import { testIo } from '../unit/commands/cli/support/io.ts';
+import { testIo } from '../unit/commands/support/io.ts';
 import { createPolicy } from './support/requests.ts';
 
 let controlPlane: ControlPlane;

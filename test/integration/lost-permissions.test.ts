@@ -7,14 +7,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { readLockExplanation } from '../../src/commands/inspect/explain/read-explanation.ts';
-import { readStatusReport } from '../../src/commands/inspect/status/read-status.ts';
+import { readLockExplanation } from '../../src/commands/explain/read-explanation.ts';
+import { readStatusReport } from '../../src/commands/status/read-status.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
-import { failureOf, withSpec } from '../unit/api-server/support/cluster.ts';
+import { failureOf, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
 import { createTestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { createKubeClient } from '../../src/api-server/client.ts';
+import { createKubeClient } from '../../src/kube-client/client.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { desiredWebhookConfiguration } from '../../src/enforcement/cel/webhook-configuration.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
+import { desiredWebhookConfiguration } from '../../src/webhook/registration/webhook-configuration.ts';
 import {
   failureOf,
   leaderAnnotation,
@@ -15,12 +15,12 @@ import {
   withRecord,
   withSpec,
   type Plural,
-} from '../unit/api-server/support/cluster.ts';
+} from '../unit/kube-client/support/cluster.ts';
 import {
   startCountingWebhook,
   type Call,
   type CountingWebhook,
-} from '../unit/api-server/support/counting-webhook.ts';
+} from '../unit/kube-client/support/counting-webhook.ts';
 import { configurationsPath } from './support/requests.ts';
 
 const config = loadKubeconfig({ file: inject('kubeconfig') });

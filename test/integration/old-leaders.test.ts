@@ -2,14 +2,14 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
-import type { KubeError } from '../../src/api-server/errors.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import type { KubeError } from '../../src/kube-client/errors.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
-import { factsConfigMapLabelSelector } from '../../src/stored/fact-shard.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
+import { factsConfigMapLabelSelector } from '../../src/webhook/facts/fact-shard.ts';
 import { objectsIn } from '../../tools/render.ts';
-import { failureOf, microTime } from '../unit/api-server/support/cluster.ts';
+import { failureOf, microTime } from '../unit/kube-client/support/cluster.ts';
 import { files, read } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { startCluster } from './support/cluster.ts';

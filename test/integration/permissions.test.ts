@@ -3,14 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { heartbeatRenewTimeInRejection } from '../../src/enforcement/stand-in/frozen-view.ts';
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { collectionPath } from '../../src/api-server/paths.ts';
-import { secrets } from '../../src/api-server/resources.ts';
-import { suspensionRoleBinding, suspensionRoleBindingPlace } from '../../src/enforcement/judge/suspension.ts';
+import { heartbeatRenewTimeInRejection } from '../../src/webhook/heartbeat/frozen-view.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { collectionPath } from '../../src/kube-client/paths.ts';
+import { secrets } from '../../src/kube-client/resources.ts';
+import { suspensionRoleBinding, suspensionRoleBindingPlace } from '../../src/webhook/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { failureOf, Namespace, withMetadata } from '../unit/api-server/support/cluster.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { failureOf, Namespace, withMetadata } from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace } from '../support/identities.ts';
 import { ClusterAuthority } from './support/authority.ts';
 import { createCandidate } from './support/candidate.ts';

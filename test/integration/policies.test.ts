@@ -3,13 +3,13 @@ import { readFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
-import { runExplainCommand } from '../../src/commands/cli/explain/explain.ts';
+import { runExplainCommand } from '../../src/commands/explain/explain.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { startTestCluster, type TestCluster } from './cases/support/test-cluster.ts';
 import { clientGo } from './cases/support/leases.ts';
 import type { TestLock } from './cases/support/test-lock.ts';
 import { messageOf, type Answer } from './cases/support/writer.ts';
-import { testIo } from '../unit/commands/cli/support/io.ts';
+import { testIo } from '../unit/commands/support/io.ts';
 import { crdsPath, policyCrds } from './support/crds.ts';
 import { configurationPath, nameOf } from './support/requests.ts';
 

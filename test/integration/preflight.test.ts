@@ -2,18 +2,18 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
-import { runPreflightCommand, type PreflightOptions } from '../../src/commands/cli/preflight/preflight.ts';
+import { runPreflightCommand, type PreflightOptions } from '../../src/commands/preflight/preflight.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import type { KubeClient } from '../../src/api-server/client.ts';
-import type { PreflightLockReport } from '../../src/commands/history/lock-report.ts';
-import type { PreflightReport } from '../../src/commands/history/preflight-report.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { microTime, withRecord, withSpec } from '../unit/api-server/support/cluster.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import type { PreflightLockReport } from '../../src/commands/preflight/lock-report.ts';
+import type { PreflightReport } from '../../src/commands/preflight/preflight-report.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { microTime, withRecord, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { ElectorGroup } from './support/pod-elector.ts';
-import { testIo } from '../unit/commands/cli/support/io.ts';
+import { testIo } from '../unit/commands/support/io.ts';
 
 /** A running preflight. `end()` stops it and returns its report. */
 interface RunningPreflight {

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { writeRejectedLogMessage } from '../../src/reports/records/record.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { objectsWith } from '../../tools/render.ts';

@@ -8,13 +8,13 @@ import { join } from 'node:path';
 
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { holderChangedLogMessage, writeRejectedLogMessage } from '../../src/reports/records/record.ts';
-import { rejectionRecordSchema, type RejectionRecord } from '../../src/reports/records/record-schema.ts';
-import { kubernetesEventForViolation } from '../../src/reports/records/rejection-event.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { freePorts } from '../../src/commands/sandbox/free-port.ts';
+import { holderChangedLogMessage, writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
+import { rejectionRecordSchema, type RejectionRecord } from '../../src/webhook/log/record-schema.ts';
+import { kubernetesEventForViolation } from '../../src/webhook/log/rejection-event.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { freePorts } from '../../src/commands/start/sandbox/free-port.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';

@@ -11,19 +11,19 @@ import { afterAll, beforeAll, describe, expect, inject, onTestFinished, test, vi
 import { type CaSecretState } from '../../src/certificates/authority-state.ts';
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { parseCaSecret } from '../../src/certificates/read-authority.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
-import { replicasConfigMapName } from '../../src/stored/presence.ts';
-import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { replicasConfigMapName } from '../../src/webhook/replica/presence.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import {
   failureOf,
   leaderAnnotation,
   microTime,
   Namespace,
   withSpec,
-} from '../unit/api-server/support/cluster.ts';
+} from '../unit/kube-client/support/cluster.ts';
 import { ClusterAuthority, configurationPath, secretPath } from './support/authority.ts';
 import { installCrds } from './support/crds.ts';
 import { Load } from './support/load.ts';

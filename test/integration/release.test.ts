@@ -1,27 +1,33 @@
 /** `lockwarden release` on a real API server: what it frees and what it leaves alone, with lockwarden and without. */
 import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
-import { findLegacyKindOfMultiLock } from '../../src/commands/inspect/cluster/one-lock.ts';
-import { runExplainCommand } from '../../src/commands/cli/explain/explain.ts';
-import { runReleaseCommand, type ReleaseOptions } from '../../src/commands/cli/release/release.ts';
+import { findLegacyKindOfMultiLock } from '../../src/inspect/cluster/one-lock.ts';
+import { runExplainCommand } from '../../src/commands/explain/explain.ts';
+import { runReleaseCommand, type ReleaseOptions } from '../../src/commands/release/release.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt } from '../../src/core/locks/json.ts';
 import { mergePatch } from '../../src/core/locks/merge-patch.ts';
 import { readLock } from '../../src/core/locks/registry.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
-import { holderChangedLogMessage } from '../../src/reports/records/record.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
-import { standInScopeFromPolicies } from '../../src/enforcement/stand-in/scope-of-policies.ts';
-import { failureOf, microTime, Namespace, withRecord, withSpec } from '../unit/api-server/support/cluster.ts';
+import { holderChangedLogMessage } from '../../src/webhook/log/record.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
+import { standInScopeFromPolicies } from '../../src/features/stand-in/scope-of-policies.ts';
+import {
+  failureOf,
+  microTime,
+  Namespace,
+  withRecord,
+  withSpec,
+} from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
 import { untilShared } from './support/shared-lock.ts';
 import { installStandIn, ownNamespace } from './support/stand-in.ts';
-import { testIo } from '../unit/commands/cli/support/io.ts';
+import { testIo } from '../unit/commands/support/io.ts';
 
 let controlPlane: ControlPlane;
 let admin: KubeClient;

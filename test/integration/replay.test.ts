@@ -3,14 +3,14 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { runReplayCommand, type ReplayOptions } from '../../src/commands/cli/replay/replay.ts';
-import type { RejectionRecord } from '../../src/reports/records/record-schema.ts';
-import { rejectionRecordSchema } from '../../src/reports/records/record-schema.ts';
-import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { runReplayCommand, type ReplayOptions } from '../../src/commands/replay/replay.ts';
+import type { RejectionRecord } from '../../src/webhook/log/record-schema.ts';
+import { rejectionRecordSchema } from '../../src/webhook/log/record-schema.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
 import { ElectorGroup } from './support/pod-elector.ts';
-import { testIo } from '../unit/commands/cli/support/io.ts';
+import { testIo } from '../unit/commands/support/io.ts';
 
 let controlPlane: ControlPlane;
 let namespace: TestNamespace;

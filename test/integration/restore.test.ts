@@ -5,11 +5,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import type { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
-import { Namespace } from '../unit/api-server/support/cluster.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import type { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
+import { Namespace } from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';

@@ -10,11 +10,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
 import { issueServingCertificate } from '../support/serving-certificate.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { Namespace, textOf } from '../unit/api-server/support/cluster.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { Namespace, textOf } from '../unit/kube-client/support/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';
 import { installCrds } from './support/crds.ts';
 import { Load } from './support/load.ts';

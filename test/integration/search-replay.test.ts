@@ -10,13 +10,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, beforeEach, expect, inject, test } from 'vitest';
 
-import { createKubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
+import { createKubeClient } from '../../src/kube-client/client.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { lockRecordOf } from '../../src/core/stamps.ts';
-import { parseReview } from '../../src/enforcement/judge/review.ts';
+import { parseReview } from '../../src/webhook/judge/review.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { readLock } from '../../src/core/locks/registry.ts';
-import { failureOf, Namespace, withMetadata, withRecord } from '../unit/api-server/support/cluster.ts';
+import { failureOf, Namespace, withMetadata, withRecord } from '../unit/kube-client/support/cluster.ts';
 import { usual } from '../search/fixed.ts';
 import { fieldsOf } from '../search/object.ts';
 import { knownStories } from '../search/stories.ts';

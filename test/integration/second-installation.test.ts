@@ -3,13 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { lockApiLocation } from '../../src/api-server/lock-resources.ts';
-import { objectPath } from '../../src/api-server/paths.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { lockApiLocation } from '../../src/kube-client/lock-resources.ts';
+import { objectPath } from '../../src/kube-client/paths.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { objectAt } from '../../src/core/locks/json.ts';
-import { readFrozenLeaseViewsAnnotation } from '../../src/enforcement/stand-in/frozen-view.ts';
-import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
+import { readFrozenLeaseViewsAnnotation } from '../../src/webhook/heartbeat/frozen-view.ts';
+import { heartbeatLeaseName } from '../../src/features/stand-in/policies.ts';
 import { isTrial } from '../support/effort.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

@@ -5,11 +5,11 @@ import { hostname } from 'node:os';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { writeRejectedLogMessage } from '../../src/reports/records/record.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { freePorts } from '../../src/commands/sandbox/free-port.ts';
+import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { freePorts } from '../../src/commands/start/sandbox/free-port.ts';
 import { createTestNamespace, type PodIdentity, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';

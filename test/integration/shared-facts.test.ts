@@ -1,9 +1,9 @@
 /** Thefts whose steps are spread over replicas and restarts, on a real API server, and the delay of shared facts. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test } from 'vitest';
 
-import type { KubeError } from '../../src/api-server/errors.ts';
+import type { KubeError } from '../../src/kube-client/errors.ts';
 import { listAt, objectAt } from '../../src/core/locks/json.ts';
-import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
+import { failureOf, microTime, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { describeStorm, storm } from '../support/facts-storm.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

@@ -1,15 +1,15 @@
 /** Limits on real time and on processor time. They need no API server, but they depend on the machine, which no unit test may. */
 import { describe, expect, it } from 'vitest';
-import { formatLockLossesByCause } from '../../src/commands/cli/shared/incident-text.ts';
+import { formatLockLossesByCause } from '../../src/commands/output/incident-text.ts';
 import { Elector, type LiveTerm } from '../../src/election/elector.ts';
-import type { LintFinding } from '../../src/policy/lint/finding.ts';
+import type { LintFinding } from '../../src/features/lint/finding.ts';
 import { findJsonRecordsInText } from '../../src/text/input/log-records.ts';
 import { readYaml } from '../../src/text/input/yaml.ts';
 import { patience } from '../support/patience.ts';
 import { MemoryLease, MemoryLock } from '../unit/election/support/memory-lock.ts';
-import { clusterPolicy, find, many, policy } from '../unit/policy/lint/support.ts';
-import { startServing } from '../unit/replica/read-api/support/serving.ts';
-import { diagnosed, time } from '../unit/reports/diagnosis/support.ts';
+import { clusterPolicy, find, many, policy } from '../unit/features/lint/support.ts';
+import { startServing } from '../unit/features/read-api/support/serving.ts';
+import { diagnosed, time } from '../unit/features/diagnosis/support.ts';
 
 it('the read API lists a page of 100,000 locks in two seconds', async () => {
   const serving = await startServing();

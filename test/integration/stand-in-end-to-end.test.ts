@@ -3,10 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
-import type { KubeError } from '../../src/api-server/errors.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { failureOf, withSpec } from '../unit/api-server/support/cluster.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import type { KubeError } from '../../src/kube-client/errors.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { failureOf, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';

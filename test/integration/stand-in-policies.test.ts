@@ -3,19 +3,19 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 
-import { runRenderCommand } from '../../src/commands/cli/policies/render.ts';
-import type { KubeClient } from '../../src/api-server/client.ts';
+import { runRenderCommand } from '../../src/commands/render/render.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { driftedSpecFieldPaths } from '../../src/enforcement/cel/webhook-drift.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { driftedSpecFieldPaths } from '../../src/webhook/registration/webhook-drift.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import {
   admissionCollectionPathOf,
   kindSlashNameOf,
   isAdmissionPolicy,
   admissionObjectPathOf,
-} from '../../src/enforcement/cel/admission-paths.ts';
-import { noOpStandInObjects, standInAdmissionPolicyNames } from '../../src/enforcement/stand-in/policies.ts';
-import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
+} from '../../src/webhook/registration/admission-paths.ts';
+import { noOpStandInObjects, standInAdmissionPolicyNames } from '../../src/features/stand-in/policies.ts';
+import { failureOf, microTime, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { startCluster } from './support/cluster.ts';
@@ -29,7 +29,7 @@ import {
   untilInCharge,
   type ServeProcess,
 } from './support/serve-process.ts';
-import { testIo } from '../unit/commands/cli/support/io.ts';
+import { testIo } from '../unit/commands/support/io.ts';
 
 const objects = noOpStandInObjects;
 const install = objectsIn(read('manifests/install.yaml'));

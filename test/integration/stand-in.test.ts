@@ -5,20 +5,20 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
-import type { KubeError } from '../../src/api-server/errors.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import type { KubeError } from '../../src/kube-client/errors.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
-import { clockSkewAnnotationKey } from '../../src/enforcement/stand-in/server-report.ts';
-import type { StandInScope, StandInNamespaceCoverage } from '../../src/enforcement/stand-in/scope.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { heartbeatLeaseName } from '../../src/features/stand-in/policies.ts';
+import { clockSkewAnnotationKey } from '../../src/webhook/heartbeat/server-report.ts';
+import type { StandInScope, StandInNamespaceCoverage } from '../../src/features/stand-in/scope.ts';
 import {
   failureOf,
   microTime,
   Namespace,
   withMetadata,
   withSpec,
-} from '../unit/api-server/support/cluster.ts';
+} from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';

@@ -7,8 +7,8 @@ import { dirname, join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
-import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { formatKubeconfig } from '../../src/commands/sandbox/kubeconfig.ts';
+import { startControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { formatKubeconfig } from '../../src/commands/start/sandbox/kubeconfig.ts';
 import { quoteForShell } from '../../src/text/print/shell.ts';
 import { packageFilePath } from '../../src/runtime/version.ts';
 import { runPageCommands } from './support/doc-commands.ts';

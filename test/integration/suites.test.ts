@@ -4,28 +4,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
-import {
-  runTestCommand,
-  type TestCommandIo,
-  type TestCommandOptions,
-} from '../../src/commands/cli/policies/test.ts';
+import { runTestCommand, type TestCommandIo, type TestCommandOptions } from '../../src/commands/test/test.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { LiveCluster } from '../../src/commands/policy-tests/live/cluster.ts';
-import { TestClusterConnection } from '../../src/commands/policy-tests/live/session.ts';
-import {
-  ApiServerModel,
-  type SimulatedLockRequest,
-} from '../../src/commands/policy-tests/model/api-server.ts';
-import type { Actor } from '../../src/commands/policy-tests/test-case.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { LiveCluster } from '../../src/commands/test/live/cluster.ts';
+import { TestClusterConnection } from '../../src/commands/test/live/session.ts';
+import { ApiServerModel, type SimulatedLockRequest } from '../../src/commands/test/model/api-server.ts';
+import type { Actor } from '../../src/commands/test/test-case.ts';
 import { files, read, root } from '../project/style/tree.ts';
 import { FaultyProxy } from '../support/faulty-proxy.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
 import { ownNamespace } from './support/requests.ts';
-import { lockUnderTestLabelKey, lockUnderTestLabelValue } from '../../src/stored/test-marks.ts';
+import { lockUnderTestLabelKey, lockUnderTestLabelValue } from '../../src/webhook/policies/test-marks.ts';
 import { isTrial } from '../support/effort.ts';
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';

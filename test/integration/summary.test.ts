@@ -1,13 +1,13 @@
 /** A week of audit-only in a minute, on a real API server and with the permissions of the manifests: the evidence outlives the replicas. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { objectPath } from '../../src/api-server/paths.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { objectPath } from '../../src/kube-client/paths.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { parseReplicaActivitySummary, summaryConfigMapRef } from '../../src/stored/summary.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { parseReplicaActivitySummary, summaryConfigMapRef } from '../../src/features/summary/summary.ts';
 import { objectsIn } from '../../tools/render.ts';
-import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
+import { failureOf, microTime, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { startCluster } from './support/cluster.ts';

@@ -1,11 +1,11 @@
 /** `suspend`, `resume`, and the reports of protection, against real thefts. The tests build on each other. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { createKubeClient } from '../../src/api-server/client.ts';
-import { ownWebhookConfigurationApiPath } from '../../src/enforcement/cel/webhook-configuration.ts';
-import type { ClusterStatus } from '../../src/commands/inspect/status/report.ts';
+import { createKubeClient } from '../../src/kube-client/client.ts';
+import { ownWebhookConfigurationApiPath } from '../../src/webhook/registration/webhook-configuration.ts';
+import type { ClusterStatus } from '../../src/commands/status/report.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import { failureOf, microTime, Namespace } from '../unit/api-server/support/cluster.ts';
+import { failureOf, microTime, Namespace } from '../unit/kube-client/support/cluster.ts';
 import { allPermissions, createTestNamespace } from '../support/identities.ts';
 import { createFencedTeam, createWork, podNames, work } from './support/fenced-team.ts';
 import { Installation, patience } from './support/installation.ts';

@@ -4,17 +4,17 @@ import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 import { controlPlaneDeleterUsers } from '../../src/core/identity.ts';
 import { lockKinds } from '../../src/core/lock.ts';
 import { violationReasonDescriptions, type ViolationReason } from '../../src/core/reasons.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
+import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import type { ClusterLockPolicySpec } from '../../src/policy/api.ts';
-import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import {
   failureOf,
   leaderAnnotation,
   microTime,
   Namespace,
   type Plural,
-} from '../unit/api-server/support/cluster.ts';
+} from '../unit/kube-client/support/cluster.ts';
 import { installCrds } from './support/crds.ts';
 import { configurationPath, createPolicy } from './support/requests.ts';
 import { startServe, untilInCharge, type ServeProcess } from './support/serve-process.ts';

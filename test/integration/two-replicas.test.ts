@@ -11,7 +11,7 @@ import {
   Namespace,
   withRecord,
   type Plural,
-} from '../unit/api-server/support/cluster.ts';
+} from '../unit/kube-client/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { routeEachCall, type CallRouter } from './support/call-router.ts';

@@ -7,13 +7,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { objectPath } from '../../src/api-server/paths.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { objectPath } from '../../src/kube-client/paths.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { parseReplicaActivitySummary, summaryConfigMapRef } from '../../src/stored/summary.ts';
-import { textOf } from '../unit/api-server/support/cluster.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { parseReplicaActivitySummary, summaryConfigMapRef } from '../../src/features/summary/summary.ts';
+import { textOf } from '../unit/kube-client/support/cluster.ts';
 import { read, root } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { buildRelease, isInHistory, lastRelease, releases, type BuiltRelease } from '../support/releases.ts';

@@ -1,30 +1,30 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test, vi } from 'vitest';
 
 import { timerSleep } from '../../src/runtime/ports.ts';
-import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
+import { LockMemories } from '../../src/webhook/judge/lock-memories.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { LockWatches } from '../../src/replica/serve/lock-watch.ts';
-import type { TrackedLock } from '../../src/replica/serve/tracked-lock.ts';
-import { createKubeClient, type KubeClient, type KubeStream } from '../../src/api-server/client.ts';
-import { KubeError } from '../../src/api-server/errors.ts';
+import { LockWatches } from '../../src/webhook/replica/lock-watch.ts';
+import type { TrackedLock } from '../../src/features/diagnosis/incidents/tracked-lock.ts';
+import { createKubeClient, type KubeClient, type KubeStream } from '../../src/kube-client/client.ts';
+import { KubeError } from '../../src/kube-client/errors.ts';
 import { isObject, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { collectionPath } from '../../src/api-server/paths.ts';
-import * as resources from '../../src/api-server/resources.ts';
-import type { KubeObject } from '../../src/api-server/objects.ts';
-import type { WatchedObject, WatchedResource } from '../../src/api-server/resource.ts';
-import { Watch } from '../../src/api-server/watch.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
+import { collectionPath } from '../../src/kube-client/paths.ts';
+import * as resources from '../../src/kube-client/resources.ts';
+import type { KubeObject } from '../../src/kube-client/objects.ts';
+import type { WatchedObject, WatchedResource } from '../../src/kube-client/resource.ts';
+import { Watch } from '../../src/kube-client/watch.ts';
 import { nodeLeaseNamespace } from '../../src/policy/built-in.ts';
-import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import {
   failureOf,
   leaderAnnotation,
   microTime,
   Namespace,
   withRecord,
-} from '../unit/api-server/support/cluster.ts';
-import { RecordingLogger, RecordingSink } from '../unit/api-server/support/recorder.ts';
-import { testContext, untilListed } from '../unit/replica/serve/context.ts';
+} from '../unit/kube-client/support/cluster.ts';
+import { RecordingLogger, RecordingSink } from '../unit/kube-client/support/recorder.ts';
+import { testContext, untilListed } from '../unit/webhook/replica/context.ts';
 import { clientFor } from './support/requests.ts';
 import { collectedHeapBytes } from '../support/heap.ts';
 

@@ -1,18 +1,18 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { systemClock } from '../../src/runtime/clock.ts';
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { isObject, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { ObjectReconciler } from '../../src/api-server/object-reconciler.ts';
+import { ObjectReconciler } from '../../src/kube-client/object-reconciler.ts';
 import {
   webhookConfigurationPlace,
   desiredWebhookConfiguration,
   type WebhookCallSettingsByNamespace,
   type WebhookConfigurationOptions,
-} from '../../src/enforcement/cel/webhook-configuration.ts';
-import { webhookDrift } from '../../src/enforcement/cel/webhook-drift.ts';
-import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { startCountingWebhook, type CountingWebhook } from '../unit/api-server/support/counting-webhook.ts';
+} from '../../src/webhook/registration/webhook-configuration.ts';
+import { webhookDrift } from '../../src/webhook/registration/webhook-drift.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { startCountingWebhook, type CountingWebhook } from '../unit/kube-client/support/counting-webhook.ts';
 import { startCluster } from './support/cluster.ts';
 
 const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';

@@ -3,12 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { runDiagnoseCommand } from '../../src/commands/cli/diagnose/diagnose.ts';
-import type { LockLossCause } from '../../src/reports/diagnosis/evidence.ts';
-import type { LockLossIncident } from '../../src/reports/diagnosis/incident.ts';
+import { runDiagnoseCommand } from '../../src/commands/diagnose/diagnose.ts';
+import type { LockLossCause } from '../../src/features/diagnosis/evidence.ts';
+import type { LockLossIncident } from '../../src/features/diagnosis/incident.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
-import { resultOf } from '../unit/commands/cli/support/io.ts';
+import { resultOf } from '../unit/commands/support/io.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';

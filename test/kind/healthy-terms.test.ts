@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { admissionCollectionPathOf, metadataNameOf } from '../../src/enforcement/cel/admission-paths.ts';
-import { fencePolicyAndBindings } from '../../src/enforcement/fence/objects.ts';
+import { admissionCollectionPathOf, metadataNameOf } from '../../src/webhook/registration/admission-paths.ts';
+import { fencePolicyAndBindings } from '../../src/features/fences/objects.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';

@@ -13,9 +13,9 @@ import { isObject } from '../../src/core/locks/json.ts';
 import {
   leaseWatchAnchorPolicyName,
   fenceCommandAnchorPolicyName,
-} from '../../src/enforcement/cel/anchors.ts';
+} from '../../src/webhook/registration/anchors.ts';
 import { bundle } from '../../tools/image/bundle.ts';
-import { eventOf, linesOf, withTheft } from '../unit/commands/history/support/audit-events.ts';
+import { eventOf, linesOf, withTheft } from '../unit/inspect/support/audit-events.ts';
 import { root } from '../project/style/tree.ts';
 import { buildRelease, isInHistory, lastRelease, type BuiltRelease } from '../support/releases.ts';
 import { run } from './support.ts';

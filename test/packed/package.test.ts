@@ -9,10 +9,10 @@ import { createInterface } from 'node:readline';
 import { publint } from 'publint';
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
 
-import { createKubeClient } from '../../src/api-server/client.ts';
+import { createKubeClient } from '../../src/kube-client/client.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { killProcessOnExit } from '../../src/commands/sandbox/parent-watch.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
+import { killProcessOnExit } from '../../src/commands/start/sandbox/parent-watch.ts';
 import { root } from '../project/style/tree.ts';
 import { isTrial } from '../support/effort.ts';
 import { run, type ExitResult } from './support.ts';
@@ -85,7 +85,7 @@ describe('the package', () => {
       'README.md',
       'bin/',
       'package.json',
-      'src/commands/sandbox/',
+      'src/commands/start/',
     ]);
     expect(packed).toContain('dist/THIRD_PARTY_LICENSES');
     expect(packed.filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'))).toEqual([]);

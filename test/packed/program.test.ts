@@ -9,10 +9,10 @@ import { createInterface } from 'node:readline';
 
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
 
-import { createKubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { killProcessOnExit } from '../../src/commands/sandbox/parent-watch.ts';
+import { createKubeClient } from '../../src/kube-client/client.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
+import { startControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { killProcessOnExit } from '../../src/commands/start/sandbox/parent-watch.ts';
 import { entrypointOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
 import { buildProgram } from '../../tools/image/program.ts';
 import { createOwnNamespace } from '../integration/support/replica-set.ts';

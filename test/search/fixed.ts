@@ -5,7 +5,7 @@ import {
   type ViolationReason,
 } from '../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
-import { protectionWhileWebhookIsCalled } from '../../src/enforcement/claims/protection.ts';
+import { protectionWhileWebhookIsCalled } from '../../src/features/protection/protection.ts';
 import { serverTime } from './replica.ts';
 import { describeStory, search } from './search.ts';
 import type { Depth } from './steps.ts';

@@ -84,7 +84,7 @@ export function outcome(old: LockObject | null, request: Request, moment: Moment
   return { ...(proposed(old, request, moment) ?? old), version };
 }
 
-/** Whether the match conditions send an update to the webhook (src/enforcement/cel/match-conditions.ts). */
+/** Whether the match conditions send an update to the webhook (src/webhook/registration/match-conditions.ts). */
 export function isSent(kind: LockKind, old: Content, next: Content): boolean {
   const [then, now] = [fieldsOf(old), fieldsOf(next)];
   if (kind !== 'Lease' && old.record === 'missing' && next.record === 'missing') return false;

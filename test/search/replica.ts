@@ -8,11 +8,7 @@ import { decisionFactsFromLockMemory } from '../../src/core/recall.ts';
 import type { Settings } from '../../src/core/settings.ts';
 import type { SharedLockFacts } from '../../src/core/shared-facts.ts';
 import { monotonicMs, type Interval } from '../../src/core/time.ts';
-import {
-  resolvedHolderProcessLookup,
-  Judge,
-  type JudgeDependencies,
-} from '../../src/enforcement/judge/judge.ts';
+import { resolvedHolderProcessLookup, Judge, type JudgeDependencies } from '../../src/webhook/judge/judge.ts';
 
 export interface WatchEvent {
   readonly state: LockState;

@@ -1,5 +1,5 @@
 /** Faults at the moments that matter. Random faults would rarely meet the few milliseconds between a read and its write. */
-import type { KubeRequest } from '../../src/api-server/client.ts';
+import type { KubeRequest } from '../../src/kube-client/client.ts';
 import type { Actor, Cluster } from './cluster.ts';
 import { inject, type FaultName, type Target } from './faults.ts';
 

@@ -1,6 +1,6 @@
 /** One of two API servers fails. The invariants in checks/api-servers.ts are checked meanwhile. */
 import { expect, test } from 'vitest';
-import { webhookBypassLogMessage } from '../../src/reports/records/bypass.ts';
+import { webhookBypassLogMessage } from '../../src/features/bypasses/bypass.ts';
 import { exposures, type ApiNode, type Exposure } from './api-node.ts';
 import { inject, type FaultName } from './faults.ts';
 import { play, type Scenario } from './scenario.ts';

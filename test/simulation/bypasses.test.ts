@@ -1,14 +1,14 @@
 /** Replicas report a stored write that none of them has allowed, and nothing else. */
 import { expect, test } from 'vitest';
 import { objectAt } from '../../src/core/locks/json.ts';
-import { leaderLostLogMessage } from '../../src/reports/diagnosis/incident-record.ts';
+import { leaderLostLogMessage } from '../../src/features/diagnosis/incident-record.ts';
 import {
   webhookBypassLogMessage,
   webhookBypassEventReason,
   describeWebhookBypass,
-} from '../../src/reports/records/bypass.ts';
-import { recentWebhookBypasses, webhookBypassesConfigMapName } from '../../src/stored/bypasses.ts';
-import { parseReplicaActivitySummary, summaryConfigMapName } from '../../src/stored/summary.ts';
+} from '../../src/features/bypasses/bypass.ts';
+import { recentWebhookBypasses, webhookBypassesConfigMapName } from '../../src/features/bypasses/bypasses.ts';
+import { parseReplicaActivitySummary, summaryConfigMapName } from '../../src/features/summary/summary.ts';
 import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, withRecord } from './dialects.ts';
 import { crash, cutOff, inject, pause } from './faults.ts';

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
-import { replicasConfigMapName, readReplicaReports } from '../../src/stored/presence.ts';
+import { replicasConfigMapName, readReplicaReports } from '../../src/webhook/replica/presence.ts';
 import { BroughtCertificates, broughtSecretName } from './brought-certificates.ts';
 import { inject } from './faults.ts';
 import { play, type Scenario } from './scenario.ts';

@@ -1,6 +1,6 @@
 /** Admission runs before the API server finds that a name is taken, so a replica also reviews creations that fail. */
 import { expect, test } from 'vitest';
-import { holderChangedLogMessage } from '../../src/reports/records/record.ts';
+import { holderChangedLogMessage } from '../../src/webhook/log/record.ts';
 import { Stage } from './habits/stage.ts';
 import { play } from './scenario.ts';
 

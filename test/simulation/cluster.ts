@@ -1,8 +1,8 @@
 /** A simulated cluster: one to three API servers, the replicas of lockwarden, and workloads that elect leaders. */
-import type { KubeRequest } from '../../src/api-server/client.ts';
-import { ownWebhookConfigurationName } from '../../src/enforcement/cel/webhook-configuration.ts';
-import type { RawServeFlags } from '../../src/replica/config.ts';
-import { noOpStandInObjects } from '../../src/enforcement/stand-in/policies.ts';
+import type { KubeRequest } from '../../src/kube-client/client.ts';
+import { ownWebhookConfigurationName } from '../../src/webhook/registration/webhook-configuration.ts';
+import type { RawServeFlags } from '../../src/webhook/replica/config.ts';
+import { noOpStandInObjects } from '../../src/features/stand-in/policies.ts';
 import { Aims } from './aims.ts';
 import { ApiNode, apiPort, balancerIp, type Exposure } from './api-node.ts';
 import { admit } from './api-server/admission.ts';

@@ -1,10 +1,10 @@
 /** Compares the causes that the replicas log with the faults that were injected. The replicas have no log of a candidate to help them. */
 import { expect, test } from 'vitest';
 import { describeLock } from '../../src/core/lock.ts';
-import type { LockLossCause } from '../../src/reports/diagnosis/evidence.ts';
-import { leaderLostLogMessage } from '../../src/reports/diagnosis/incident-record.ts';
-import type { LockLossIncident } from '../../src/reports/diagnosis/incident.ts';
-import { scoreOf } from '../unit/reports/diagnosis/recording/score.ts';
+import type { LockLossCause } from '../../src/features/diagnosis/evidence.ts';
+import { leaderLostLogMessage } from '../../src/features/diagnosis/incident-record.ts';
+import type { LockLossIncident } from '../../src/features/diagnosis/incident.ts';
+import { scoreOf } from '../unit/features/diagnosis/recording/score.ts';
 import type { Cluster } from './cluster.ts';
 import { cutOff, inject, pause, type FaultName } from './faults.ts';
 import type { Pod } from './pod.ts';

@@ -3,7 +3,7 @@ import type { LockKind } from '../../src/core/lock.ts';
 import { leaderAnnotation } from '../../src/core/locks/annotation.ts';
 import { objectAt, parseJson, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMicroTime, formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { withMetadataChanges } from '../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 
 export interface Dialect {
   readonly recording: string;

@@ -1,15 +1,15 @@
 /** Everything that goes wrong. Each fault lasts for `ms`, if it has a duration, and then ends by itself. */
 import { isDeepStrictEqual } from 'node:util';
-import type { KubeRequest } from '../../src/api-server/client.ts';
-import { suspensionRoleBindingName } from '../../src/enforcement/cel/suspension.ts';
-import { ownWebhookConfigurationName } from '../../src/enforcement/cel/webhook-configuration.ts';
+import type { KubeRequest } from '../../src/kube-client/client.ts';
+import { suspensionRoleBindingName } from '../../src/webhook/registration/suspension.ts';
+import { ownWebhookConfigurationName } from '../../src/webhook/registration/webhook-configuration.ts';
 import { caSecretName, rotationRequestAnnotation } from '../../src/certificates/secret-store.ts';
-import { earlyReleaseStopConfigMapName } from '../../src/enforcement/failover/stop.ts';
-import { suspensionRoleBinding } from '../../src/enforcement/judge/suspension.ts';
+import { earlyReleaseStopConfigMapName } from '../../src/features/failover/stop.ts';
+import { suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { standInAdmissionPolicyNames } from '../../src/enforcement/stand-in/policies.ts';
-import { ownElectionLeaseName } from '../../src/stored/names.ts';
+import { standInAdmissionPolicyNames } from '../../src/features/stand-in/policies.ts';
+import { ownElectionLeaseName } from '../../src/webhook/replica/names.ts';
 import type { Moment } from './aims.ts';
 import { configuresMs, type ApiNode } from './api-node.ts';
 import { collectionPath } from './api-server/resources.ts';

@@ -2,7 +2,7 @@
  * The guarantees of docs/guarantees.md. The checks in `checks/` know what lockwarden cannot: the true time of each write, who sent it,
  * and which processes exist. excuses.ts has their exceptions.
  */
-import type { KubeRequest } from '../../src/api-server/client.ts';
+import type { KubeRequest } from '../../src/kube-client/client.ts';
 import type { ApiNode } from './api-node.ts';
 import type { Verdict } from './api-server/admission.ts';
 import type { Attempt } from './api-server/api-server.ts';

@@ -1,6 +1,6 @@
 /** Reads and writes one lock, as candidates and thieves do. Each method resolves to null if the request fails. */
-import type { KubeClient, KubeRequest } from '../../src/api-server/client.ts';
-import { isKubeErrorOfKind, KubeError } from '../../src/api-server/errors.ts';
+import type { KubeClient, KubeRequest } from '../../src/kube-client/client.ts';
+import { isKubeErrorOfKind, KubeError } from '../../src/kube-client/errors.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import { jsonValueAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { collectionPath } from './api-server/resources.ts';

@@ -5,8 +5,8 @@ import {
   type KubeRequest,
   type KubeResponse,
   type KubeStream,
-} from '../../src/api-server/client.ts';
-import { kubeErrorFromStatus, KubeError } from '../../src/api-server/errors.ts';
+} from '../../src/kube-client/client.ts';
+import { kubeErrorFromStatus, KubeError } from '../../src/kube-client/errors.ts';
 import type { ApiNode } from './api-node.ts';
 import type { Caller } from './api-server/api-server.ts';
 import { failure, type Answer } from './api-server/status.ts';

@@ -1,6 +1,6 @@
 /** A paused replica reads reviews that the API server has given up on. */
 import { expect, test } from 'vitest';
-import { withMetadataChanges } from '../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 import { pause } from './faults.ts';
 import { play } from './scenario.ts';
 import { steal } from './thief.ts';

@@ -1,8 +1,8 @@
 /** A pod with one container that runs a candidate, and its kubelet, which reports with some delay what the container does. */
-import { withRetryOnThrottling, type KubeClient } from '../../src/api-server/client.ts';
+import { withRetryOnThrottling, type KubeClient } from '../../src/kube-client/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { withMetadataChanges } from '../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { Candidate } from './candidate.ts';
 import type { Actor, Cluster } from './cluster.ts';

@@ -1,10 +1,10 @@
 /** The cost and the findings of the prober, among API servers behind a load balancer. */
 import { describe, expect, test, vi } from 'vitest';
-import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../src/features/stand-in/policies.ts';
 import {
   readApiServerReportAnnotation,
   type ApiServerHealthReport,
-} from '../../src/enforcement/stand-in/server-report.ts';
+} from '../../src/webhook/heartbeat/server-report.ts';
 import { exposures, type ApiNode, type Exposure } from './api-node.ts';
 import { readingOf } from './dialects.ts';
 import { play, Scenario } from './scenario.ts';

@@ -2,10 +2,10 @@
  * Dry runs of thefts and of honest writes. They change nothing, so they can try a lock in every state that it passes through. A real theft
  * would end that state.
  */
-import type { KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { withMetadataChanges } from '../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 import { compareWithClaim } from './checks/claims.ts';
 import type { Actor, Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, type Dialect } from './dialects.ts';

@@ -1,5 +1,5 @@
 /** lockwarden's report about itself, and whether the faults of the run give it reason to be wrong. */
-import type { InformationalReadyzCheck } from '../../src/replica/webhook/readiness.ts';
+import type { InformationalReadyzCheck } from '../../src/webhook/https/readiness.ts';
 import type { Cluster } from './cluster.ts';
 import type { NodeFault } from './node-faults.ts';
 import type { Process } from './process.ts';

@@ -12,7 +12,7 @@ import {
 } from '../../src/certificates/secret-store.ts';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import { mergePatch } from '../../src/core/locks/merge-patch.ts';
-import { replicasConfigMapName } from '../../src/stored/presence.ts';
+import { replicasConfigMapName } from '../../src/webhook/replica/presence.ts';
 import { readingOf } from './dialects.ts';
 import { crash, cutOff, inject, pause } from './faults.ts';
 import { webhookHost } from './replica.ts';

@@ -1,6 +1,6 @@
 /** Two unmodified pods go by one identity (P5). Each review may reach either of two replicas. */
 import { expect, test, vi } from 'vitest';
-import { factsConfigMapNameOf } from '../../src/stored/fact-shard.ts';
+import { factsConfigMapNameOf } from '../../src/webhook/facts/fact-shard.ts';
 import { crash, pause } from './faults.ts';
 import type { Pod } from './pod.ts';
 import type { Policy } from './policies.ts';

@@ -1,6 +1,6 @@
 /** Each replica learns of a suspension by itself: from a watch, or else by reading. */
 import { expect, test } from 'vitest';
-import { suspensionRoleBinding } from '../../src/enforcement/judge/suspension.ts';
+import { suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
 import { cutOff, inject } from './faults.ts';
 import { ownNamespace } from './replica.ts';
 import { play } from './scenario.ts';

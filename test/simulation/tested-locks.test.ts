@@ -1,10 +1,10 @@
 /** Replicas report nothing about a lock that a policy test has marked. The same writes to an unmarked lock are the control. */
 import { expect, test } from 'vitest';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
-import { lockoutMessage } from '../../src/enforcement/judge/lockout.ts';
-import { leaderLostLogMessage } from '../../src/reports/diagnosis/incident-record.ts';
-import { webhookBypassLogMessage } from '../../src/reports/records/bypass.ts';
-import { lockUnderTestLabelKey, lockUnderTestLabelValue } from '../../src/stored/test-marks.ts';
+import { lockoutMessage } from '../../src/features/lockouts/lockout.ts';
+import { leaderLostLogMessage } from '../../src/features/diagnosis/incident-record.ts';
+import { webhookBypassLogMessage } from '../../src/features/bypasses/bypass.ts';
+import { lockUnderTestLabelKey, lockUnderTestLabelValue } from '../../src/webhook/policies/test-marks.ts';
 import { heldRecord, readingOf, withRecord } from './dialects.ts';
 import { Stage } from './habits/stage.ts';
 import { ownNamespace } from './replica.ts';

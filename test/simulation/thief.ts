@@ -1,7 +1,7 @@
 /** A pod with the ServiceAccount of the candidates that tries to get a live lock, with the steps of test/unit/core/thefts. */
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { withMetadataChanges } from '../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 import type { ApiNode } from './api-node.ts';
 import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, type Dialect, type Reading } from './dialects.ts';

@@ -1,6 +1,6 @@
 /** One watch, from an API server to a process. Events arrive in order, but they may arrive late or never. */
-import type { KubeRequest, KubeStream } from '../../src/api-server/client.ts';
-import { KubeError } from '../../src/api-server/errors.ts';
+import type { KubeRequest, KubeStream } from '../../src/kube-client/client.ts';
+import { KubeError } from '../../src/kube-client/errors.ts';
 import type { ApiNode } from './api-node.ts';
 import type { OpenWatch, WatchEvent } from './api-server/api-server.ts';
 import type { Connection, Connections } from './connections.ts';

@@ -1,8 +1,8 @@
 /** A controller with a few pods that elect a leader, with its policy and its fence. */
-import { withSuspensionCheck } from '../../src/enforcement/cel/suspension.ts';
+import { withSuspensionCheck } from '../../src/webhook/registration/suspension.ts';
 import type { LockRef } from '../../src/core/lock.ts';
-import type { LockFence } from '../../src/enforcement/fence/api.ts';
-import { fencePolicyAndBindings } from '../../src/enforcement/fence/objects.ts';
+import type { LockFence } from '../../src/features/fences/api.ts';
+import { fencePolicyAndBindings } from '../../src/features/fences/objects.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { Candidate, Timing } from './candidate.ts';
 import type { Cluster } from './cluster.ts';

@@ -1,5 +1,5 @@
 /** Builds AdmissionReviews as an API server sends them. */
-import type { AdmissionRequest } from '../../src/enforcement/judge/review.ts';
+import type { AdmissionRequest } from '../../src/webhook/judge/review.ts';
 
 export type Json = Record<string, unknown>;
 

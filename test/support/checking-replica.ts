@@ -2,8 +2,8 @@ import type { Decision } from '../../src/core/decision.ts';
 import type { LockWrite } from '../../src/core/lock.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { Judge, type JudgeDependencies } from '../../src/enforcement/judge/judge.ts';
-import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
+import { Judge, type JudgeDependencies } from '../../src/webhook/judge/judge.ts';
+import { LockMemories } from '../../src/webhook/judge/lock-memories.ts';
 import { lock, t0, wholeSecond } from './locks.ts';
 
 /** The deciding part of a new replica: the real `Judge` under the built-in defaults, with one sample of the API server's clock. */

@@ -4,9 +4,9 @@ import { LockwardenError } from '../../src/runtime/errors.ts';
 import {
   ensureControlPlaneBinaries,
   type ControlPlaneBinaries,
-} from '../../src/commands/sandbox/control-plane-binaries.ts';
-import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { buildGoProgramIfNotCached } from '../../src/commands/sandbox/go-program.ts';
+} from '../../src/commands/start/sandbox/control-plane-binaries.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { buildGoProgramIfNotCached } from '../../src/commands/start/sandbox/go-program.ts';
 import { showProgress, type ProgressOptions } from '../../src/text/print/progress.ts';
 import { isQuick } from './effort.ts';
 

@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Registry } from 'prom-client';
 
 import type { LockRef } from '../../src/core/lock.ts';
-import { LockFactsConfigMapSyncer } from '../../src/replica/serve/facts/shared-facts.ts';
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { testContext, untilListed } from '../unit/replica/serve/context.ts';
+import { LockFactsConfigMapSyncer } from '../../src/webhook/facts/shared-facts.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { testContext, untilListed } from '../unit/webhook/replica/context.ts';
 
 /** Times are in milliseconds. */
 export interface Storm {

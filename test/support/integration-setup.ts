@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
 
-import type { ControlPlaneBinaries } from '../../src/commands/sandbox/control-plane-binaries.ts';
+import type { ControlPlaneBinaries } from '../../src/commands/start/sandbox/control-plane-binaries.ts';
 import { bundle, root } from '../../tools/image/bundle.ts';
 import { startIntegration } from './control-plane.ts';
 

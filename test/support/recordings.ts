@@ -1,6 +1,6 @@
 /** Recordings of real clients, as the admission requests that the API server would have sent. */
 import { readdirSync, readFileSync } from 'node:fs';
-import type { AdmissionRequest } from '../../src/enforcement/judge/review.ts';
+import type { AdmissionRequest } from '../../src/webhook/judge/review.ts';
 import { textAt } from '../../src/core/locks/json.ts';
 
 const folder = new URL('../fixtures/wire/', import.meta.url);

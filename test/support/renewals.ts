@@ -1,6 +1,9 @@
-import type { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
-import { RenewalTracker, type RenewalTrackerOptions } from '../../src/replica/serve/renewal-tracker.ts';
-import type { TrackedLock } from '../../src/replica/serve/tracked-lock.ts';
+import type { LockMemories } from '../../src/webhook/judge/lock-memories.ts';
+import {
+  RenewalTracker,
+  type RenewalTrackerOptions,
+} from '../../src/features/diagnosis/incidents/renewal-tracker.ts';
+import type { TrackedLock } from '../../src/features/diagnosis/incidents/tracked-lock.ts';
 
 /** A tracker that follows `memories`, as in a replica. By default no lock is released early. */
 export function trackerOf(

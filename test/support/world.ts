@@ -2,8 +2,8 @@
  * A simulated cluster with one lock, its replicas and a manual clock. Writes go through the real `Judge` of the first replica, or of the
  * one that `at()` names. The test decides when replicas start, and when watch events and shared facts arrive.
  */
-import { resolvedHolderProcessLookup } from '../../src/enforcement/judge/judge.ts';
-import type { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
+import { resolvedHolderProcessLookup } from '../../src/webhook/judge/judge.ts';
+import type { LockMemories } from '../../src/webhook/judge/lock-memories.ts';
 import type { Decision } from '../../src/core/decision.ts';
 import type { LockState, Requester } from '../../src/core/lock.ts';
 import type { HolderProcessState } from '../../src/core/process.ts';

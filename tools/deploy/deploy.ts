@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommanderError } from 'commander';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
+import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
+import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { exitCodeOf, LockwardenError, messageOf } from '../../src/runtime/errors.ts';
 import { ownVersion } from '../../src/runtime/version.ts';

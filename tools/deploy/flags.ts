@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { parseNamespace } from '../../src/replica/config.ts';
+import { parseNamespace } from '../../src/webhook/replica/config.ts';
 import { root } from '../render.ts';
 
 export interface DeployOptions {

@@ -1,9 +1,9 @@
 /** Chooses the namespace for `npm run deploy`. */
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { findOwnNamespace } from '../../src/commands/inspect/cluster/own-namespace.ts';
-import { nullOnErrorKind } from '../../src/api-server/errors.ts';
-import { listWithoutPaging } from '../../src/api-server/list.ts';
-import { pods } from '../../src/api-server/resources.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { findOwnNamespace } from '../../src/inspect/cluster/own-namespace.ts';
+import { nullOnErrorKind } from '../../src/kube-client/errors.ts';
+import { listWithoutPaging } from '../../src/kube-client/list.ts';
+import { pods } from '../../src/kube-client/resources.ts';
 import { defaultLockwardenNamespace } from '../../src/commands/cli/command.ts';
 import { usageError } from '../../src/runtime/errors.ts';
 

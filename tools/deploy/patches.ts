@@ -1,7 +1,7 @@
 /** What `npm run deploy` changes in the manifests, so that they fit the cluster. */
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { nullOnErrorKind } from '../../src/api-server/errors.ts';
-import { listWithoutPaging } from '../../src/api-server/list.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { nullOnErrorKind } from '../../src/kube-client/errors.ts';
+import { listWithoutPaging } from '../../src/kube-client/list.ts';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import type { Patch } from '../render.ts';
 

@@ -1,11 +1,11 @@
 /** Checks whether a Prometheus reads the objects that `npm run deploy` has applied. Nothing else would tell: without them, no alert fires. */
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { nullOnErrorKind } from '../../src/api-server/errors.ts';
-import { listWithoutPaging } from '../../src/api-server/list.ts';
-import type { Resource } from '../../src/api-server/paths.ts';
-import { get } from '../../src/api-server/requests.ts';
-import { labelsOf } from '../../src/api-server/resource.ts';
-import { namespaces } from '../../src/api-server/resources.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { nullOnErrorKind } from '../../src/kube-client/errors.ts';
+import { listWithoutPaging } from '../../src/kube-client/list.ts';
+import type { Resource } from '../../src/kube-client/paths.ts';
+import { get } from '../../src/kube-client/requests.ts';
+import { labelsOf } from '../../src/kube-client/resource.ts';
+import { namespaces } from '../../src/kube-client/resources.ts';
 import { selectorMatches, type PolicyNamespaceSelector } from '../../src/policy/selector.ts';
 
 const kinds = [

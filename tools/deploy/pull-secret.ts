@@ -1,7 +1,7 @@
 /** The Secret with which pods pull the image. The user creates it, so `npm run deploy` never copies credentials into a cluster. */
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { get } from '../../src/api-server/requests.ts';
-import { secrets } from '../../src/api-server/resources.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { get } from '../../src/kube-client/requests.ts';
+import { secrets } from '../../src/kube-client/resources.ts';
 import { usageError } from '../../src/runtime/errors.ts';
 import { deploymentPlace } from './rollout.ts';
 

@@ -1,15 +1,15 @@
 /** Waits for the new pods. `kubectl rollout status` would wait ten minutes for pods that cannot start, and name no reason. */
-import type { KubeClient } from '../../src/api-server/client.ts';
-import { isPermanentRejection, KubeError } from '../../src/api-server/errors.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { isPermanentRejection, KubeError } from '../../src/kube-client/errors.ts';
 import type { MonotonicClock } from '../../src/runtime/ports.ts';
-import { isOlderResourceVersion } from '../../src/api-server/resource.ts';
-import { listWithoutPaging } from '../../src/api-server/list.ts';
-import type { Deployment } from '../../src/api-server/objects.ts';
-import type { ObjectApiLocation } from '../../src/api-server/paths.ts';
-import { get } from '../../src/api-server/requests.ts';
-import { coreEvents, deployments, pods, replicaSets } from '../../src/api-server/resources.ts';
+import { isOlderResourceVersion } from '../../src/kube-client/resource.ts';
+import { listWithoutPaging } from '../../src/kube-client/list.ts';
+import type { Deployment } from '../../src/kube-client/objects.ts';
+import type { ObjectApiLocation } from '../../src/kube-client/paths.ts';
+import { get } from '../../src/kube-client/requests.ts';
+import { coreEvents, deployments, pods, replicaSets } from '../../src/kube-client/resources.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { replicaSelector } from '../../src/stored/names.ts';
+import { replicaSelector } from '../../src/webhook/replica/names.ts';
 import { printable } from '../../src/text/print/text.ts';
 
 /** Why the rollout does not advance. */

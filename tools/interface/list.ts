@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import type { Argument, Command, Option } from 'commander';
 import { parse } from 'yaml';
 
-import { buildCommandTree } from '../../src/commands/cli/program.ts';
-import { queryParametersByResource } from '../../src/replica/read-api/query.ts';
-import { readApiRoot } from '../../src/stored/names.ts';
+import { buildCommandTree } from '../../src/commands/program.ts';
+import { queryParametersByResource } from '../../src/features/read-api/query.ts';
+import { readApiRoot } from '../../src/webhook/replica/names.ts';
 import { exported } from '../../test/project/monitoring/exported.ts';
 import { files, read, root } from '../../test/project/style/tree.ts';
 import { electionExports } from './election-exports.ts';

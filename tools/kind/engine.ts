@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LockwardenError } from '../../src/runtime/errors.ts';
 import { runShowingElapsedTime, type ProgressSink } from '../../src/text/print/progress.ts';
-import { runCommand } from '../../src/commands/sandbox/run-command.ts';
+import { runCommand } from '../../src/commands/start/sandbox/run-command.ts';
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 

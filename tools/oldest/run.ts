@@ -8,10 +8,10 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { messageOf } from '../../src/runtime/errors.ts';
-import { cacheFolder, ensureCacheEntry } from '../../src/commands/sandbox/cache-entry.ts';
-import { ensureControlPlaneBinaries } from '../../src/commands/sandbox/control-plane-binaries.ts';
-import { goBuild } from '../../src/commands/sandbox/go-program.ts';
-import { minimumKubernetesVersion } from '../../src/commands/sandbox/pins.ts';
+import { cacheFolder, ensureCacheEntry } from '../../src/commands/start/sandbox/cache-entry.ts';
+import { ensureControlPlaneBinaries } from '../../src/commands/start/sandbox/control-plane-binaries.ts';
+import { goBuild } from '../../src/commands/start/sandbox/go-program.ts';
+import { minimumKubernetesVersion } from '../../src/commands/start/sandbox/pins.ts';
 import { showProgress, runShowingElapsedTime, type ProgressSink } from '../../src/text/print/progress.ts';
 
 const moduleDir = fileURLToPath(new URL('kube-apiserver', import.meta.url));

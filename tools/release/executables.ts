@@ -24,7 +24,12 @@ export interface Archive {
 }
 
 /** The files that the command reads at run time (src/runtime/version.ts), and the licence. */
-const dataFiles = ['policies', 'src/commands/sandbox/modules', 'LICENSE'];
+const dataFiles = [
+  'policies',
+  'src/commands/start/go-etcd',
+  'src/commands/start/go-kube-apiserver',
+  'LICENSE',
+];
 
 /**
  * Builds an archive for this machine, and for each other system whose Node is in npm's cache or can be downloaded.

@@ -8,7 +8,7 @@ import { constants, setPriority } from 'node:os';
 import { resolve } from 'node:path';
 import { parseCLI } from 'vitest/node';
 import { messageOf } from '../../src/runtime/errors.ts';
-import { findGo } from '../../src/commands/sandbox/go-program.ts';
+import { findGo } from '../../src/commands/start/sandbox/go-program.ts';
 import { clientGo } from '../../test/support/control-plane.ts';
 import { allTests, needsGo, quickTests } from './selection.ts';
 

@@ -3,7 +3,7 @@ import { Agent, request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import type { KubeClient } from '../../../src/api-server/client.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { acquireTimeAndTransitionsOf } from '../../../src/core/shared-facts.ts';
 import { lockRecordOf } from '../../../src/core/stamps.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
@@ -14,7 +14,7 @@ import {
   factsConfigMapNameOf,
   mergeFactsIntoLines,
   type LockWithSharedFacts,
-} from '../../../src/stored/fact-shard.ts';
+} from '../../../src/webhook/facts/fact-shard.ts';
 import { review } from '../bodies.ts';
 import type { Feed } from './feed.ts';
 import { asJson, nameOf, namespaceOf, podOf, uidOf, type Lease } from './leases.ts';

@@ -169,7 +169,7 @@ export class CliCommand extends Command {
     const { key, readsCluster } = this.#ownNamespace;
     if (this.getOptionValueSource(key) !== 'default' || !readsCluster(this.given())) return;
     const { findOwnNamespaceIfReachable: ownNamespaceFor } =
-      await import('../inspect/cluster/own-namespace.ts');
+      await import('../../inspect/cluster/own-namespace.ts');
     const found = await ownNamespaceFor(this.opts());
     if (found !== null) this.setOptionValueWithSource(key, found, 'implied');
   }

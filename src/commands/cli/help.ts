@@ -1,6 +1,6 @@
 /** Wraps the text of `--help` to the width of the terminal. */
 import { Help } from 'commander';
-import { wrapText } from './shared/wrap.ts';
+import { wrapText } from './wrap.ts';
 
 /** LIMIT: help text is wrapped at this width even in a wider terminal, because longer lines are hard to read. */
 const helpWidthMax = 100;

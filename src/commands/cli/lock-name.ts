@@ -1,12 +1,12 @@
 /** Parses lock names in every form that lockwarden and kubectl print. */
 import type { KubeConfig } from '@kubernetes/client-node';
-import { contextNamespace } from '../../api-server/login/kubeconfig.ts';
+import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import { lockArgumentFormsText } from '../../core/kind-names.ts';
-import { parseNamespace } from '../../replica/config.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
 import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import { usageError, type LockwardenError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import { kubeconfigOf, type KubeconfigFlags } from '../inspect/cluster/connect.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 
 /** Maps each resource name that kubectl accepts (singular, plural or short, such as `cm`) to the kind of lock. */
 const kinds: ReadonlyMap<string, LockKind> = new Map(

@@ -1,6 +1,6 @@
 /** Implements `--wait` and `--timeout`: polls the cluster until a condition holds, and prints what is still pending. */
 import type { Clock } from '../../runtime/clock.ts';
-import { KubeError } from '../../api-server/errors.ts';
+import { KubeError } from '../../kube-client/errors.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { parseDurationToMs } from '../../policy/duration.ts';

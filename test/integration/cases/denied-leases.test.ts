@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
 import { builtInDefaults } from '../../../src/core/settings.ts';
-import { microTime } from '../../unit/api-server/support/cluster.ts';
+import { microTime } from '../../unit/kube-client/support/cluster.ts';
 import { startTestCluster, type TestCluster } from './support/test-cluster.ts';
 import { heldByA } from './support/held.ts';
 import { clientGo, kubeLeaderElection, kubeLeaseManager } from './support/leases.ts';

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
 import { objectAt, textAt } from '../../../src/core/locks/json.ts';
-import { leaderAnnotation, microTime } from '../../unit/api-server/support/cluster.ts';
+import { leaderAnnotation, microTime } from '../../unit/kube-client/support/cluster.ts';
 import { startTestCluster, type TestCluster } from './support/test-cluster.ts';
 import { heldByA } from './support/held.ts';
 import { clientGo, ruby } from './support/leases.ts';

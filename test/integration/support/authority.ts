@@ -3,12 +3,12 @@ import { vi } from 'vitest';
 
 import { splitBundle } from '../../../src/certificates/bundle.ts';
 import { parseCertificateChain } from '../../../src/certificates/certificate.ts';
-import type { KubeClient } from '../../../src/api-server/client.ts';
-import { objectPath } from '../../../src/api-server/paths.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
+import { objectPath } from '../../../src/kube-client/paths.ts';
 import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { caBundlesInConfiguration } from '../../../src/certificates/observed-bundle.ts';
 import { caSecretApiLocation, rotationRequestAnnotation } from '../../../src/certificates/secret-store.ts';
-import { failureOf } from '../../unit/api-server/support/cluster.ts';
+import { failureOf } from '../../unit/kube-client/support/cluster.ts';
 import { configurationPath, getObject, mergePatch, ownNamespace } from './requests.ts';
 
 export { configurationPath };

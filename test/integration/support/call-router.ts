@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { Agent, createServer, request } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
-import type { KubeClient } from '../../../src/api-server/client.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import { ownNamespace, type ReplicaSet } from './replica-set.ts';
 

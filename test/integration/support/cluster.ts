@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 
 import { inject } from 'vitest';
 
-import type { KubeClient } from '../../../src/api-server/client.ts';
-import { startControlPlane, type ControlPlane } from '../../../src/commands/sandbox/control-plane.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
+import { startControlPlane, type ControlPlane } from '../../../src/commands/start/sandbox/control-plane.ts';
 import { clientFor } from './requests.ts';
 import { auditPolicyFor } from './permissions.ts';
 

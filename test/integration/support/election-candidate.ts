@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Elector, leaseLock, NotLeading, type Term } from '../../../src/election/elector.ts';
-import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
+import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
 
 /** The duration of one action, which `guard()` has to cover. */
 const actMs = 50;

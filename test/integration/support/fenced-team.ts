@@ -1,14 +1,14 @@
 /** A namespace whose pods elect a leader, and the fence around what it writes. */
 import type { KubeConfig } from '@kubernetes/client-node';
 
-import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
-import { kubeConfigWithToken } from '../../../src/api-server/login/identity.ts';
+import { createKubeClient, type KubeClient } from '../../../src/kube-client/client.ts';
+import { kubeConfigWithToken } from '../../../src/kube-client/login/identity.ts';
 import { isObject, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { leaseWatchAnchorObjects } from '../../../src/enforcement/cel/anchors.ts';
-import { admissionCollectionPathOf } from '../../../src/enforcement/cel/admission-paths.ts';
-import type { LockFence } from '../../../src/enforcement/fence/api.ts';
-import { fencePolicyAndBindings } from '../../../src/enforcement/fence/objects.ts';
-import { failureOf, microTime, Namespace } from '../../unit/api-server/support/cluster.ts';
+import { leaseWatchAnchorObjects } from '../../../src/webhook/registration/anchors.ts';
+import { admissionCollectionPathOf } from '../../../src/webhook/registration/admission-paths.ts';
+import type { LockFence } from '../../../src/features/fences/api.ts';
+import { fencePolicyAndBindings } from '../../../src/features/fences/objects.ts';
+import { failureOf, microTime, Namespace } from '../../unit/kube-client/support/cluster.ts';
 import { allPermissions, createTestNamespace, type TestNamespace } from '../../support/identities.ts';
 
 /** Pods of a Deployment `operator`. */

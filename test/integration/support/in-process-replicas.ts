@@ -7,24 +7,24 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
 import { timerSleep } from '../../../src/runtime/ports.ts';
-import { createAdmissionRequestHandler } from '../../../src/enforcement/judge/handler.ts';
-import { Judge } from '../../../src/enforcement/judge/judge.ts';
-import { parseReview } from '../../../src/enforcement/judge/review.ts';
+import { createAdmissionRequestHandler } from '../../../src/webhook/judge/handler.ts';
+import { Judge } from '../../../src/webhook/judge/judge.ts';
+import { parseReview } from '../../../src/webhook/judge/review.ts';
 import { systemClock } from '../../../src/runtime/clock.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import type { SharedLockFacts } from '../../../src/core/shared-facts.ts';
-import { LockWatches } from '../../../src/replica/serve/lock-watch.ts';
-import { LockFactsConfigMapSyncer } from '../../../src/replica/serve/facts/shared-facts.ts';
-import type { KubeClient } from '../../../src/api-server/client.ts';
+import { LockWatches } from '../../../src/webhook/replica/lock-watch.ts';
+import { LockFactsConfigMapSyncer } from '../../../src/webhook/facts/shared-facts.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import {
   HolderProcessChecker,
   type HolderProcessLookupResult,
-} from '../../../src/api-server/holder-processes.ts';
-import { ServerTimeSampler } from '../../../src/api-server/server-time.ts';
-import { desiredWebhookConfiguration } from '../../../src/enforcement/cel/webhook-configuration.ts';
-import { testContext, untilListed } from '../../unit/replica/serve/context.ts';
+} from '../../../src/kube-client/holder-processes.ts';
+import { ServerTimeSampler } from '../../../src/kube-client/server-time.ts';
+import { desiredWebhookConfiguration } from '../../../src/webhook/registration/webhook-configuration.ts';
+import { testContext, untilListed } from '../../unit/webhook/replica/context.ts';
 import { loopbackCertificate } from './https.ts';
 
 /** LIMIT: a watch reconnects within ten seconds, and a busy machine takes longer. */

@@ -4,11 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 
 import { systemClock } from '../../../src/runtime/clock.ts';
-import { parseServeConfig, type RawServeFlags } from '../../../src/replica/config.ts';
-import { Server } from '../../../src/replica/serve/server.ts';
-import { writeRejectedLogMessage } from '../../../src/reports/records/record.ts';
-import type { RejectionRecord } from '../../../src/reports/records/record-schema.ts';
-import { failureOf, leaderAnnotation } from '../../unit/api-server/support/cluster.ts';
+import { parseServeConfig, type RawServeFlags } from '../../../src/webhook/replica/config.ts';
+import { Server } from '../../../src/webhook/server.ts';
+import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
+import type { RejectionRecord } from '../../../src/webhook/log/record-schema.ts';
+import { failureOf, leaderAnnotation } from '../../unit/kube-client/support/cluster.ts';
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 import { clientFor, createOwnNamespace, ownNamespace } from './requests.ts';
 import { untilInCharge } from './serve-process.ts';

@@ -1,7 +1,7 @@
 /** A fake kubelet that serves the logs of lockwarden's pods. */
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import type { KubeClient } from '../../../src/api-server/client.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { issueServingCertificate } from '../../support/serving-certificate.ts';
 import { mergePatch } from './requests.ts';
 

@@ -3,11 +3,11 @@ import { dirname } from 'node:path';
 
 import type { KubeConfig } from '@kubernetes/client-node';
 
-import { createKubeClient } from '../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
-import { createControlPlaneComponent } from '../../../src/commands/sandbox/component.ts';
-import type { ControlPlane } from '../../../src/commands/sandbox/control-plane.ts';
-import { freePorts, loopbackAddress } from '../../../src/commands/sandbox/free-port.ts';
+import { createKubeClient } from '../../../src/kube-client/client.ts';
+import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
+import { createControlPlaneComponent } from '../../../src/commands/start/sandbox/component.ts';
+import type { ControlPlane } from '../../../src/commands/start/sandbox/control-plane.ts';
+import { freePorts, loopbackAddress } from '../../../src/commands/start/sandbox/free-port.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';
 
 export interface LateApiServer extends AsyncDisposable {

@@ -5,10 +5,10 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import type { KubeClient } from '../../../src/api-server/client.ts';
-import { KubeError } from '../../../src/api-server/errors.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
+import { KubeError } from '../../../src/kube-client/errors.ts';
 import type { JsonObject } from '../../../src/core/locks/json.ts';
-import { microTime, Namespace, withSpec } from '../../unit/api-server/support/cluster.ts';
+import { microTime, Namespace, withSpec } from '../../unit/kube-client/support/cluster.ts';
 
 export interface Failure {
   readonly what: 'create' | 'takeover' | 'delete';

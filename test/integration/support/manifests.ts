@@ -3,13 +3,13 @@ import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import type { KubeClient, KubeResponse } from '../../../src/api-server/client.ts';
-import { requestToken } from '../../../src/api-server/login/identity.ts';
+import type { KubeClient, KubeResponse } from '../../../src/kube-client/client.ts';
+import { requestToken } from '../../../src/kube-client/login/identity.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import type { ControlPlane } from '../../../src/commands/sandbox/control-plane.ts';
-import { formatKubeconfig } from '../../../src/commands/sandbox/kubeconfig.ts';
+import type { ControlPlane } from '../../../src/commands/start/sandbox/control-plane.ts';
+import { formatKubeconfig } from '../../../src/commands/start/sandbox/kubeconfig.ts';
 import { objectsIn, rendered } from '../../../tools/render.ts';
-import { failureOf } from '../../unit/api-server/support/cluster.ts';
+import { failureOf } from '../../unit/kube-client/support/cluster.ts';
 import { bindClusterRole, clientFor, nameOf } from './requests.ts';
 
 const manifests = fileURLToPath(new URL('../../../manifests', import.meta.url));

@@ -1,8 +1,8 @@
 /** Calls the read API like a program in the cluster: with a ServiceAccount token and the CA bundle of the webhook configuration. */
 
-import type { KubeClient } from '../../../src/api-server/client.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { ownWebhookConfigurationApiPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationApiPath } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { getText } from './https.ts';
 
 /** The port of the read API, and its CA as PEM text. */

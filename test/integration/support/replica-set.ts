@@ -1,10 +1,10 @@
 /** Several lockwarden processes behind one address, as with a Deployment and a Service. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import type { KubeClient } from '../../../src/api-server/client.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { objectAt, textAt } from '../../../src/core/locks/json.ts';
-import { freePorts } from '../../../src/commands/sandbox/free-port.ts';
-import { failureOf } from '../../unit/api-server/support/cluster.ts';
+import { freePorts } from '../../../src/commands/start/sandbox/free-port.ts';
+import { failureOf } from '../../unit/kube-client/support/cluster.ts';
 import { Balancer } from './balancer.ts';
 import { createOwnNamespace, ownNamespace } from './requests.ts';
 import { ownProgram, startServe, type ServeProcess } from './serve-process.ts';

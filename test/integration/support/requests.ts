@@ -1,8 +1,8 @@
 /** Names and API requests that many integration tests need. */
-import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
+import { createKubeClient, type KubeClient } from '../../../src/kube-client/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
-import { failureOf } from '../../unit/api-server/support/cluster.ts';
+import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
+import { failureOf } from '../../unit/kube-client/support/cluster.ts';
 
 export const ownNamespace = 'lockwarden-system';
 export const configurationsPath = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';

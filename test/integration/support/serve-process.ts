@@ -6,15 +6,15 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-import type { KubeClient } from '../../../src/api-server/client.ts';
-import { lockApiLocation } from '../../../src/api-server/lock-resources.ts';
-import { objectPath } from '../../../src/api-server/paths.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
+import { lockApiLocation } from '../../../src/kube-client/lock-resources.ts';
+import { objectPath } from '../../../src/kube-client/paths.ts';
 import { objectAt } from '../../../src/core/locks/json.ts';
 import { leaseRecordFromSpec } from '../../../src/election/record.ts';
-import { isHeartbeatLeaseUnexpired } from '../../../src/enforcement/stand-in/installation-state.ts';
-import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
-import { writeRejectedLogMessage } from '../../../src/reports/records/record.ts';
-import { killProcessOnExit } from '../../../src/commands/sandbox/parent-watch.ts';
+import { isHeartbeatLeaseUnexpired } from '../../../src/features/protection/installation-state.ts';
+import { heartbeatLeaseName } from '../../../src/features/stand-in/policies.ts';
+import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
+import { killProcessOnExit } from '../../../src/commands/start/sandbox/parent-watch.ts';
 import { findObject, ownNamespace } from './requests.ts';
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 

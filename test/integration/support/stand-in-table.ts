@@ -14,7 +14,7 @@ import {
   withMetadata,
   withSpec,
   type Namespace,
-} from '../../unit/api-server/support/cluster.ts';
+} from '../../unit/kube-client/support/cluster.ts';
 import { judge } from '../../support/decisions.ts';
 import { at, facts, holderPod, observedFor, update } from '../../support/locks.ts';
 

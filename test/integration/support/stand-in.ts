@@ -1,17 +1,17 @@
 /** The stand-in on a control plane where no lockwarden runs. */
-import type { KubeClient } from '../../../src/api-server/client.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { readOwnUsername } from '../../../src/api-server/own-user.ts';
+import { readOwnUsername } from '../../../src/kube-client/own-user.ts';
 import {
   admissionCollectionPathOf,
   isAdmissionPolicy,
   admissionObjectPathOf,
-} from '../../../src/enforcement/cel/admission-paths.ts';
-import { heartbeatLeaseName, standInObjects } from '../../../src/enforcement/stand-in/policies.ts';
-import type { StandInScope } from '../../../src/enforcement/stand-in/scope.ts';
-import { standInScopeFromPolicies } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
+} from '../../../src/webhook/registration/admission-paths.ts';
+import { heartbeatLeaseName, standInObjects } from '../../../src/features/stand-in/policies.ts';
+import type { StandInScope } from '../../../src/features/stand-in/scope.ts';
+import { standInScopeFromPolicies } from '../../../src/features/stand-in/scope-of-policies.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
-import { microTime, Namespace } from '../../unit/api-server/support/cluster.ts';
+import { microTime, Namespace } from '../../unit/kube-client/support/cluster.ts';
 import { ownNamespace } from './requests.ts';
 
 export { ownNamespace };

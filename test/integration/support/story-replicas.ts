@@ -3,7 +3,7 @@ import { expect, vi } from 'vitest';
 
 import type { LockRef } from '../../../src/core/lock.ts';
 import { mergeSharedLockFacts } from '../../../src/core/shared-facts.ts';
-import type { KubeClient } from '../../../src/api-server/client.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { systemClock } from '../../../src/runtime/clock.ts';
 import type { ReplicaChange } from '../../search/world.ts';
 import { Replica } from './in-process-replicas.ts';

@@ -3,12 +3,12 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { inject } from 'vitest';
 
-import { isKubeErrorOfKind } from '../../../src/api-server/errors.ts';
+import { isKubeErrorOfKind } from '../../../src/kube-client/errors.ts';
 import {
   createControlPlaneComponent,
   type ControlPlaneComponent,
-} from '../../../src/commands/sandbox/component.ts';
-import { freePorts } from '../../../src/commands/sandbox/free-port.ts';
+} from '../../../src/commands/start/sandbox/component.ts';
+import { freePorts } from '../../../src/commands/start/sandbox/free-port.ts';
 import { objectsIn } from '../../../tools/render.ts';
 import { read } from '../../project/style/tree.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';

@@ -1,6 +1,6 @@
 /** Checks whether the API server calls lockwarden. A webhook configuration takes effect a moment after it is written. */
-import type { KubeClient } from '../../../src/api-server/client.ts';
-import { KubeError } from '../../../src/api-server/errors.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
+import { KubeError } from '../../../src/kube-client/errors.ts';
 
 /** An outdated lock record. lockwarden always warns about it, and release 407db8d rejects it. */
 export const staleRecord = {

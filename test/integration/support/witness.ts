@@ -6,8 +6,8 @@ import { connect, type DetailedPeerCertificate } from 'node:tls';
 
 import { parseCertificateChain } from '../../../src/certificates/certificate.ts';
 import { fingerprintsOfVerifyingCas } from '../../../src/certificates/verify.ts';
-import type { KubeClient } from '../../../src/api-server/client.ts';
-import { KubeError } from '../../../src/api-server/errors.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
+import { KubeError } from '../../../src/kube-client/errors.ts';
 import { isObject } from '../../../src/core/locks/json.ts';
 import { caBundlesInConfiguration } from '../../../src/certificates/observed-bundle.ts';
 import { configurationPath } from './authority.ts';

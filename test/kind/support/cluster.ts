@@ -1,9 +1,9 @@
 /** Access to the kind cluster that `npm run kind:up` created. */
 import { expect, vi } from 'vitest';
-import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
+import { createKubeClient, type KubeClient } from '../../../src/kube-client/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
-import { writeRejectedLogMessage } from '../../../src/reports/records/record.ts';
+import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
+import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
 import { run } from '../../../tools/kind/engine.ts';
 import { readState, type ClusterState } from '../../../tools/kind/state.ts';
 

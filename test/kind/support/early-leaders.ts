@@ -1,10 +1,10 @@
 /** Unmodified leaders that are elected before lockwarden is installed, and the known ways to steal their locks. */
 import { expect, vi } from 'vitest';
-import { createKubeClient, type KubeClient, type KubeRequest } from '../../../src/api-server/client.ts';
-import { grantRole, requestToken, kubeConfigWithToken } from '../../../src/api-server/login/identity.ts';
-import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
+import { createKubeClient, type KubeClient, type KubeRequest } from '../../../src/kube-client/client.ts';
+import { grantRole, requestToken, kubeConfigWithToken } from '../../../src/kube-client/login/identity.ts';
+import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
 import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { failureOf, microTime } from '../../unit/api-server/support/cluster.ts';
+import { failureOf, microTime } from '../../unit/kube-client/support/cluster.ts';
 import { Applier } from '../../integration/support/manifests.ts';
 import type { KindCluster } from './cluster.ts';
 import { candidates, holderOf } from './electors.ts';

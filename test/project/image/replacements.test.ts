@@ -11,9 +11,9 @@ it.each([
   ['node_modules/not-zod/v4/core/index.js', '../locales/index.js', undefined],
   ['node_modules/@kubernetes/client-node/dist/config.js', './gen/index.js', 'no-models.ts'],
   ['node_modules/other/dist/config.js', './gen/index.js', undefined],
-  ['src/api-server/client.ts', './gen/index.js', undefined],
-  ['src/api-server/client.ts', 'undici', undefined],
-  ['src/api-server/client.ts', '@kubernetes/client-node', 'client-node.ts'],
+  ['src/kube-client/client.ts', './gen/index.js', undefined],
+  ['src/kube-client/client.ts', 'undici', undefined],
+  ['src/kube-client/client.ts', '@kubernetes/client-node', 'client-node.ts'],
   ['node_modules/other/src/index.js', '@kubernetes/client-node', undefined],
 ])('in %s, %s is replaced by %s', (importer, specifier, file) => {
   expect(replacementOf(specifier, pathToFileURL(join(root, importer)).href)?.file).toBe(file);

@@ -1,6 +1,6 @@
 /** docs/metrics.md has each of lockwarden’s own metrics, with its type and labels, and no other. */
 import { describe, expect, it } from 'vitest';
-import { replicaTaskNames } from '../../../src/enforcement/claims/failures.ts';
+import { replicaTaskNames } from '../../../src/webhook/replica/tasks.ts';
 import { files, read } from '../style/tree.ts';
 import { exported } from './exported.ts';
 

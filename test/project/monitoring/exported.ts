@@ -1,6 +1,6 @@
 /** What the program exports, as its registry has it. */
 import { monotonicMs } from '../../../src/core/time.ts';
-import { createMetrics } from '../../../src/replica/metrics/metrics.ts';
+import { createMetrics } from '../../../src/webhook/metrics/metrics.ts';
 
 export interface Exported {
   readonly name: string;

@@ -2,14 +2,14 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { renderExplanation } from '../../../src/commands/cli/explain/render.ts';
-import { runLintCommand } from '../../../src/commands/cli/policies/lint.ts';
+import { renderExplanation } from '../../../src/commands/explain/render.ts';
+import { runLintCommand } from '../../../src/commands/lint/lint.ts';
 import type { LockPolicySpec } from '../../../src/policy/api.ts';
-import { rejectionRecordSchema } from '../../../src/reports/records/record-schema.ts';
-import { violationLogMessageByEnforcement } from '../../../src/reports/records/record.ts';
+import { rejectionRecordSchema } from '../../../src/webhook/log/record-schema.ts';
+import { violationLogMessageByEnforcement } from '../../../src/webhook/log/record.ts';
 import { record, stored, t0 } from '../../support/locks.ts';
-import { resultOf } from '../../unit/commands/cli/support/io.ts';
-import { explained } from '../../unit/commands/inspect/support/explanations.ts';
+import { resultOf } from '../../unit/commands/support/io.ts';
+import { explained } from '../../unit/inspect/support/explanations.ts';
 import { lock, ownNamespace, team } from '../../unit/policy/policies.ts';
 import { files, read } from './tree.ts';
 
@@ -23,7 +23,7 @@ function blocksOf(page: string, language = ''): string[] {
 const heldFor = (durationS: number) => stored(record({ holder: 'orders-0', durationS }), t0, 'orders');
 
 it.each(['install.md', 'review.md', 'emergency.md'])('each output in %s is one of a snapshot', (page) => {
-  const snapshots = files('test/unit/commands/cli/{review,status}/texts/*.txt').map(read).join('');
+  const snapshots = files('test/unit/commands/{review,status}/texts/*.txt').map(read).join('');
   const printed = snapshots.split(/^(?:\$ lockwarden .*|\[exit code \d\])\n/mu);
   const shown = blocksOf(page);
   expect(shown).not.toEqual([]);

@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import type { Role } from '../../../src/api-server/objects.ts';
+import type { Role } from '../../../src/kube-client/objects.ts';
 import { lockKindApiInfo, lockKinds } from '../../../src/core/lock.ts';
 
 const read = (path: string): string => readFileSync(path, 'utf8');

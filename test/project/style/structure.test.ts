@@ -76,7 +76,7 @@ describe('a component of a replica', () => {
   });
 
   it('is given the other components by name', () => {
-    const spread = codeOf('src/replica/serve/server.ts').match(/(?<=[{,]\s*\.\.\.)\w+/g);
+    const spread = codeOf('src/webhook/server.ts').match(/(?<=[{,]\s*\.\.\.)\w+/g);
     expect(new Set(spread)).toEqual(new Set(['context', 'plain']));
   });
 });
@@ -94,11 +94,11 @@ describe('the source', () => {
   it('keeps commands apart, and replicas out of them', () => {
     const folderOf = (path: string): string => /^src\/commands\/cli\/([^/]+)\//.exec(path)?.[1] ?? 'shared';
     // The program only declares each command.
-    const program = 'src/commands/cli/program.ts';
+    const program = 'src/commands/program.ts';
     const crossings = files('src/commands/cli/**/*.ts').flatMap((path) =>
       imports(path)
         // `start` shows its demo on the page.
-        .filter((next) => folderOf(path) !== 'serve' || next !== 'src/commands/cli/ui/server.ts')
+        .filter((next) => folderOf(path) !== 'serve' || next !== 'src/commands/ui/server.ts')
         .filter((next) =>
           next.startsWith('src/replica/serve/')
             ? folderOf(path) !== 'serve'

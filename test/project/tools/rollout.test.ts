@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../src/core/time.ts';
 import { awaitRollout } from '../../../tools/deploy/rollout.ts';
-import { failure } from '../../unit/api-server/support/fake-api-server.ts';
-import { memoryClient } from '../../unit/api-server/support/memory-client.ts';
+import { failure } from '../../unit/kube-client/support/fake-api-server.ts';
+import { memoryClient } from '../../unit/kube-client/support/memory-client.ts';
 
 /** What the controllers and the kubelet have reported about the revision 2. A number is an HTTP error. */
 type State =

@@ -1,6 +1,6 @@
 /** An API server whose cache is behind, next to one that is well. */
 import { expect, test } from 'vitest';
-import type { KubeRequest } from '../../../src/api-server/client.ts';
+import type { KubeRequest } from '../../../src/kube-client/client.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import { ApiServer, type OpenWatch } from './api-server.ts';
 import { collectionPath } from './resources.ts';

@@ -3,7 +3,7 @@ import { isObject, listAt, textAt, type JsonObject } from '../../../src/core/loc
 import {
   celEnvironment as forPolicyTests,
   celSuspensionCheckPattern,
-} from '../../../src/commands/policy-tests/model/expressions.ts';
+} from '../../../src/inspect/admission/expressions.ts';
 
 const least = <T>(list: readonly T[]): T => list.reduce((a, b) => (b < a ? b : a));
 const greatest = <T>(list: readonly T[]): T => list.reduce((a, b) => (b > a ? b : a));

@@ -1,25 +1,25 @@
 /** The behaviour of an API server that lockwarden relies on. The same tests run against the model and against a real one, so the model cannot drift. */
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import type { KubeClient, KubeRequest } from '../../../src/api-server/client.ts';
-import { isPathNotServedError, type KubeError } from '../../../src/api-server/errors.ts';
+import type { KubeClient, KubeRequest } from '../../../src/kube-client/client.ts';
+import { isPathNotServedError, type KubeError } from '../../../src/kube-client/errors.ts';
 import { messageOf } from '../../../src/runtime/errors.ts';
-import { parseJsonLineStream } from '../../../src/api-server/json-lines.ts';
-import { acceptHeaderFor } from '../../../src/api-server/resource.ts';
+import { parseJsonLineStream } from '../../../src/kube-client/json-lines.ts';
+import { acceptHeaderFor } from '../../../src/kube-client/resource.ts';
 import {
   admissionCollectionPathOf,
   admissionObjectPathOf,
-} from '../../../src/enforcement/cel/admission-paths.ts';
+} from '../../../src/webhook/registration/admission-paths.ts';
 import {
   admissionBinding,
   admissionPolicy,
   leaseParamKind,
   leaseParamRef,
   selectNamespaces,
-} from '../../../src/enforcement/cel/admission-objects.ts';
-import type { AdmissionReviewResponse } from '../../../src/enforcement/judge/response.ts';
+} from '../../../src/webhook/registration/admission-objects.ts';
+import type { AdmissionReviewResponse } from '../../../src/webhook/judge/response.ts';
 import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { formatMicroTime } from '../../../src/core/locks/recorded-time.ts';
-import { withMetadataChanges } from '../../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../../src/inspect/admission/json.ts';
 import { collectionPath } from './resources.ts';
 
 export interface Subject {

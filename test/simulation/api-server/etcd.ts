@@ -1,6 +1,6 @@
 /** The stored objects, one counter for their versions, and the recent changes. Stored objects are never modified. */
 import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { withMetadataChanges } from '../../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../../src/inspect/admission/json.ts';
 
 export interface Change {
   readonly version: bigint;

@@ -1,11 +1,11 @@
 /** Serves the model over HTTP, for tests that use the real client or a whole command. */
-import type { KubeRequest } from '../../../src/api-server/client.ts';
+import type { KubeRequest } from '../../../src/kube-client/client.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import {
   startFakeApiServer,
   type Asked,
   type FakeApiServer,
-} from '../../unit/api-server/support/fake-api-server.ts';
+} from '../../unit/kube-client/support/fake-api-server.ts';
 import { ApiServer, type ApiServerOptions } from './api-server.ts';
 import { Fixtures } from './fixtures.ts';
 

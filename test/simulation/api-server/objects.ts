@@ -3,9 +3,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { lockKinds } from '../../../src/core/lock.ts';
 import { jsonValueAt, listAt, objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
-import { withMetadataChanges } from '../../../src/commands/policy-tests/model/json.ts';
-import { managedFieldsAfterWrite } from '../../../src/commands/policy-tests/model/managed-fields.ts';
-import { decodeLikeApiServer } from '../../../src/commands/policy-tests/model/typed.ts';
+import { withMetadataChanges } from '../../../src/inspect/admission/json.ts';
+import { managedFieldsAfterWrite } from '../../../src/commands/test/model/managed-fields.ts';
+import { decodeLikeApiServer } from '../../../src/commands/test/model/typed.ts';
 import { namespaceNameLabel } from '../../../src/policy/selector.ts';
 import type { Resource } from './resources.ts';
 

@@ -1,5 +1,5 @@
 /** The resources that the model serves, their paths, and selectors. */
-import { labelsOf } from '../../../src/api-server/resource.ts';
+import { labelsOf } from '../../../src/kube-client/resource.ts';
 import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 
 export interface Resource {

@@ -1,7 +1,7 @@
 /** lockwarden reports a theft that no replica has checked, and raises no other alarm (docs/review.md). */
 import { describeLock, lockKinds, type LockRef } from '../../../src/core/lock.ts';
 import { listAt, textAt } from '../../../src/core/locks/json.ts';
-import { webhookBypassLogMessage } from '../../../src/reports/records/bypass.ts';
+import { webhookBypassLogMessage } from '../../../src/features/bypasses/bypass.ts';
 import { collectionPath } from '../api-server/resources.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';

@@ -1,5 +1,5 @@
 /** The events that a check can follow. */
-import type { KubeRequest } from '../../../src/api-server/client.ts';
+import type { KubeRequest } from '../../../src/kube-client/client.ts';
 import { canaryWouldRejectWarning } from '../../../src/core/canary.ts';
 import { jsonValueAt, listAt, textAt } from '../../../src/core/locks/json.ts';
 import type { ApiNode } from '../api-node.ts';

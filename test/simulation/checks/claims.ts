@@ -1,6 +1,6 @@
 /** lockwarden says what would happen to a theft, and then a thief tries it. The outcome must not differ, in either direction. */
-import type { Protection, ProtectionState } from '../../../src/enforcement/claims/protection.ts';
-import type { TheftMethod } from '../../../src/enforcement/claims/thefts.ts';
+import type { Protection, ProtectionState } from '../../../src/features/protection/protection.ts';
+import type { TheftMethod } from '../../../src/features/protection/thefts.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Dialect } from '../dialects.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';

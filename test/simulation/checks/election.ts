@@ -1,6 +1,6 @@
 /** The election of the replicas is an honest one, and only its winner acts as the leader. */
-import type { KubeRequest } from '../../../src/api-server/client.ts';
-import { ownElectionLeaseName } from '../../../src/stored/names.ts';
+import type { KubeRequest } from '../../../src/kube-client/client.ts';
+import { ownElectionLeaseName } from '../../../src/webhook/replica/names.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';

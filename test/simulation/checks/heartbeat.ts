@@ -1,7 +1,7 @@
 /** The heartbeat keeps the stand-in asleep for exactly as long as the API server calls lockwarden. */
-import { readStandInActiveUntilMs } from '../../../src/enforcement/stand-in/failed-calls.ts';
-import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
-import { readApiServerReportAnnotation } from '../../../src/enforcement/stand-in/server-report.ts';
+import { readStandInActiveUntilMs } from '../../../src/webhook/heartbeat/failed-calls.ts';
+import { heartbeatLeaseName } from '../../../src/features/stand-in/policies.ts';
+import { readApiServerReportAnnotation } from '../../../src/webhook/heartbeat/server-report.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';

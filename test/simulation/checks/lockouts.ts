@@ -4,7 +4,7 @@ import {
   lockoutMessage,
   lockoutsConfigMapName,
   readLockouts,
-} from '../../../src/enforcement/judge/lockout.ts';
+} from '../../../src/features/lockouts/lockout.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { ownNamespace, type LogLine, type Replica } from '../replica.ts';

@@ -4,8 +4,8 @@ import {
   holderChangedLogMessage,
   violationLogMessageByEnforcement,
   writeRejectedLogMessage,
-} from '../../../src/reports/records/record.ts';
-import { summaryConfigMapDataKey, summaryConfigMapName } from '../../../src/stored/summary.ts';
+} from '../../../src/webhook/log/record.ts';
+import { summaryConfigMapDataKey, summaryConfigMapName } from '../../../src/features/summary/summary.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
 import { ownNamespace, type LogLine, type Replica } from '../replica.ts';

@@ -1,6 +1,6 @@
 /** Early releases: of no living leader, only where they are allowed, and of a dead leader in time (docs/failover.md). */
-import type { KubeRequest } from '../../../src/api-server/client.ts';
-import { earlyReleaseStopConfigMapName } from '../../../src/enforcement/failover/stop.ts';
+import type { KubeRequest } from '../../../src/kube-client/client.ts';
+import { earlyReleaseStopConfigMapName } from '../../../src/features/failover/stop.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';

@@ -1,9 +1,9 @@
 /** lockwarden's reports about itself are true: the canary, readiness, the gauges and the log. Without a fault it is quiet. */
-import type { KubeRequest } from '../../../src/api-server/client.ts';
+import type { KubeRequest } from '../../../src/kube-client/client.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
-import { writeRejectedLogMessage } from '../../../src/reports/records/record.ts';
-import { lockoutMessage } from '../../../src/enforcement/judge/lockout.ts';
-import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
+import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
+import { lockoutMessage } from '../../../src/features/lockouts/lockout.ts';
+import { heartbeatLeaseName } from '../../../src/features/stand-in/policies.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import type { Process } from '../process.ts';

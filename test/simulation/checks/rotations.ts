@@ -1,11 +1,11 @@
 /** A rotation keeps its waits (docs/certificates.md). They protect API servers and replicas that are behind, which few runs have. */
 import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { ownWebhookConfigurationName } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationName } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { parseCaSecret } from '../../../src/certificates/read-authority.ts';
 import { caSecretName } from '../../../src/certificates/secret-store.ts';
 import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
-import { replicasConfigMapName } from '../../../src/stored/presence.ts';
+import { replicasConfigMapName } from '../../../src/webhook/replica/presence.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
 import { ownNamespace, type LogLine, type Replica } from '../replica.ts';

@@ -1,10 +1,10 @@
 /** A namespace in which the pods of one program write one lock, and compare each answer with the manual. */
-import type { KubeRequest } from '../../../src/api-server/client.ts';
-import type { KubeError } from '../../../src/api-server/errors.ts';
-import type { ProtectionState } from '../../../src/enforcement/claims/protection.ts';
+import type { KubeRequest } from '../../../src/kube-client/client.ts';
+import type { KubeError } from '../../../src/kube-client/errors.ts';
+import type { ProtectionState } from '../../../src/features/protection/protection.ts';
 import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
-import { withMetadataChanges } from '../../../src/commands/policy-tests/model/json.ts';
+import { withMetadataChanges } from '../../../src/inspect/admission/json.ts';
 import { collectionPath } from '../api-server/resources.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { heldRecord, leaseDialects, readingOf, releasedRecord, withRecord } from '../dialects.ts';

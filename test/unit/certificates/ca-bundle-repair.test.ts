@@ -4,9 +4,9 @@ import { splitBundle } from '../../../src/certificates/bundle.ts';
 import { caBundlesInConfiguration } from '../../../src/certificates/observed-bundle.ts';
 import { CaBundleRepair } from '../../../src/certificates/ca-bundle-repair.ts';
 import { isObject } from '../../../src/core/locks/json.ts';
-import { failure, startFakeApiServer, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
-import { ManualTime } from '../api-server/support/manual-time.ts';
-import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { failure, startFakeApiServer, type FakeApiServer } from '../kube-client/support/fake-api-server.ts';
+import { ManualTime } from '../kube-client/support/manual-time.ts';
+import { RecordingLogger } from '../kube-client/support/recorder.ts';
 import { bundle, configuration, stable } from './support/rotation.ts';
 
 const [ours, theirs] = [bundle(await stable()), bundle(await stable())];

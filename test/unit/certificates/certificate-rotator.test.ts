@@ -11,9 +11,9 @@ import {
   CaSecretStore,
 } from '../../../src/certificates/secret-store.ts';
 import type { Term } from '../../../src/election/term.ts';
-import { failure, startFakeApiServer, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
-import { ManualTime } from '../api-server/support/manual-time.ts';
-import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { failure, startFakeApiServer, type FakeApiServer } from '../kube-client/support/fake-api-server.ts';
+import { ManualTime } from '../kube-client/support/manual-time.ts';
+import { RecordingLogger } from '../kube-client/support/recorder.ts';
 import { bundle, configuration, hosts, lifetimes, serving, stable, t0 } from './support/rotation.ts';
 
 const first = await stable();

@@ -17,9 +17,9 @@ import {
   certificateSourceFromFolder,
   certificateSourceFromSecret,
 } from '../../../src/certificates/external-source.ts';
-import { startFakeApiServer } from '../api-server/support/fake-api-server.ts';
-import { ManualTime } from '../api-server/support/manual-time.ts';
-import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { startFakeApiServer } from '../kube-client/support/fake-api-server.ts';
+import { ManualTime } from '../kube-client/support/manual-time.ts';
+import { RecordingLogger } from '../kube-client/support/recorder.ts';
 import { bundle, day, factsOf, stable, t0 } from './support/rotation.ts';
 import * as chains from '../../support/chains.ts';
 import { patience } from '../../support/patience.ts';

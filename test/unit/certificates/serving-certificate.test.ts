@@ -12,8 +12,8 @@ import {
 } from '../../../src/certificates/source.ts';
 import { parseExternalCertificate } from '../../../src/certificates/read-external.ts';
 import * as chains from '../../support/chains.ts';
-import { ManualTime } from '../api-server/support/manual-time.ts';
-import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { ManualTime } from '../kube-client/support/manual-time.ts';
+import { RecordingLogger } from '../kube-client/support/recorder.ts';
 import {
   bundle,
   configuration,

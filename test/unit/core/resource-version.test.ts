@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { isOlderResourceVersion } from '../../../src/api-server/resource.ts';
+import { isOlderResourceVersion } from '../../../src/kube-client/resource.ts';
 import {
   compareVersions,
   laterVersion,

@@ -12,7 +12,7 @@ import {
 } from '../../../src/election/elector.ts';
 import { electorOptionNames } from '../../../src/election/options.ts';
 import { read } from '../../project/style/tree.ts';
-import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { RecordingLogger } from '../kube-client/support/recorder.ts';
 import { ElectionClock, settle } from './support/election-clock.ts';
 import { MemoryLock, type RequestOutcome } from './support/memory-lock.ts';
 import { held } from './support/driver.ts';

@@ -7,7 +7,7 @@ import {
   defaultElectionTiming,
 } from '../../../src/election/timing.ts';
 import { LockwardenError } from '../../../src/runtime/errors.ts';
-import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { RecordingLogger } from '../kube-client/support/recorder.ts';
 import { MemoryLock } from './support/memory-lock.ts';
 
 const nothing = (): void => undefined;

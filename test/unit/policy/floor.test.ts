@@ -4,7 +4,7 @@ import { decide } from '../../../src/core/decide.ts';
 import type { Decision } from '../../../src/core/decision.ts';
 import { isExempt } from '../../../src/core/identity.ts';
 import { milderEnforcement, enforcementSeverity, type ViolationReason } from '../../../src/core/reasons.ts';
-import { suspendedSettings } from '../../../src/enforcement/judge/suspension.ts';
+import { suspendedSettings } from '../../../src/webhook/judge/suspension.ts';
 import {
   clusterLockPolicyKindDefinition,
   deadHolderActions,
@@ -16,8 +16,8 @@ import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts
 import { parseDurationToMs } from '../../../src/policy/duration.ts';
 import type { FloorSpec } from '../../../src/policy/floor.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
-import { standInScopeFromPolicies } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
-import { standInSettingsFor } from '../../../src/enforcement/stand-in/scope.ts';
+import { standInScopeFromPolicies } from '../../../src/features/stand-in/scope-of-policies.ts';
+import { standInSettingsFor } from '../../../src/features/stand-in/scope.ts';
 import {
   at,
   create,
@@ -34,7 +34,7 @@ import {
   update,
   user,
 } from '../../support/locks.ts';
-import { lintAgainstPoliciesInCluster } from '../../../src/policy/lint/combinations.ts';
+import { lintAgainstPoliciesInCluster } from '../../../src/features/lint/combinations.ts';
 import { generated } from './generated.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from './policies.ts';
 

@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
 import { compileExpression } from '../../../src/policy/expression.ts';
 import type { UnvalidatedPolicy } from '../../../src/policy/policy.ts';
-import { describeWhyPolicyNotInForce } from '../../../src/policy/status.ts';
+import { describeWhyPolicyNotInForce } from '../../../src/features/policy-conditions/status.ts';
 import { local, lock, ownNamespace, storeWith, team } from './policies.ts';
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);

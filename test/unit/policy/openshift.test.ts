@@ -1,11 +1,11 @@
 /** The namespaces of OpenShift are spared like kube-system: by the store, the webhook configuration, the stand-in and `lint` alike. */
 import { describe, expect, it } from 'vitest';
-import { lint } from '../../../src/policy/lint/lint.ts';
+import { lint } from '../../../src/features/lint/lint.ts';
 import { describeWhyLockIsExcluded } from '../../../src/policy/built-in.ts';
 import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
-import { standInScopeFromPolicies } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
-import { standInSettingsFor } from '../../../src/enforcement/stand-in/scope.ts';
+import { standInScopeFromPolicies } from '../../../src/features/stand-in/scope-of-policies.ts';
+import { standInSettingsFor } from '../../../src/features/stand-in/scope.ts';
 import { cluster, local, ownNamespace, storeWith } from './policies.ts';
 
 const scheduler = 'openshift-kube-scheduler';

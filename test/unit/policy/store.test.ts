@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { standInScopeFromPolicies } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../src/features/stand-in/scope-of-policies.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { enforcementActions } from '../../../src/core/reasons.ts';
 import {

@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { KubeError } from '../../../src/api-server/errors.ts';
+import { KubeError } from '../../../src/kube-client/errors.ts';
 import { Loop } from '../../../src/runtime/loop.ts';
-import { ManualTime } from '../api-server/support/manual-time.ts';
+import { ManualTime } from '../kube-client/support/manual-time.ts';
 
 let time: ManualTime;
 let loop: Loop;

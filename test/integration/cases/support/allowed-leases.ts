@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
 import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
-import { microTime } from '../../../unit/api-server/support/cluster.ts';
+import { microTime } from '../../../unit/kube-client/support/cluster.ts';
 import { gateLabel, startGate } from './gate.ts';
 import type { TestCluster, startTestCluster } from './test-cluster.ts';
 import {

@@ -3,12 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { expect, vi } from 'vitest';
 
-import { createKubeClient } from '../../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../../src/api-server/login/kubeconfig.ts';
+import { createKubeClient } from '../../../../src/kube-client/client.ts';
+import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
-import { standInScopeFromPolicies } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
-import { failureOf, microTime, Namespace } from '../../../unit/api-server/support/cluster.ts';
+import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { failureOf, microTime, Namespace } from '../../../unit/kube-client/support/cluster.ts';
 import type { InProcessServer } from '../../support/in-process-server.ts';
 import { installStandIn, ownNamespace } from '../../support/stand-in.ts';
 import { startTestCluster, type TestCluster, type TestClusterOptions } from './test-cluster.ts';

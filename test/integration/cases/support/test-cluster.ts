@@ -6,8 +6,8 @@ import { inject, vi } from 'vitest';
 import {
   startControlPlane,
   type StartControlPlaneOptions,
-} from '../../../../src/commands/sandbox/control-plane.ts';
-import type { Plural } from '../../../unit/api-server/support/cluster.ts';
+} from '../../../../src/commands/start/sandbox/control-plane.ts';
+import type { Plural } from '../../../unit/kube-client/support/cluster.ts';
 import { createTestNamespace } from '../../../support/identities.ts';
 import { startInProcessServer, type InProcessServer, type LogLine } from '../../support/in-process-server.ts';
 import { TestLock, type TestLockPorts } from './test-lock.ts';

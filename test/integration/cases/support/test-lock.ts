@@ -8,12 +8,12 @@ import type { LockKind, LockRef } from '../../../../src/core/lock.ts';
 import { violationReasonDescriptions, type ViolationReason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { lockRecordOf } from '../../../../src/core/stamps.ts';
-import type { ObservedLock } from '../../../../src/enforcement/judge/lock-table.ts';
+import type { ObservedLock } from '../../../../src/webhook/judge/lock-table.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import type { RejectionRecord } from '../../../../src/reports/records/record-schema.ts';
-import { requestLimits } from '../../../../src/replica/webhook/limits.ts';
-import { leaderAnnotation, type Plural } from '../../../unit/api-server/support/cluster.ts';
+import type { RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
+import { requestLimits } from '../../../../src/webhook/https/limits.ts';
+import { leaderAnnotation, type Plural } from '../../../unit/kube-client/support/cluster.ts';
 import { messageOf, type Answer, type Place, type Writer } from './writer.ts';
 
 /** A rule as messages name it: clause and reason. */

@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { buildCommandTree } from '../../../../src/commands/cli/program.ts';
+import { buildCommandTree } from '../../../../src/commands/program.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();

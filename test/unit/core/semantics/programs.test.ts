@@ -11,7 +11,7 @@ import type { LockKind, LockState, LockWrite, Requester } from '../../../../src/
 import { compatibleEnforcementProfile, strictEnforcementProfile } from '../../../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
+import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import { readLease } from '../../../../src/core/locks/lease.ts';
 import { clausesOf, judge, reasonsOf } from '../../../support/decisions.ts';
 import {

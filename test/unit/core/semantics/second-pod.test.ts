@@ -8,7 +8,7 @@ import { holderProcessStateOf, type PodProcessStatus } from '../../../../src/cor
 import { decisionFactsFromLockMemory } from '../../../../src/core/recall.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { suspendedSettings } from '../../../../src/enforcement/judge/suspension.ts';
+import { suspendedSettings } from '../../../../src/webhook/judge/suspension.ts';
 import { reasonsOf } from '../../../support/decisions.ts';
 import {
   at,

@@ -3,8 +3,8 @@
  * That must not cause the rejection of a well-behaved client.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Judge, resolvedHolderProcessLookup } from '../../../../src/enforcement/judge/judge.ts';
-import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
+import { Judge, resolvedHolderProcessLookup } from '../../../../src/webhook/judge/judge.ts';
+import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';

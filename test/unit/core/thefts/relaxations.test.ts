@@ -1,7 +1,7 @@
 /** Each rule that lets an unusual program pass has the nearest theft beside it, for each form of identity. */
 import { describe, expect, it } from 'vitest';
-import { HolderProcessChecker } from '../../../../src/api-server/holder-processes.ts';
-import type { KubeClient } from '../../../../src/api-server/client.ts';
+import { HolderProcessChecker } from '../../../../src/kube-client/holder-processes.ts';
+import type { KubeClient } from '../../../../src/kube-client/client.ts';
 import { decide, processLookupForEarlyTakeover } from '../../../../src/core/decide.ts';
 import type { LockWrite, Requester } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';

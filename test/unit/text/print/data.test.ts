@@ -63,7 +63,7 @@ it('no other file prints YAML', () => {
     /^import \{.*\b(?:stringify|Document)\b.*'yaml'/m.test(read(path)),
   );
   // stored-login.ts edits a user's kubeconfig, whose comments and spelling must stay. It quotes the two values that it sets.
-  expect(printers.toSorted()).toEqual(['src/api-server/login/stored-login.ts', 'src/text/print/data.ts']);
+  expect(printers.toSorted()).toEqual(['src/kube-client/login/stored-login.ts', 'src/text/print/data.ts']);
 });
 
 it.skipIf(!hasKubectl)('scalars without quotes and merged maps are read as kubectl reads them', () => {

@@ -1,0 +1,158 @@
+/** Extracts the webhooks, CAs, replicas and leader from lockwarden's own objects, for `lockwarden certs status`. Pure. */
+import type { KubeObject, Lease, ObjectMeta, Secret, Webhook } from '../../kube-client/objects.ts';
+import { timestampToUnixMs } from '../../kube-client/unix-ms.ts';
+import { objectAt } from '../../core/locks/json.ts';
+import type { CaSecretReadResult, CaSecretState } from '../../certificates/authority-state.ts';
+import { caBundleOfWebhook } from '../../certificates/observed-bundle.ts';
+import {
+  rotationPhaseOf,
+  rotationPhases,
+  type RotationPhase,
+  type RotationRequest,
+} from '../../certificates/plan.ts';
+import { parseCaSecret } from '../../certificates/read-authority.ts';
+import { rotationRequestIn } from '../../certificates/secret-store.ts';
+import { leaseRecordFromSpec } from '../../election/record.ts';
+import {
+  recentlyReportingReplicas,
+  readReplicaReports,
+  type ReplicaReport,
+} from '../../webhook/replica/presence.ts';
+import {
+  foundObjectOrNull,
+  type InstallationCertObjects,
+  type ObjectReadResult,
+} from '../../inspect/cluster/installation.ts';
+
+/** One webhook of lockwarden's webhook configuration, with its CA bundle (PEM) and the host name that the API server calls. */
+export type WebhookHostAndCaBundle = Readonly<Record<'name' | 'bundle' | 'host', string>>;
+
+/**
+ * The certificates, webhooks and replicas of a lockwarden installation, as read from the cluster. A field is null if its object does not
+ * exist or the user may not read it.
+ */
+export interface InstallationCertsInfo extends Pick<
+  InstallationCertObjects,
+  'namespace' | 'namespaceExists' | 'nowMs'
+> {
+  /** One error message for each object of the installation that RBAC did not let the user read. */
+  readonly rejections: readonly string[];
+  readonly entries: readonly WebhookHostAndCaBundle[] | null;
+  /**
+   * Where an externally issued serving certificate comes from. Null if lockwarden issues its own; only then can the fields about its own CA
+   * (`authority`, `state`, `phase`) be set.
+   */
+  readonly external: string | null;
+  readonly authority: CaSecretReadResult | null;
+  readonly state: CaSecretState | null;
+  readonly phase: RotationPhase | null;
+  /** The user's latest request to rotate the certificates, whether or not lockwarden's leader has handled it. */
+  readonly request: RotationRequest | null;
+  readonly secretWrittenAtMs: number | null;
+  readonly replicas: readonly ReplicaReport[] | null;
+  /** The status reports of the lockwarden replicas that have reported recently, and so count as alive. */
+  readonly alive: readonly ReplicaReport[];
+  /**
+   * The live replicas that are not shutting down, or all live replicas if every one is. After a rollout, the reports of old pods still
+   * count as recent for up to two minutes.
+   */
+  readonly staying: readonly ReplicaReport[];
+  readonly leader: ReturnType<typeof leaderOf> | null;
+  /** The status report of lockwarden's leading replica, which includes its plan for the next certificate rotation. */
+  readonly leading: ReplicaReport | null;
+}
+
+export function installationCertsInfoOf(installation: InstallationCertObjects): InstallationCertsInfo {
+  const { namespace, namespaceExists, nowMs, configuration, secret, lease } = installation;
+  const reads = [configuration, secret, installation.replicas, lease];
+  const entries = parse(configuration, (object) => (object?.webhooks ?? []).map(entryOf));
+  const replicas = parse(installation.replicas, readReplicaReports);
+  const alive = recentlyReportingReplicas(replicas ?? [], nowMs);
+  const leader = parse(lease, (object) => leaderOf(object, nowMs));
+  const leading = replicas?.find(({ name }) => leader?.leads && name === leader.replica) ?? null;
+  const staying = alive.every(({ leaves }) => leaves) ? alive : alive.filter(({ leaves }) => !leaves);
+  const latest = staying.length > 0 ? staying : (replicas ?? []);
+  const external = latest.find((each) => each.brought !== undefined)?.brought ?? null;
+  const authority =
+    external === null ? parse(secret, (object) => parseCaSecret(object?.data ?? {}, nowMs)) : null;
+  return {
+    namespace,
+    namespaceExists,
+    nowMs,
+    rejections: [...new Set(reads.flatMap((each) => (each.kind === 'unread' ? [each.why] : [])))],
+    entries,
+    external,
+    authority,
+    state: authority?.kind === 'state' ? authority.state : null,
+    phase: external === null ? (storedPhase(authority, entries, nowMs) ?? reportedPhase(leading)) : null,
+    request: parse(secret, rotationRequestIn),
+    secretWrittenAtMs: parse(secret, writtenAtMs),
+    replicas,
+    alive,
+    staying,
+    leader,
+    leading,
+  };
+}
+
+function parse<From, To>(result: ObjectReadResult<From>, parser: (object: From | null) => To): To | null {
+  if (result.kind === 'unread') return null;
+  return parser(foundObjectOrNull(result));
+}
+
+function storedPhase(
+  authority: CaSecretReadResult | null,
+  entries: WebhookHostAndCaBundle[] | null,
+  nowMs: number,
+) {
+  if (authority === null || (authority.kind === 'state' && entries === null)) return null;
+  return rotationPhaseOf({ authority, bundles: entries?.map(({ bundle }) => bundle) ?? [], nowMs });
+}
+
+function reportedPhase(leading: ReplicaReport | null): RotationPhase | null {
+  const phase = leading?.plan?.phase ?? '';
+  return Object.hasOwn(rotationPhases, phase) ? (phase as RotationPhase) : null;
+}
+
+/**
+ * SOURCE: the host name by which the API server calls a webhook's Service:
+ * https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#service-reference
+ */
+function entryOf(entry: Webhook): WebhookHostAndCaBundle {
+  const { url = '', service } = entry.clientConfig ?? {};
+  const host =
+    URL.parse(url)?.hostname.replace(/^\[(.*)\]$/u, '$1') ??
+    `${service?.name ?? ''}.${service?.namespace ?? ''}.svc`;
+  return { name: entry.name ?? '', bundle: caBundleOfWebhook(entry), host };
+}
+
+/**
+ * LIMIT: lockwarden's leading replica still counts as the leader for this long after its lease has expired, because the API server's time
+ * has only whole seconds, and a renewal takes a moment to be written.
+ */
+const lateMs = 2_000;
+
+/** The holder of the Lease by which lockwarden's replicas elect their leader. `leads` is true if it has renewed in time. */
+function leaderOf(lease: Lease | null, nowMs: number) {
+  const { holder, renewTime, durationSeconds } = leaseRecordFromSpec(lease?.spec);
+  const identity = holder || null;
+  const ownsRenewal = ({ fieldsV1 }: Stamp) => 'f:renewTime' in objectAt(fieldsV1, 'f:spec');
+  const renewedAtMs = stampedAtMs(lease, ownsRenewal) ?? timestampToUnixMs(renewTime);
+  const durationMs = durationSeconds * 1_000;
+  const leads = identity !== null && renewedAtMs !== null && nowMs - renewedAtMs <= durationMs + lateMs;
+  return { identity, replica: identity?.replace(/_[^_]*$/, '') ?? null, renewedAtMs, leads };
+}
+
+function writtenAtMs(secret: Secret | null): number | null {
+  const stamp = stampedAtMs(secret, ({ manager }) => manager === 'lockwarden');
+  return stamp ?? timestampToUnixMs(secret?.metadata?.creationTimestamp);
+}
+
+type Stamp = NonNullable<ObjectMeta['managedFields']>[number];
+
+/** The newest timestamp among an object's managedFields entries that pass a filter. The API server sets these, not the client. */
+function stampedAtMs(object: KubeObject | null, matches: (entry: Stamp) => boolean): number | null {
+  const entries = (object?.metadata?.managedFields ?? []).filter(matches);
+  const stamps = entries.flatMap((entry) => timestampToUnixMs(entry.time) ?? []);
+  return stamps.length === 0 ? null : Math.max(...stamps);
+}

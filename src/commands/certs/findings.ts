@@ -1,0 +1,236 @@
+/** Finds problems with lockwarden's webhook certificates, and describes each in a sentence with advice. Pure. */
+import { caBundleOfSecretState, type CaSecretState } from '../../certificates/authority-state.ts';
+import { authoritiesMissingFrom, replicasNotServingLeaf, splitBundle } from '../../certificates/bundle.ts';
+import { commonNameOf } from '../../certificates/certificate.ts';
+import { whyLeafWouldBeRejected } from '../../certificates/verify.ts';
+import { ownWebhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
+import { findFailureBlockingCallsOrProof, describeFailure } from '../../webhook/replica/tasks.ts';
+import { ownElectionLeaseName } from '../../webhook/replica/names.ts';
+import { replicasConfigMapName, type ReplicaReport } from '../../webhook/replica/presence.ts';
+import { caSecretName } from '../../certificates/secret-store.ts';
+import type { InstallationCertsInfo, WebhookHostAndCaBundle } from './facts.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { quotedList, shortFingerprint } from './words.ts';
+import { formatRfc3339Seconds, joinAsEnglishList } from '../../text/print/words.ts';
+
+/**
+ * LIMIT: a replica that still serves the old certificate is reported only this long after the Secret changed. Replicas load a new
+ * certificate within a second; a minute allows for one that is busy or briefly disconnected.
+ */
+const catchUpMs = 60_000;
+/**
+ * LIMIT: a step of a certificate rotation is reported as overdue once it is this late. lockwarden's leading replica retries within five
+ * seconds, so such a step is failing repeatedly.
+ */
+const overdueMs = 60_000;
+/**
+ * LIMIT: a replica that does not serve the new certificate is reported this long after the change to a new CA. Replicas report the new
+ * certificate within seconds unless they are stuck.
+ */
+const confirmMs = 5 * 60_000;
+/**
+ * LIMIT: an externally issued certificate is reported as about to expire in its last week, as in the Prometheus alert, or in the last
+ * quarter of its lifetime if that is shorter. Issuers renew when a third is left, or earlier.
+ */
+const [nearEndMs, nearEndShare] = [7 * 86_400_000, 1 / 4];
+
+/**
+ * The state of lockwarden as `certs status` reports it.
+ * - `NotStarted`: no replica has ever written a status report.
+ * - `Standalone`: no replica has, but a process outside the cluster has registered itself as the webhook.
+ * - `Down`: no replica has reported lately.
+ * - `Unread`: the user may not read all of lockwarden's objects.
+ */
+export type CertsInstallationState =
+  'NotInstalled' | 'NotStarted' | 'Standalone' | 'Unread' | 'Down' | 'Running';
+
+export function certsInstallationStateOf({
+  namespaceExists,
+  rejections,
+  authority,
+  replicas,
+  alive,
+  leader,
+  entries,
+}: InstallationCertsInfo): CertsInstallationState {
+  if (!namespaceExists) return 'NotInstalled';
+  if (rejections.length > 0) return 'Unread';
+  if (authority?.kind === 'missing' && replicas?.length === 0 && leader?.identity === null)
+    return entries?.some(isRegisteredByUrl) ? 'Standalone' : 'NotStarted';
+  return alive.length === 0 ? 'Down' : 'Running';
+}
+
+function isRegisteredByUrl({ host, bundle }: WebhookHostAndCaBundle): boolean {
+  return bundle !== '' && !host.endsWith('.svc');
+}
+
+const standaloneHint =
+  'a process without --leader-elect keeps its certificates in memory, where this command cannot see them';
+
+export function* certificateProblemsIn(facts: InstallationCertsInfo): Generator<string> {
+  const { namespace } = facts;
+  const state = certsInstallationStateOf(facts);
+  yield* facts.rejections;
+  if (state === 'NotInstalled') {
+    yield `the namespace \`${namespace}\` does not exist: if lockwarden runs in another, name that with -n`;
+  } else if (state === 'Standalone') {
+    yield standaloneHint;
+  } else if (state === 'NotStarted') {
+    yield `no replica of lockwarden has ever run in the namespace \`${namespace}\`, or its objects there were deleted; ${standaloneHint}`;
+  } else {
+    // While all replicas are down, the missing leader is only a consequence, and is not reported as a separate problem.
+    const checks = [
+      aboutTrust,
+      aboutAuthority,
+      ...(state === 'Down' ? [] : [aboutLeader]),
+      aboutReplicas,
+      aboutRotation,
+    ];
+    for (const check of checks) yield* check(facts);
+  }
+}
+
+function* aboutTrust({ entries, external, state, nowMs }: InstallationCertsInfo): Generator<string> {
+  if (entries === null) return;
+  if (entries.length === 0) {
+    yield `the webhook configuration \`${ownWebhookConfigurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, repeat the command that installed lockwarden`;
+  }
+  const advice =
+    external === null
+      ? 'the leader mends this within seconds; when it does not, its log says why'
+      : `put the authority of the certificate into \`ca.crt\` of ${external}`;
+  // The webhook's CA bundle need not contain the CA that is prepared for the next rotation, because lockwarden's leading replica may not
+  // have added it yet.
+  const inUse = state === null ? '' : caBundleOfSecretState({ ...state, next: null }, nowMs);
+  for (const { name, bundle } of grouped(entries)) {
+    const missing = authoritiesMissingFrom(bundle, inUse).map(commonNameOf);
+    if (splitBundle(bundle).every((each) => each.isExpiredAt(nowMs)))
+      yield `${name} trusts no authority that is valid, so every call fails: ${advice}`;
+    else if (missing.length > 0)
+      yield `${name} does not trust ${quotedList(missing)}, which is in use: ${advice}`;
+  }
+}
+
+function* aboutAuthority(facts: InstallationCertsInfo): Generator<string> {
+  const { authority, state, namespace, nowMs } = facts;
+  const secret = `\`secret/${caSecretName}\` in \`${namespace}\``;
+  if (authority?.kind === 'missing') yield `${secret} does not exist: a replica that leads makes a new one`;
+  if (authority?.kind === 'broken')
+    yield `${secret} cannot be used (${authority.why}): a replica that leads replaces it`;
+  if (state === null) return;
+  const { current, leaf } = state;
+  if (leaf === null)
+    yield `${secret} has no leaf yet: a replica that leads issues one once every webhook entry trusts its authority`;
+  if (current?.certificate.isExpiredAt(nowMs)) {
+    yield `the authority \`${commonNameOf(current.certificate)}\` expired at ${formatRfc3339Seconds(current.certificate.notAfterMs)}: a replica that leads makes a new one; start one, or see why the leader does not`;
+  }
+  yield* aboutLeaf(facts, state);
+}
+
+/** Yields the reasons why API servers would reject the serving certificate in lockwarden's Secret. */
+function* aboutLeaf({ entries, nowMs }: InstallationCertsInfo, { leaf }: CaSecretState): Generator<string> {
+  if (leaf === null) return;
+  const problems = new Map<string, string[]>();
+  for (const { name, bundle, host } of grouped(entries ?? [])) {
+    const why = whyLeafWouldBeRejected(leaf, bundle, { hosts: [host], nowMs });
+    if (why !== null) problems.set(why, [...(problems.get(why) ?? []), name]);
+  }
+  if (leaf.certificate.isExpiredAt(nowMs) && problems.size === 0) {
+    problems.set(`the certificate expired at ${formatRfc3339Seconds(leaf.certificate.notAfterMs)}`, []);
+  }
+  for (const [why, names] of problems) {
+    const called = names.length === 0 ? '' : ` when called by ${joinAsEnglishList(names)}`;
+    yield `the leaf in the Secret cannot be served${called}: ${why}; a replica that leads renews it; start one, or see why the leader does not`;
+  }
+}
+
+function* aboutLeader({ leader, namespace, nowMs }: InstallationCertsInfo): Generator<string> {
+  if (leader === null || leader.leads) return;
+  const since = leader.renewedAtMs === null ? '' : ` for ${formatTimeSpan(nowMs - leader.renewedAtMs)}`;
+  const what = leader.identity === null ? 'nobody holds' : `\`${leader.identity}\` has not renewed`;
+  yield `nobody leads: ${what} \`lease/${ownElectionLeaseName}\` in \`${namespace}\`${since}; certificates are not renewed until a replica takes over, which takes seconds; when none does, see that one runs and may write Leases there`;
+}
+
+function* aboutReplicas(facts: InstallationCertsInfo): Generator<string> {
+  const { alive, replicas, namespace, nowMs } = facts;
+  if (replicas === null) return;
+  if (alive.length === 0) {
+    const last = Math.max(...replicas.map(({ saidAtMs }) => saidAtMs));
+    const since = replicas.length === 0 ? '' : ` for ${formatTimeSpan(nowMs - last)}`;
+    yield `no replica has told of itself in \`configmap/${replicasConfigMapName}\`${since}, so none serves: see \`kubectl -n ${namespace} get pods\``;
+  }
+  for (const replica of facts.staying) {
+    const problems = replica.brought === undefined ? aboutOwn(replica, facts) : aboutExternal(replica, nowMs);
+    for (const why of problems) yield `the replica \`${replica.name}\` ${why}`;
+  }
+}
+
+function* aboutOwn(replica: ReplicaReport, facts: InstallationCertsInfo): Generator<string> {
+  const failure = findFailureBlockingCallsOrProof(replica.failures ?? [], 'calls');
+  const problem = replicaProblem(replica, facts);
+  const isHindered = problem !== null || facts.authority?.kind === 'missing';
+  const why = isHindered && failure !== undefined ? describeFailure(failure) : problem;
+  if (why !== null) yield why;
+}
+
+/**
+ * Yields the problems of a replica that serves an externally issued certificate. The messages never advise a restart, because the last good
+ * certificate exists only in the replica's memory.
+ */
+function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string> {
+  const { brought: source = '', servesLeaf, leafNotAfterMs, endsWith, hesitates, failures = [] } = replica;
+  const failure = failures.find(({ task }) => task === 'CertificateSource' || task === 'Certificates');
+  const isRejected = servesLeaf === null || hesitates !== null;
+  if (failure !== undefined) {
+    const advice = isRejected ? '' : '; it serves the last good one, so correct that before any restart';
+    yield `cannot use the certificate from ${source}: ${failure.reason}${advice}`;
+  } else if (isRejected) {
+    const blocker = findFailureBlockingCallsOrProof(failures, 'calls');
+    const why =
+      blocker === undefined ? (hesitates ?? 'it has not read one yet') : `it ${describeFailure(blocker)}`;
+    yield `has no certificate from ${source} that API servers accept: ${why}`;
+  }
+  if (isRejected || leafNotAfterMs === null) return;
+  const lifeMs = leafNotAfterMs - (endsWith?.notBeforeMs ?? -Infinity);
+  if (leafNotAfterMs - nowMs < Math.min(nearEndMs, lifeMs * nearEndShare))
+    yield `can be called only until ${formatRfc3339Seconds(leafNotAfterMs)}, when ${endsWith?.what ?? 'the certificate'} expires: have its issuer renew ${source}`;
+}
+
+function replicaProblem(
+  { servesLeaf, leafNotAfterMs, hesitates }: ReplicaReport,
+  facts: InstallationCertsInfo,
+): string | null {
+  const { state, phase, nowMs, secretWrittenAtMs } = facts;
+  const advice = 'its log says more, and restarting it does no harm';
+  if (servesLeaf === null) return `serves nothing: ${hesitates ?? 'it has no certificate yet'}; ${advice}`;
+  if (leafNotAfterMs !== null && leafNotAfterMs <= nowMs)
+    return `serves a leaf that expired at ${formatRfc3339Seconds(leafNotAfterMs)}; ${advice}`;
+  if (hesitates !== null) return `serves a leaf that API servers reject: ${hesitates}; ${advice}`;
+  const leaf = state?.leaf?.certificate.fingerprint;
+  if (leaf === undefined || leaf === servesLeaf || phase === 'Switched') return null;
+  if (secretWrittenAtMs !== null && nowMs - secretWrittenAtMs < catchUpMs) return null;
+  return `serves the leaf ${shortFingerprint(servesLeaf)} and not ${shortFingerprint(leaf)}, which is in the Secret; ${advice}`;
+}
+
+function* aboutRotation({ leading, state, phase, alive, nowMs }: InstallationCertsInfo): Generator<string> {
+  if (leading?.plan !== undefined) {
+    const { what, atMs, why } = leading.plan.next;
+    if (atMs !== null && nowMs - atMs > overdueMs)
+      yield `the step \`${what}\` has been due for ${formatTimeSpan(nowMs - atMs)} (${why}): the log of the leader, \`${leading.name}\`, says what keeps it`;
+  }
+  if (phase !== 'Switched' || state?.switchedAtMs == null) return;
+  const waitedMs = nowMs - state.switchedAtMs;
+  const names = replicasNotServingLeaf(state.leaf, alive);
+  if (waitedMs >= confirmMs && names.length > 0)
+    yield `the rotation has waited for ${formatTimeSpan(waitedMs)} for ${quotedList(names)} to serve the new leaf: see their logs, or restart them`;
+}
+
+/** Merges webhooks with the same host and CA bundle, so that a problem is reported once. Each `name` describes the group. */
+function grouped(entries: readonly WebhookHostAndCaBundle[]): readonly WebhookHostAndCaBundle[] {
+  const groups = Map.groupBy(entries, ({ host, bundle }) => `${host}\n${bundle}`);
+  return [...groups.values()].flatMap((group) => {
+    const names = quotedList(group.map(({ name }) => name));
+    const name = groups.size === 1 ? 'every webhook entry' : `the webhook entry ${names}`;
+    return group.slice(0, 1).map((first) => ({ ...first, name }));
+  });
+}

@@ -1,0 +1,26 @@
+/** Reads the state of lockwarden's webhook certificates from a cluster, for `lockwarden certs status`. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { readInstallationCertObjects } from '../../inspect/cluster/installation.ts';
+import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
+import { installationCertsInfoOf } from './facts.ts';
+import { certsStatusOf, type CertsStatus } from './report.ts';
+
+/** @throws KubeError if a request fails for a reason other than RBAC */
+export async function readCertsStatus(client: KubeClient, namespace: string): Promise<CertsStatus> {
+  return certsStatusOf(installationCertsInfoOf(await readInstallationCertObjects(client, namespace)));
+}
+
+/**
+ * The namespace in which lockwarden is installed, if the certificate status is empty because the user named another namespace; otherwise
+ * null.
+ *
+ * @throws KubeError
+ */
+export async function findOtherInstallNamespace(
+  client: KubeClient,
+  { state, namespace }: CertsStatus,
+): Promise<string | null> {
+  if (state !== 'NotInstalled' && state !== 'NotStarted' && state !== 'Standalone') return null;
+  const found = await findOwnNamespace(client);
+  return found === namespace ? null : found;
+}

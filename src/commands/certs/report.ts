@@ -1,0 +1,143 @@
+/** Builds the report of `lockwarden certs status`. The keys of its JSON output are a public interface. Pure. */
+import { caBundleOfSecretState, type CaSecretState } from '../../certificates/authority-state.ts';
+import { authoritiesMissingFrom, splitBundle } from '../../certificates/bundle.ts';
+import { commonNameOf, type Certificate } from '../../certificates/certificate.ts';
+import { formatRfc3339Seconds } from '../../text/print/words.ts';
+import type { ReplicaReport } from '../../webhook/replica/presence.ts';
+import type { InstallationCertsInfo, WebhookHostAndCaBundle } from './facts.ts';
+import { certificateProblemsIn, certsInstallationStateOf, type CertsInstallationState } from './findings.ts';
+
+/**
+ * The role of a CA in lockwarden's certificate rotation. `other`: a webhook's CA bundle contains the CA, but lockwarden's Secret does not.
+ */
+type Role = 'current' | 'next' | 'retired' | 'other';
+
+/**
+ * The JSON output of `lockwarden certs status`. A field is null if its object is missing or could not be read; if that matters, `findings`
+ * explains it. Times are by the API server's clock.
+ */
+export interface CertsStatus {
+  readonly namespace: string;
+  readonly at: string;
+  readonly state: CertsInstallationState;
+  readonly ok: boolean;
+  readonly findings: readonly string[];
+  /** Where the serving certificate comes from: `own` if lockwarden issues it, or else the location of the externally issued certificate. */
+  readonly source: string;
+  readonly leader: ReturnType<typeof leaderOf> | null;
+  readonly rotation: ReturnType<typeof rotationOf>;
+  readonly authorities: ReturnType<typeof authoritiesOf> | null;
+  readonly leaf: ReturnType<typeof leafOf> | null;
+  /**
+   * When the serving certificate in lockwarden's Secret expires. With externally issued certificates, the earliest expiry in the chains
+   * that the replicas serve.
+   */
+  readonly notAfter: string | null;
+  readonly entries: readonly ReturnType<typeof entryOf>[] | null;
+  readonly replicas: readonly ReturnType<typeof replicaOf>[] | null;
+}
+
+export function certsStatusOf(facts: InstallationCertsInfo): CertsStatus {
+  const { namespace, nowMs, state, leader, entries, replicas, external } = facts;
+  const findings = [...certificateProblemsIn(facts)];
+  return {
+    namespace,
+    at: formatRfc3339Seconds(nowMs),
+    state: certsInstallationStateOf(facts),
+    ok: findings.length === 0,
+    findings,
+    source: external ?? 'own',
+    leader: leader && leaderOf(leader),
+    rotation: rotationOf(facts),
+    authorities: state && authoritiesOf(state, nowMs),
+    leaf: state?.leaf ? leafOf(state.leaf.certificate, nowMs) : null,
+    notAfter: optionalInstant(endOf(facts)),
+    entries: entries?.map((entry) => entryOf(entry, facts)) ?? null,
+    replicas: replicas?.map((replica) => replicaOf(replica, facts)) ?? null,
+  };
+}
+
+function endOf({ state, external, staying }: InstallationCertsInfo): number | null {
+  if (external === null) return state?.leaf?.certificate.notAfterMs ?? null;
+  const ends = staying.flatMap(({ leafNotAfterMs }) => leafNotAfterMs ?? []);
+  return ends.length === 0 ? null : Math.min(...ends);
+}
+
+function leaderOf({ identity, replica, renewedAtMs, leads }: NonNullable<InstallationCertsInfo['leader']>) {
+  return { identity, replica, renewedAt: optionalInstant(renewedAtMs), leads };
+}
+
+function rotationOf({ phase, request, state, leading, alive }: InstallationCertsInfo) {
+  const isPending = request !== null && state !== null && state.rotatedFor !== request.token;
+  const next = leading?.plan && {
+    what: leading.plan.next.what,
+    at: optionalInstant(leading.plan.next.atMs),
+    why: leading.plan.next.why,
+    saidBy: leading.name,
+    saidAt: formatRfc3339Seconds(leading.saidAtMs),
+    old: !alive.includes(leading),
+  };
+  const confirmedAt = optionalInstant(state?.confirmedAtMs ?? null);
+  return { phase, asked: isPending ? request.what : null, confirmedAt, next: next ?? null };
+}
+
+function authoritiesOf({ current, next, retired, switchedAtMs }: CaSecretState, nowMs: number) {
+  return [
+    current && authorityOf(current.certificate, 'current', switchedAtMs, nowMs),
+    next && authorityOf(next.certificate, 'next', next.preparedAtMs, nowMs),
+    ...retired.map(({ certificate, retiredAtMs }) => authorityOf(certificate, 'retired', retiredAtMs, nowMs)),
+  ].filter((each) => each !== null);
+}
+
+function authorityOf(certificate: Certificate, role: Role, sinceMs: number | null, nowMs: number) {
+  return { role, ...certificateOf(certificate, nowMs), since: optionalInstant(sinceMs) };
+}
+
+function leafOf(certificate: Certificate, nowMs: number) {
+  const names = certificate.x509.subjectAltName?.split(', ') ?? [];
+  const hosts = names.flatMap((each) => /^(?:DNS|IP Address):(.+)$/.exec(each)?.[1] ?? []);
+  return { ...certificateOf(certificate, nowMs), hosts };
+}
+
+function entryOf({ name, bundle }: WebhookHostAndCaBundle, { state, nowMs }: InstallationCertsInfo) {
+  const known = state && authoritiesOf(state, nowMs);
+  const trusts = splitBundle(bundle).map((certificate) => {
+    const found = known?.find(({ fingerprint }) => fingerprint === certificate.fingerprint);
+    return found ?? authorityOf(certificate, 'other', null, nowMs);
+  });
+  return {
+    name,
+    trusts,
+    lacks: state && authoritiesMissingFrom(bundle, caBundleOfSecretState(state, nowMs)).map(commonNameOf),
+  };
+}
+
+function replicaOf(replica: ReplicaReport, { state, alive, leading }: InstallationCertsInfo) {
+  return {
+    name: replica.name,
+    serves: replica.servesLeaf,
+    notAfter: optionalInstant(replica.leafNotAfterMs),
+    ...(replica.endsWith && { endsWith: replica.endsWith.what }),
+    isInSecret: state?.leaf ? state.leaf.certificate.fingerprint === replica.servesLeaf : null,
+    hesitates: replica.hesitates,
+    saidAt: formatRfc3339Seconds(replica.saidAtMs),
+    lives: alive.includes(replica),
+    ...(replica.leaves && { leaves: true }),
+    leads: replica === leading,
+    version: replica.version,
+  };
+}
+
+function certificateOf(certificate: Certificate, nowMs: number) {
+  return {
+    name: commonNameOf(certificate),
+    fingerprint: certificate.fingerprint,
+    notBefore: formatRfc3339Seconds(certificate.notBeforeMs),
+    notAfter: formatRfc3339Seconds(certificate.notAfterMs),
+    expired: certificate.isExpiredAt(nowMs),
+  };
+}
+
+function optionalInstant(ms: number | null): string | null {
+  return ms === null ? null : formatRfc3339Seconds(ms);
+}

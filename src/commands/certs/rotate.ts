@@ -1,0 +1,145 @@
+/** `lockwarden certs rotate`: asks the leading replica for a new serving certificate or a new CA, and can wait for the result. */
+import { randomUUID } from 'node:crypto';
+import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
+import {
+  readInstallationCertObjects,
+  type InstallationCertObjects,
+} from '../../inspect/cluster/installation.ts';
+import { installationCertsInfoOf, type InstallationCertsInfo } from './facts.ts';
+import { rotationFailedError, RotationTracker } from './rotation.ts';
+import type { RotationRequest } from '../../certificates/plan.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
+import { patch } from '../../kube-client/requests.ts';
+import {
+  caSecretName,
+  caSecretApiLocation,
+  rotationRequestAnnotation,
+} from '../../certificates/secret-store.ts';
+import { printable } from '../../text/print/text.ts';
+import { showProgress } from '../../text/print/progress.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
+import type { CertsOptions } from './status.ts';
+
+interface CertsRotateOptions extends CertsOptions {
+  readonly what: RotationRequest['what'];
+  readonly wait: boolean;
+  /** `--timeout`: the longest time that `--wait` waits for the rotation, such as `5m`. */
+  readonly timeout: string;
+}
+
+/** LIMIT: replica names and progress messages are cut to this length, because each is printed as one line. */
+const lineMax = 400;
+
+/**
+ * Requests a certificate rotation and, with `--wait`, follows its progress.
+ *
+ * @throws LockwardenError `RotationFailed` if there is nothing to rotate, or the rotation is not confirmed in time
+ * @throws KubeError if an API request fails
+ */
+export async function runCertsRotateCommand(
+  options: CertsRotateOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const { what, timeout, wait } = options;
+  const timeoutMs = parseTimeoutFlagMs(timeout);
+  const namespace = parseNamespace(options.namespace);
+  return withKubeClient(kubeconfigOf(options), async (client) => {
+    const installation = await readInstallationCertObjects(client, namespace);
+    const facts = installationCertsInfoOf(installation);
+    requireAuthority(installation, facts);
+    if (wait) requireReadAccess(installation);
+    const request: RotationRequest = { what, token: randomUUID() };
+    await requestRotation(client, namespace, request);
+    io.stdout.write(`asked for a new ${what}: ${describeRotator(facts)}\n`);
+    if (!wait) {
+      io.stdout.write('`lockwarden certs status` shows the progress\n');
+      return 0;
+    }
+    const missing = await follow(
+      request,
+      () => readInstallationCertObjects(client, namespace),
+      timeoutMs,
+      io,
+    );
+    if (missing === null) return 0;
+    throw rotationFailedError(
+      `the new ${what} is not confirmed within ${timeout}: it waits for ${missing}; the request remains, and \`lockwarden certs status\` shows the progress`,
+    );
+  });
+}
+
+function requireAuthority(
+  { secret, namespace }: InstallationCertObjects,
+  facts: InstallationCertsInfo,
+): void {
+  if (!facts.namespaceExists)
+    throw rotationFailedError(
+      `the namespace \`${namespace}\` does not exist: lockwarden is not installed; if it runs in another, name that with -n`,
+    );
+  if (facts.external !== null)
+    throw rotationFailedError(`the certificate comes from ${facts.external}: renew it there`);
+  if (secret.kind === 'missing') throw noAuthority(namespace);
+}
+
+/** Throws unless the user may read every object that `--wait` needs in order to follow a certificate rotation. */
+function requireReadAccess({ secret, configuration, replicas, lease }: InstallationCertObjects): void {
+  for (const each of [secret, configuration, replicas, lease]) {
+    if (each.kind === 'unread')
+      throw new LockwardenError('PermissionMissing', `--wait needs more permissions: ${each.why}`);
+  }
+}
+
+async function requestRotation(
+  client: KubeClient,
+  namespace: string,
+  { what, token }: RotationRequest,
+): Promise<void> {
+  try {
+    const metadata = { annotations: { [rotationRequestAnnotation]: `${what}:${token}` } };
+    await patch(
+      client,
+      caSecretApiLocation(namespace),
+      { metadata },
+      { query: { fieldManager: 'lockwarden-cli' } },
+    );
+  } catch (error) {
+    throw isKubeErrorOfKind(error, 'not-found') ? noAuthority(namespace) : error;
+  }
+}
+
+function describeRotator({ leader }: InstallationCertsInfo): string {
+  if (leader?.leads === true)
+    return `${printable(leader.replica ?? '', lineMax)} is the leader and will issue it`;
+  return leader === null ? 'the leader will issue it' : 'there is no leader; the next one will issue it';
+}
+
+/** Prints each completed step of a certificate rotation. Resolves to null when it is done, or at the timeout to the pending step. */
+function follow(
+  request: RotationRequest,
+  read: () => Promise<InstallationCertObjects>,
+  timeoutMs: number,
+  io: CommandIo,
+) {
+  const shown = showProgress(io.stdout);
+  const tracker = new RotationTracker(request);
+  let printed = 0;
+  const poll = async (): Promise<string | null> => {
+    const installation = await read();
+    requireReadAccess(installation);
+    const { done, waitsFor } = tracker.update(installationCertsInfoOf(installation));
+    for (const line of done.slice(printed)) shown.progress(printable(line, lineMax));
+    if (done.length > 0) printed = done.length;
+    return waitsFor;
+  };
+  return waitUntil(poll, { ...io, shown, timeoutMs }).finally(() => shown.done());
+}
+
+function noAuthority(namespace: string): LockwardenError {
+  return rotationFailedError(
+    `there is no authority to rotate: \`secret/${caSecretName}\` in \`${namespace}\` does not exist; the leader creates it, unless it runs with --tls-secret or --tls-dir, or without --leader-elect`,
+  );
+}

@@ -1,0 +1,102 @@
+/** Tracks a certificate rotation that the user has requested, across polls, so that a later rotation is not mistaken for it. */
+import type { CaSecretState } from '../../certificates/authority-state.ts';
+import { replicasNotServingLeaf, bundleContainsAllCas } from '../../certificates/bundle.ts';
+import { commonNameOf, type Certificate } from '../../certificates/certificate.ts';
+import type { RotationRequest } from '../../certificates/plan.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { formatRfc3339Seconds } from '../../text/print/words.ts';
+import type { InstallationCertsInfo } from './facts.ts';
+import { quotedList, shortFingerprint } from './words.ts';
+
+export interface RotationProgress {
+  /** One line of output for each completed step of the certificate rotation, even if no poll saw the step happen. */
+  readonly done: readonly string[];
+  /** The rotation's missing step, as text to print after "waiting for". Null once every replica serves the new certificate. */
+  readonly waitsFor: string | null;
+}
+
+export class RotationTracker {
+  readonly #request: RotationRequest;
+  #isHandled = false;
+  #newAuthority: Certificate | undefined;
+
+  constructor(request: RotationRequest) {
+    this.#request = request;
+  }
+
+  /**
+   * Returns the progress of the rotation that the user has requested.
+   *
+   * @throws LockwardenError if another rotation request has replaced the user's before lockwarden's leading replica handled it
+   */
+  update(facts: InstallationCertsInfo): RotationProgress {
+    const { state, request, leader, leading } = facts;
+    const { what, token } = this.#request;
+    if (state === null) return { done: [], waitsFor: 'an authority that can be used' };
+    this.#isHandled ||= state.rotatedFor === token;
+    if (this.#isHandled) return what === 'leaf' ? leafProgress(facts, state) : this.#caProgress(facts, state);
+    if (request !== null && request.token !== token)
+      throw rotationFailedError('another request replaced this one before the leader handled it; try again');
+    if (state.next !== null && leading?.plan !== undefined)
+      return waitForLeader(facts, [], `the rotation that is under way (${leading.plan.next.why})`);
+    return waitForLeader(facts, [], `the leader \`${leader?.replica ?? ''}\` to handle the request`);
+  }
+
+  #caProgress(facts: InstallationCertsInfo, state: CaSecretState): RotationProgress {
+    const { current, next, retired, confirmedAtMs } = state;
+    const isInUse = (ca?: Certificate): boolean =>
+      [current, ...retired].some((each) => each !== null && each.certificate.pem === ca?.pem);
+    // Keep tracking the new CA once it is in use: a CA that is prepared after that belongs to a later rotation.
+    if (!isInUse(this.#newAuthority)) this.#newAuthority = (next ?? current)?.certificate;
+    const ca = this.#newAuthority;
+    if (ca === undefined) return { done: [], waitsFor: 'an authority that can be used' };
+
+    const done = [`prepared: \`${commonNameOf(ca)}\` is the next authority`];
+    if (!isInUse(ca) && facts.entries?.some(({ bundle }) => !bundleContainsAllCas(bundle, ca.pem)))
+      return waitForLeader(facts, done, 'every webhook entry to trust it');
+
+    done.push('published: every webhook entry trusts it');
+    if (!isInUse(ca)) {
+      const step = facts.leading?.plan?.next;
+      const until =
+        step?.what === 'switch' && step.atMs !== null ? `, until ${formatRfc3339Seconds(step.atMs)}` : '';
+      return waitForLeader(facts, done, `API servers to load it${until}`);
+    }
+
+    done.push('switched: it has signed the leaf in the Secret');
+    if (ca.pem === current?.certificate.pem && confirmedAtMs === null) {
+      const pending = pendingReplicas(facts, state);
+      return waitForLeader(facts, done, pending ?? 'the leader to see that every replica serves it');
+    }
+
+    done.push('confirmed: every replica serves that leaf; the old authority stays trusted for a while');
+    return { done, waitsFor: null };
+  }
+}
+
+function leafProgress(facts: InstallationCertsInfo, state: CaSecretState): RotationProgress {
+  if (state.leaf === null) return waitForLeader(facts, [], 'a leaf to be issued');
+  const { fingerprint, notAfterMs } = state.leaf.certificate;
+  const renewed = `renewed: the leaf ${shortFingerprint(fingerprint)} is in the Secret, valid until ${formatRfc3339Seconds(notAfterMs)}`;
+  const waitsFor = pendingReplicas(facts, state);
+  return { done: waitsFor === null ? [renewed, 'confirmed: every replica serves it'] : [renewed], waitsFor };
+}
+
+function pendingReplicas({ alive }: InstallationCertsInfo, { leaf }: CaSecretState): string | null {
+  if (alive.length === 0) return 'a replica to report that it serves the new leaf';
+  const names = replicasNotServingLeaf(leaf, alive);
+  return names.length === 0 ? null : `${quotedList(names)} to serve the new leaf`;
+}
+
+/** The progress of a rotation whose next step needs lockwarden's leader. If no replica leads, it waits for a leader instead. */
+function waitForLeader(
+  { leader }: InstallationCertsInfo,
+  done: readonly string[],
+  step: string,
+): RotationProgress {
+  return { done, waitsFor: leader?.leads === false ? 'a replica to become the leader' : step };
+}
+
+export function rotationFailedError(message: string): LockwardenError {
+  return new LockwardenError('RotationFailed', message);
+}

@@ -1,0 +1,47 @@
+/**
+ * `lockwarden certs status`: shows the CAs that the API server trusts, each replica's certificate, and the next step of their rotation. It
+ * changes nothing in the cluster.
+ */
+import { findOtherInstallNamespace, readCertsStatus } from './read-status.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
+import { renderCertsStatusTables } from './table.ts';
+import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
+import { printable } from '../../text/print/text.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+
+export interface CertsOptions extends KubeconfigFlags {
+  /** The namespace in which lockwarden is installed. */
+  readonly namespace: string;
+}
+
+interface CertsStatusOptions extends CertsOptions {
+  readonly output: 'table' | DataFormat;
+}
+
+/** Prints the status of lockwarden's certificates. Resolves to the exit code: 1 if a problem was found, else 0. */
+export async function runCertsStatusCommand(
+  options: CertsStatusOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const { output } = options;
+  const namespace = parseNamespace(options.namespace);
+  return withKubeClient(kubeconfigOf(options), async (client) => {
+    const status = await readCertsStatus(client, namespace);
+    const found = output === 'table' ? await findOtherInstallNamespace(client, status) : null;
+    if (found !== null) {
+      io.stdout.write(
+        `lockwarden is installed in ${printable(found)}, not in ${namespace}.\nRun the command again without -n.\n`,
+      );
+      return 1;
+    }
+    const colour = supportsColour(io.stdout, io.env);
+    io.stdout.write(
+      output === 'table'
+        ? renderCertsStatusTables(status, colour, terminalWidthOrDefault(io.stdout))
+        : formatAsJsonOrYaml(status, output),
+    );
+    return status.ok ? 0 : 1;
+  });
+}

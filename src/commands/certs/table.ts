@@ -1,0 +1,166 @@
+/** Formats the report of `lockwarden certs status` as tables, without any I/O. */
+import { rotationPhases } from '../../certificates/plan.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { emptyCell } from '../../text/print/cells.ts';
+import { Table, type Column } from '../../text/print/table.ts';
+import { createTextStyler } from '../../text/print/terminal.ts';
+import { printable } from '../../text/print/text.ts';
+import type { CertsStatus } from './report.ts';
+import { capitalised, countWithNoun } from '../../text/print/words.ts';
+import { wrapText } from '../cli/wrap.ts';
+import { shortFingerprint } from './words.ts';
+
+/** LIMIT: table cells are cut to this length, because the subject of an externally issued certificate can be very long. */
+const textMax = 400;
+
+export function renderCertsStatusTables(status: CertsStatus, colour: boolean, width = Infinity): string {
+  const { state, at, ok, findings, authorities, leaf } = status;
+  const paint = createTextStyler(colour);
+  const [verdict, next] = firstAndLastLine(status);
+  const table = tablesIn(width);
+  // If objects could not be read, only the first problem is shown, because all Forbidden errors have the same cause.
+  const shownFindings = state === 'Unread' ? findings.slice(0, 1) : findings;
+  const head = [
+    paint(ok ? 'green' : 'red', verdict),
+    ...shownFindings.flatMap((text) =>
+      wrapText(`${capitalised(printable(text))}.`, width - 2).map(
+        (line, index) => `${index === 0 ? paint('red', '*') : ' '} ${line}`,
+      ),
+    ),
+  ].join('\n');
+  if (state === 'NotInstalled' || state === 'NotStarted' || state === 'Standalone')
+    return `${head}\n${next}\n`;
+  const blocks = [
+    [head, ...[...summary(status)].flatMap((line) => wrapText(`${line}.`, width)), ''].join('\n'),
+    table(authorities, [
+      ['AUTHORITY', ({ role }) => role],
+      ['NAME', ({ name }) => name],
+      ['VALID UNTIL', ({ notAfter }) => validity(notAfter, at)],
+      ['SINCE', ({ since }) => since ?? emptyCell],
+    ]),
+    table(leaf && [leaf], [
+      ['LEAF', ({ fingerprint }) => shortFingerprint(fingerprint)],
+      ['FOR', ({ hosts }) => hosts.join(', ')],
+      ['VALID UNTIL', ({ notAfter }) => validity(notAfter, at)],
+    ]),
+    entryTable(status, table),
+    replicaTable(status, table),
+    `${next}\n`,
+  ];
+  return blocks.filter((block) => block !== '').join('\n');
+}
+
+/** Returns the report's first line, which sums up the certificates' state, and its last line, which says what to do next. */
+function firstAndLastLine({ state, ok, namespace, findings }: CertsStatus): readonly [string, string] {
+  const pods = `Look at its pods: kubectl -n ${shown(namespace)} get pods`;
+  switch (state) {
+    case 'NotInstalled':
+      return [
+        'There are no certificates: lockwarden is not installed.',
+        'To install it, follow the quick start in docs/install.md.',
+      ];
+    case 'NotStarted':
+      return ['There are no certificates yet: lockwarden has not started.', pods];
+    case 'Standalone':
+      return [
+        'The state of the certificates is not known: lockwarden is registered at a URL, as a single process.',
+        'To see whether API servers accept its certificate: lockwarden status',
+      ];
+    case 'Unread':
+      return [
+        'The state of the certificates is not known: you may not read all of it.',
+        `Run the command again as a user who may read Secrets in ${shown(namespace)}.`,
+      ];
+    case 'Down':
+      return ['The certificates are not served or renewed: lockwarden is down.', pods];
+    case 'Running':
+      return ok
+        ? ['The certificates are in order.', 'Nothing needs to be done.']
+        : [
+            `The certificates have ${countWithNoun(findings.length, 'problem')}.`,
+            `If that lasts, read the logs: kubectl -n ${shown(namespace)} logs deployment/lockwarden`,
+          ];
+  }
+}
+
+function* summary({ leader, rotation, source, at }: CertsStatus): Generator<string> {
+  if (leader?.replica != null) {
+    const name = shown(leader.replica);
+    const renewed = `renewed ${leader.renewedAt === null ? 'never' : ago(leader.renewedAt, at)}`;
+    yield `Leader: ${leader.leads ? `${name};` : `none; the last was ${name}, which`} ${renewed}`;
+  }
+  if (source !== 'own') {
+    yield `Certificates: external, from ${shown(source)}; lockwarden rotates nothing`;
+    return;
+  }
+  const { phase, next, asked } = rotation;
+  if (phase !== null) yield `Rotation: ${phase} (${rotationPhases[phase]})`;
+  if (asked !== null) yield `Asked for: a new ${asked}`;
+  if (next !== null) {
+    const when = next.at === null ? 'when its condition is met' : `${relative(next.at, at)} (${next.at})`;
+    const reporter = `reported by ${shown(next.saidBy)} ${ago(next.saidAt, at)}${next.old ? ', which may be out of date' : ''}`;
+    yield `Planned ${when}: ${shown(next.why)} (${shown(next.what)}); ${reporter}`;
+  } else if (leader?.leads) yield 'The leader has not reported its plan yet';
+}
+
+function entryTable({ entries, authorities, at }: CertsStatus, table: Tables): string {
+  const rows = (entries ?? []).flatMap(({ name, trusts: [first, ...others], lacks }) => {
+    const complete = lacks === null ? emptyCell : lacks.length === 0 ? 'yes' : `lacks ${lacks.join(', ')}`;
+    return [{ name, complete, ca: first }, ...others.map((ca) => ({ name: '', complete: '', ca }))];
+  });
+  return table(rows, [
+    ['WEBHOOK ENTRY', ({ name }) => name],
+    ['TRUSTS', ({ ca }) => ca?.name ?? 'nobody'],
+    ['AS', ({ ca }) => (authorities && ca?.role) ?? emptyCell],
+    ['VALID UNTIL', ({ ca }) => validity(ca?.notAfter ?? null, at)],
+    ['COMPLETE', ({ complete }) => complete],
+  ]);
+}
+
+function replicaTable({ replicas, at }: CertsStatus, table: Tables): string {
+  const notes = (...all: readonly (string | false | null)[]): string => all.filter(Boolean).join('; ');
+  return table(replicas, [
+    ['REPLICA', ({ name }) => name],
+    ['SERVES', ({ serves }) => (serves === null ? 'nothing' : shortFingerprint(serves))],
+    ['IN THE SECRET', ({ isInSecret }) => (isInSecret === null ? emptyCell : isInSecret ? 'yes' : 'no')],
+    ['VALID UNTIL', ({ notAfter }) => validity(notAfter, at)],
+    ['REPORTED', ({ saidAt }) => ago(saidAt, at)],
+    [
+      'NOTE',
+      ({ leads, lives, leaves = false, hesitates, endsWith = '' }) =>
+        notes(
+          leads && 'leads',
+          leaves && (lives ? 'shuts down' : 'has shut down'),
+          !lives && !leaves && 'no recent report; presumed dead',
+          hesitates,
+          endsWith.startsWith('the authority') && `ends with ${endsWith}`,
+        ),
+    ],
+  ]);
+}
+
+type Tables = <Row>(rows: readonly Row[] | null, columns: readonly Column<Row>[]) => string;
+
+function tablesIn(width: number): Tables {
+  const fit = { width, shorten: ['NAME', 'FOR', 'TRUSTS', 'WEBHOOK ENTRY'] };
+  return (rows, columns) => new Table(columns, { textMax, fit }).print(rows ?? []);
+}
+
+function validity(notAfter: string | null, at: string): string {
+  return notAfter === null
+    ? emptyCell
+    : `${notAfter.slice(0, 'YYYY-MM-DD'.length)} (${relative(notAfter, at)})`;
+}
+
+function relative(then: string, at: string): string {
+  const ms = Date.parse(then) - Date.parse(at);
+  return ms < 0 ? ago(then, at) : `in ${formatTimeSpan(ms)}`;
+}
+
+function ago(then: string, at: string): string {
+  return `${formatTimeSpan(Date.parse(at) - Date.parse(then))} ago`;
+}
+
+function shown(text: string): string {
+  return printable(text, textMax);
+}

@@ -1,0 +1,11 @@
+/** Formats certificate fingerprints and lists of names for display. */
+import { joinAsEnglishList } from '../../text/print/words.ts';
+
+/** LIMIT: 64 bits of a fingerprint tell a cluster's certificates apart, and leave room for the table's other columns. */
+export function shortFingerprint(fingerprint: string): string {
+  return fingerprint.slice(0, 16);
+}
+
+export function quotedList(names: readonly string[]): string {
+  return joinAsEnglishList(names.map((name) => `\`${name}\``));
+}

@@ -1,0 +1,21 @@
+/** The flags that `lockwarden review` and `lockwarden ui` share, mainly for reading rejections from the replicas' HTTP API. */
+import { Option } from 'commander';
+import type { CliCommand } from './command.ts';
+
+/** Creates a `-A` flag without effect for commands that show all namespaces anyway, because kubectl users tend to type it. */
+export function allNamespacesFlag(): Option {
+  return new Option('-A, --all-namespaces', 'all namespaces, which is the default').conflicts('namespace');
+}
+
+export function addReplicaReadApiFlags(command: CliCommand): CliCommand {
+  return command
+    .optionsGroup('With --live:')
+    .option('--live', 'use the read API of the replicas instead of logs', false)
+    .option('--service-account <name>', 'authenticate as this ServiceAccount: NAME (in -n) or NAMESPACE/NAME')
+    .option('--token-file <file>', 'a token for the audience `lockwarden-review` instead')
+    .option('--server <url>', 'https://HOST:PORT of the read API, instead of a port-forward to each replica')
+    .option('--server-name <name>', 'the name that the certificate has to have')
+    .option('--ca-file <file>', 'the CAs to trust, instead of those in the webhook configuration')
+    .option('--read-port <port>', 'the port of pods that have none named `review`; by default 9444')
+    .optionsGroup('Options:');
+}

@@ -1,0 +1,61 @@
+/** Reads the policy files that are named on the command line. */
+import { glob, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { usageError } from '../../runtime/errors.ts';
+import { readText, type StandardInput } from '../../text/input/files.ts';
+import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
+import { textAt } from '../../core/locks/json.ts';
+
+/**
+ * Recognises a lockwarden policy in a file's text by its `apiVersion` or its `kind`. Either is enough, because the other may be misspelled.
+ * A deeply indented `kind` does not match, because the policies' CustomResourceDefinition has one too.
+ */
+const policyPattern =
+  /\bapiVersion["']?\s*:\s*["']?lockwarden\.dev\/|(?:^(?:- | {2})?|["'])kind["']?\s*:\s*["']?(?:Cluster)?LockPolicy\b/m;
+
+/**
+ * Reads the policy files at the given paths, each file once. A folder is searched for policy files, and `-` is standard input.
+ *
+ * @throws LockwardenError `UsageInvalid` for a file that cannot be read
+ */
+export async function readPolicyFilesAndFolders(
+  paths: readonly string[],
+  stdin: StandardInput,
+): Promise<SourceFile[]> {
+  const files: SourceFile[] = [];
+  for (const path of paths) {
+    // An error of `stat` is ignored here, because reading the file then fails with a better message.
+    const stats = path === '-' ? null : await stat(path).catch(() => null);
+    if (stats?.isDirectory() === true) files.push(...(await filesIn(path, stdin)));
+    else files.push({ name: path === '-' ? '<standard input>' : path, text: await readText(path, stdin) });
+  }
+  return [...new Map(files.map((file) => [file.name, file])).values()];
+}
+
+const kindPattern = /^(?:Namespace|(?:Cluster)?Lock(?:Policy|Fence))$/i;
+
+/**
+ * Whether a file in a policy folder contains policies, fences or Namespaces. The folder may hold unrelated files, so a file with syntax
+ * errors counts only if its text plainly names one of those kinds.
+ */
+function isOfInterest(file: SourceFile): boolean {
+  if (policyPattern.test(file.text)) return true;
+  if (!/\bkind["']?\s*:\s*["']?(?:N|(?:Cluster)?Lock)/i.test(file.text)) return false;
+  const read = readManifests(file);
+  if ('faults' in read) return /^kind: *["']?Nam/im.test(file.text) && !file.text.includes('{{');
+  return read.manifests.some(({ value }) => kindPattern.test(textAt(value, 'kind')));
+}
+
+/** Reads the files below a folder that contain policies, fences or Namespaces. Policy tests are left to `lockwarden test`. */
+async function filesIn(folder: string, stdin: StandardInput): Promise<readonly SourceFile[]> {
+  const exclude = (name: string): boolean => name === 'node_modules';
+  const files: SourceFile[] = [];
+  for await (const path of glob('**/*.{yaml,yml,json}', { cwd: folder, exclude })) {
+    if (/\.locktest\.ya?ml$/.test(path)) continue;
+    const name = join(folder, path);
+    const text = await readText(name, stdin);
+    if (isOfInterest({ name, text })) files.push({ name, text });
+  }
+  if (files.length > 0) return files.sort((a, b) => (a.name < b.name ? -1 : 1));
+  throw usageError(`\`${folder}\` holds no policies: name files, or another folder`);
+}

@@ -1,0 +1,54 @@
+/** The options and I/O that the `lockwarden review` commands share. */
+import { addAbortSignal } from 'node:stream';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { usageError } from '../../runtime/errors.ts';
+import type { LogSourceOptions, LogReaderIo } from '../../inspect/logs/source.ts';
+import { parseDurationToMs } from '../../policy/duration.ts';
+import { printable } from '../../text/print/text.ts';
+import { processIo, type CommandIo } from './io.ts';
+
+/** The flags that choose where `lockwarden review` reads rejections: log files, pod logs, or the replicas' HTTP API. */
+export interface ReviewCommandSourceFlags extends Omit<LogSourceOptions, 'sinceMs'> {
+  readonly since?: string;
+}
+
+export interface ReviewCommandIo extends Omit<CommandIo, 'stdin'> {
+  readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
+  readonly stdinIsTerminal: boolean;
+}
+
+export function processIoForReviewCommand(): ReviewCommandIo {
+  return { ...processIo(), stdin: readStdin, stdinIsTerminal: process.stdin.isTTY };
+}
+
+async function* readStdin(signal: AbortSignal): AsyncGenerator<Buffer, void, void> {
+  try {
+    yield* addAbortSignal(signal, process.stdin) as AsyncIterable<Buffer>;
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+}
+
+/** LIMIT: `--since` is capped, because no log is kept for longer, and the value must fit `sinceSeconds` of a pod log request. */
+const sinceMsMax = 366 * 24 * 3_600_000;
+
+/** Parses the duration of `--since` into milliseconds. Null if the flag was not given. */
+export function parseSince(text: string | undefined): number | null {
+  if (text === undefined) return null;
+  const days = /^(\d{1,3})d$/.exec(text)?.[1];
+  const ms = days === undefined ? parseDurationToMs(text) : Number(days) * 24 * 3_600_000;
+  if (ms !== null && ms > 0 && ms <= sinceMsMax) return ms;
+  throw usageError(`--since does not take \`${text}\`: give a duration such as 30m, 12h or 7d`);
+}
+
+/** Validates the flags that choose which logs to read. @throws LockwardenError for an invalid namespace or `--since` */
+export function logSourcesFromFlags({ since, ...options }: ReviewCommandSourceFlags): LogSourceOptions {
+  const namespace = options.namespace === undefined ? undefined : parseNamespace(options.namespace);
+  const lockwardenNamespace = parseNamespace(options.lockwardenNamespace);
+  return { ...options, namespace, lockwardenNamespace, sinceMs: parseSince(since) };
+}
+
+/** Warnings about incomplete logs go to standard error, so that users see them with every output format. */
+export function logReaderIoPrintingCaveats(io: ReviewCommandIo): LogReaderIo {
+  return { ...io, onCaveat: (sentence) => io.stderr.write(`lockwarden: ${printable(sentence)}\n`) };
+}

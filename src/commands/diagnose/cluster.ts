@@ -1,0 +1,420 @@
+/** Reads the evidence for `diagnose` from a cluster: locks, Events, pods, nodes and logs. RBAC denials become warnings. */
+import type { Pod } from '../../kube-client/objects.ts';
+import { get } from '../../kube-client/requests.ts';
+import { configMaps } from '../../kube-client/resources.ts';
+import { parseLockRef, describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
+import { serverTimeOfLastRenewal } from '../../core/stamps.ts';
+import { lockoutsConfigMapName, readLockouts } from '../../features/lockouts/lockout.ts';
+import { addEvidenceFromLockObject, mayBeElectionLock } from '../../features/diagnosis/elections.ts';
+import {
+  isFailedRequestOrWaitingFact,
+  type DiagnosisEvidence,
+  type LockLoss,
+} from '../../features/diagnosis/evidence.ts';
+import { addLockLossToEvidence } from '../../features/diagnosis/incident-record.ts';
+import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
+import {
+  GuessedPodNameVerifier,
+  evidenceWithPodNamesCorrected,
+} from '../../features/diagnosis/known-pods.ts';
+import { isLockNameIncomplete, evidenceWithLockNamesCompleted } from '../../features/diagnosis/lock-names.ts';
+import { toObservedCandidateLockout } from '../../features/diagnosis/lockouts.ts';
+import { mergeDuplicateLockLosses } from '../../features/diagnosis/merge.ts';
+import { factsFromNodeLease } from '../../features/diagnosis/pod-facts.ts';
+import type { CandidatePodWithWorkload, WorkloadObject } from '../../features/diagnosis/remedy/deployed.ts';
+import { addLockLossesFromRestarts } from '../../features/diagnosis/restarts.ts';
+import {
+  incidentForUnparsableLockRecord,
+  incidentsForStuckDurationlessLock,
+} from '../../features/diagnosis/stuck-locks.ts';
+import type { ReportTimeCoverage } from '../../features/summary/coverage.ts';
+import type { LockHistory } from '../../inspect/locks/lock-history.ts';
+import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
+import { recordApiServerClockSkew } from '../../inspect/cluster/clocks.ts';
+import {
+  heartbeatLeaseApiLocation,
+  foundObjectOrNull,
+  readObjectIfPermitted,
+} from '../../inspect/cluster/installation.ts';
+import { describeUnreadData } from '../../inspect/cluster/limits.ts';
+import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
+import { holderNamedInLogOrEvent } from '../../inspect/cluster/pods/holder-pods.ts';
+import type { HolderPodClues } from '../../inspect/cluster/pods/holder.ts';
+import {
+  abandonedLocksUnknownMessage,
+  evidenceOfPodsHoldingLocks,
+  readDeletedOrScaledDownWorkloads,
+} from '../../inspect/cluster/pods/workload-facts.ts';
+import {
+  warningIfForbidden,
+  listReplicaPods,
+  nullOnKubeError,
+  readNodeLease,
+  type ClientAndNamespaces,
+} from '../../inspect/cluster/read.ts';
+import type { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
+import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
+import { readStoredLockLosses } from '../../inspect/logs/summary.ts';
+import { forEachConcurrently } from './for-each.ts';
+import { likelyCandidatesFirst, summarizePodForLogSearch } from './likely-pods.ts';
+import { holdersWithPodsInNamespace, listLeasesInOtherNamespaces } from './locks-elsewhere.ts';
+import { NamespacePodAndEventReader } from './namespaces.ts';
+import { PodLogSearch } from './pod-logs.ts';
+import { readWorkloadOfPod } from './workloads.ts';
+
+export interface ClusterDiagnosisOptions extends ClientAndNamespaces {
+  readonly isWanted: (lock: string) => boolean;
+  /** Whether the user has named a single lock to diagnose. */
+  readonly isNamed: boolean;
+  readonly sinceAgoMs: number;
+}
+
+/** LIMIT: the node and workload are read for at most this many pods that have lost a lock, because each costs two requests. */
+const podsMax = 100;
+/**
+ * LIMIT: a ConfigMap or Endpoints lock counts as left behind if the Lease of the same name was renewed this much later. A client that still
+ * uses both locks writes them within a moment of each other.
+ */
+const movedMs = 5_000;
+
+export class ClusterEvidenceReader {
+  readonly caveats: string[] = [];
+  readonly logs: PodLogSearch;
+  /** The periods in which lockwarden's logs and stored records would show every loss of a leader. Null until they are read. */
+  coverage: ReportTimeCoverage | null = null;
+  /** The API server's time when the locks were listed, in Unix milliseconds. */
+  nowMs = 0;
+  /** The identity of the present holder of each lock that is being diagnosed; null for a free lock. */
+  readonly holders = new Map<string, string | null>();
+  readonly leasesMs = new Map<string, number | null>();
+  /** The outages that a lock's present state shows without any log, such as a broken leader annotation. */
+  readonly stuck: LockLossIncident[] = [];
+  /** All loaded locks, with what lockwarden's replicas have recorded about them. This may be more than the diagnosed locks. */
+  readonly locks: LockHistoryStore;
+  /** All pods of each namespace that has a diagnosed lock or one of its candidates, keyed by `NAMESPACE/NAME`. */
+  readonly pods: ReadonlyMap<string, Pod>;
+  readonly #reading: BestEffortClusterReader;
+  readonly #loader: LockLoader;
+  /** The pod of each diagnosed lock's present holder, as `NAMESPACE/NAME`; null if the lock is free or the pod is not known. */
+  readonly #presentPods = new Map<string, string | null>();
+  /** The locks in other namespaces that pods of the diagnosed namespace hold, or have held. */
+  readonly #elsewhere = new Set<string>();
+  #looksElsewhere = false;
+  readonly #namespaces: NamespacePodAndEventReader;
+  readonly #workloads = new Map<Pod, WorkloadObject | null>();
+  readonly #question: ClusterDiagnosisOptions;
+  readonly #evidence: DiagnosisEvidence;
+  /** Whether any pod of lockwarden exists. Null if the user may not list them. */
+  #hasReplicas: boolean | null = null;
+
+  constructor(
+    question: ClusterDiagnosisOptions,
+    reading: BestEffortClusterReader,
+    evidence: DiagnosisEvidence,
+  ) {
+    this.#question = question;
+    this.#reading = reading;
+    this.#evidence = evidence;
+    this.#loader = new LockLoader(reading);
+    this.locks = this.#loader.locks;
+    this.#namespaces = new NamespacePodAndEventReader(question.client, evidence);
+    this.pods = this.#namespaces.pods;
+    this.logs = new PodLogSearch(question, evidence);
+  }
+
+  /** @throws KubeError if no kind of lock can be listed */
+  async read(): Promise<void> {
+    await this.#readLocks();
+    this.#evidence.findPod = this.#loader.pods.finder(this.locks, this.#loader.now());
+    await this.#findPods(this.#loader.holders());
+    await this.#ifAllowed(
+      'lockwarden’s log was not read, so only its summary and its Events of the last hour count',
+      this.#readOwnLogs(),
+    );
+    await this.#readSummary();
+    await this.#readLockouts();
+    await this.#findPods(this.#earlierHolders());
+    await this.#readFormerHolders();
+    await this.#searchLogs();
+    this.#includeMentioned();
+    this.#notePresentPods();
+    await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
+    addLockLossesFromRestarts(
+      this.#evidence,
+      this.holders,
+      this.pods,
+      (lock) => this.#presentPods.get(lock) ?? null,
+    );
+    await this.#ifAllowed('remedies have no command for the workload', this.#readWorkloads());
+    await this.#ifAllowed(abandonedLocksUnknownMessage, this.#readAbandoned());
+    for (const [lock, found] of this.#loader.leaseless.found)
+      if (this.holders.has(lock))
+        this.stuck.push(...incidentsForStuckDurationlessLock(found, this.#evidence.facts, this.nowMs));
+  }
+
+  get sources(): readonly LogLineCounts[] {
+    return this.logs.sources;
+  }
+
+  get unlistedKinds(): readonly LockKind[] {
+    return this.#loader.unlisted;
+  }
+
+  /** Whether the pods of a namespace have been listed, even if the list was empty. */
+  hasListed(namespace: string): boolean {
+    return this.#namespaces.hasListed(namespace);
+  }
+
+  /** Whether a lock is part of the diagnosis: the user asked about it, or pods of the diagnosed namespace use it in another namespace. */
+  covers(lock: string): boolean {
+    return this.#question.isWanted(lock) || this.#elsewhere.has(lock);
+  }
+
+  /** The pod that lost the lock, with its workload. If that pod is gone, the pod of the present holder is returned instead. */
+  candidateOf(loss: LockLoss): CandidatePodWithWorkload | null {
+    const pod = this.#podOf(loss);
+    return pod === undefined ? null : { pod, workload: this.#workloads.get(pod) ?? null };
+  }
+
+  #podOf({ lock, pod }: LockLoss): Pod | undefined {
+    return this.pods.get(pod ?? '') ?? this.pods.get(this.#presentPods.get(lock) ?? '');
+  }
+
+  async #readWorkloads(): Promise<void> {
+    const faults = this.losses().filter(({ ending }) => ending !== 'released');
+    const pods = new Set(faults.map((loss) => this.#podOf(loss)).filter((pod) => pod !== undefined));
+    await forEachConcurrently([...pods].slice(0, podsMax), async (pod) =>
+      this.#workloads.set(pod, await readWorkloadOfPod(this.#question.client, pod)),
+    );
+  }
+
+  async #readAbandoned(): Promise<void> {
+    const { facts } = this.#evidence;
+    for (const fact of evidenceOfPodsHoldingLocks(this.#loader)) facts.push(fact);
+    facts.push(
+      ...(await readDeletedOrScaledDownWorkloads(this.#question.client, this.losses(), this.#loader.pods)),
+    );
+  }
+
+  async #ifAllowed(consequence: string, read: Promise<unknown>): Promise<void> {
+    const caveats = await warningIfForbidden(consequence, read);
+    if (!this.caveats.some((each) => each.startsWith(consequence))) this.caveats.push(...caveats);
+  }
+
+  async #readLocks(): Promise<void> {
+    const { namespace, ownNamespace, isNamed } = this.#question;
+    const [reading, loader, { locks }] = [this.#reading, this.#loader, this];
+    const error = await loader.list(reading);
+    if (error !== null) throw error;
+    recordApiServerClockSkew(
+      locks,
+      foundObjectOrNull(await readObjectIfPermitted(reading.client, heartbeatLeaseApiLocation(ownNamespace))),
+      reading.time(),
+    );
+    this.nowMs = loader.now().min;
+    for (const history of locks.all()) if (this.#isAsked(history.lock)) this.#addLock(history);
+    this.#looksElsewhere = namespace !== null && !(isNamed && this.holders.size > 0);
+    if (this.#looksElsewhere && !loader.unlisted.includes('Lease'))
+      await listLeasesInOtherNamespaces(reading, locks);
+    await this.#readFacts();
+    await loader.addLeaseless(reading);
+    for (const [key, { lock, holders }] of loader.leaseless.found)
+      if (this.#isAsked(lock)) this.holders.set(key, holders[0]?.identity ?? null);
+    this.caveats.push(...reading.takeLimits().map(describeUnreadData));
+  }
+
+  #isAsked(lock: LockRef): boolean {
+    return mayBeElectionLock(lock, this.#question.ownNamespace) && this.covers(describeLock(lock));
+  }
+
+  #addLock({ lock, last, record }: LockHistory): void {
+    if (last === null) return;
+    this.holders.set(describeLock(lock), record?.holder ?? null);
+    this.leasesMs.set(describeLock(lock), record?.leaseDurationMs ?? null);
+    addEvidenceFromLockObject(this.#evidence, lock, last.state, this.nowMs);
+    const broken = incidentForUnparsableLockRecord(lock, last, this.nowMs);
+    // Do not report a broken ConfigMap or Endpoints lock if the Lease of the same name was renewed later: the program has migrated to the
+    // Lease, and left the old lock behind.
+    const renewedMs = this.locks.get({ ...lock, kind: 'Lease' })?.record?.renewTime?.at ?? 0;
+    if (broken !== null && renewedMs <= Date.parse(broken.time) + movedMs) this.stuck.push(broken);
+  }
+
+  async #readFacts(): Promise<void> {
+    // The replicas' records say which pod acquired which lock. Warn that they are unreadable only if a diagnosed Lease has no duration,
+    // which is rare. For most other locks, the holder's identity already names the pod.
+    const isNeeded = [...this.locks.all()].some(
+      ({ lock, record }) =>
+        lock.kind === 'Lease' &&
+        record?.holder != null &&
+        record.leaseDurationMs === null &&
+        this.#isAsked(lock),
+    );
+    const read = this.#loader.addFacts(this.#reading);
+    await (isNeeded
+      ? this.#reading.attempt('which pods hold Leases without a duration is not known', read)
+      : nullOnKubeError(read));
+  }
+
+  async #readOwnLogs(): Promise<void> {
+    const { client, ownNamespace } = this.#question;
+    const replicas = await listReplicaPods(client, ownNamespace);
+    this.#hasReplicas = replicas.length > 0;
+    await this.logs.readReplicas(replicas.map(summarizePodForLogSearch), this.nowMs);
+  }
+
+  /** Reads which candidates lockwarden keeps rejecting. A failure is ignored, because the candidates' logs show that too. */
+  async #readLockouts(): Promise<void> {
+    const { client, ownNamespace } = this.#question;
+    const read = await nullOnKubeError(
+      get(client, { ...configMaps, namespace: ownNamespace, name: lockoutsConfigMapName }),
+    );
+    for (const each of readLockouts(read, this.nowMs))
+      (this.#evidence.lockouts ??= []).push(toObservedCandidateLockout(each, null));
+  }
+
+  /** When the lock's present holder last renewed it; null if the lock has no holder. */
+  renewedMsOf(lock: string): number | null {
+    const { last, record } = this.locks.get(parseLockRef(lock)) ?? {};
+    return last == null || record?.holder == null ? null : serverTimeOfLastRenewal(last.state);
+  }
+
+  /** Reads the losses of leaders that lockwarden's replicas have stored in a ConfigMap, which outlives their logs. */
+  async #readSummary(): Promise<void> {
+    const { ownNamespace, sinceAgoMs } = this.#question;
+    const { observed, coverage, isFound, caveats } = await readStoredLockLosses(this.#question, {
+      fromMs: this.nowMs - sinceAgoMs,
+      toMs: this.nowMs,
+    });
+    for (const each of observed) addLockLossToEvidence(this.#evidence, each);
+    this.coverage = coverage;
+    this.caveats.push(...caveats);
+    if (this.#hasReplicas === false && !isFound)
+      this.caveats.push(
+        `no pod of lockwarden runs in ${ownNamespace}. Without its log, only the last term of each lock, the last restart of each container, the logs of existing pods and the Events of the last hour are known`,
+      );
+  }
+
+  /**
+   * Finds the pods of `holders`, and adds a lock of another namespace to the diagnosis if its holder runs in the diagnosed one. Then reads
+   * the pods and Events of the namespaces involved.
+   */
+  async #findPods(holders: readonly HolderPodClues[]): Promise<void> {
+    const { namespace, ownNamespace } = this.#question;
+    const asked = holders.filter(({ lock }) => this.#isAsked(lock));
+    await this.#loader.pods.find(this.#reading, asked);
+    const others = holders.filter(({ lock }) => this.#mayInclude(lock));
+    for (const { lock } of await holdersWithPodsInNamespace(this.#reading, others, this.#loader.pods))
+      this.#include(lock);
+    this.#includeMentioned();
+    await this.#readNamespaces([
+      namespace ?? ownNamespace,
+      ...(namespace === null ? [...this.holders.keys()].map((lock) => parseLockRef(lock).namespace) : []),
+      ...asked.flatMap((holder) => this.#loader.pods.index.resolve(holder)?.namespace ?? []),
+    ]);
+    this.#notePresentPods();
+  }
+
+  #earlierHolders(): readonly HolderPodClues[] {
+    return [...this.#evidence.losses, ...this.#evidence.acquisitions].flatMap(({ lock, holder, atMs }) =>
+      holder === null || isLockNameIncomplete(lock)
+        ? []
+        : holderNamedInLogOrEvent(this.locks, { lock, identity: holder, heldMs: atMs }, this.#loader.now()),
+    );
+  }
+
+  #notePresentPods(): void {
+    const pods = new GuessedPodNameVerifier(this.#evidence);
+    const renewals = new Map(this.#loader.holders().map(({ lock, heldMs }) => [describeLock(lock), heldMs]));
+    for (const [lock, holder] of this.holders)
+      this.#presentPods.set(lock, pods.ofHolder({ lock, holder, atMs: renewals.get(lock) ?? this.nowMs }));
+  }
+
+  /**
+   * Whether a lock of another namespace matches the user's query apart from its namespace, so that it should be diagnosed if a pod of the
+   * diagnosed namespace uses it.
+   */
+  #mayInclude(lock: LockRef): boolean {
+    const { namespace, ownNamespace, isWanted } = this.#question;
+    if (!this.#looksElsewhere || this.covers(describeLock(lock)) || !mayBeElectionLock(lock, ownNamespace))
+      return false;
+    return isWanted(describeLock({ ...lock, namespace: namespace ?? '' }));
+  }
+
+  #include(lock: LockRef): void {
+    if (!this.#mayInclude(lock)) return;
+    this.#elsewhere.add(describeLock(lock));
+    const history = this.locks.get(lock);
+    if (history !== null) this.#addLock(history);
+  }
+
+  /**
+   * Adds the locks of other namespaces that the logs of the diagnosed namespace's pods mention. This finds locks that are free now, that
+   * the user may not list, or whose holder's identity names no pod.
+   */
+  #includeMentioned(): void {
+    if (!this.#looksElsewhere) return;
+    const { losses, acquisitions, facts } = evidenceWithPodNamesCorrected(
+      evidenceWithLockNamesCompleted(this.#evidence),
+    );
+    for (const { lock, pod } of [...losses, ...acquisitions, ...facts.filter(isFailedRequestOrWaitingFact)])
+      if (!isLockNameIncomplete(lock) && pod?.startsWith(`${this.#question.namespace ?? ''}/`) === true)
+        this.#include(parseLockRef(lock));
+  }
+
+  async #readPods(namespaces: readonly string[]): Promise<void> {
+    await forEachConcurrently(namespaces, (each) =>
+      this.#ifAllowed('pods were not read', this.#namespaces.readPods(each, this.nowMs)),
+    );
+  }
+
+  async #readNamespaces(ofPods: readonly string[]): Promise<void> {
+    await this.#readPods(ofPods);
+    const ofLocks = [...this.#elsewhere].map((lock) => parseLockRef(lock).namespace);
+    for (const each of this.#question.namespace === null ? [null] : [...ofPods, ...ofLocks])
+      await this.#ifAllowed('Events were not read', this.#namespaces.readEvents(each));
+  }
+
+  losses(): readonly LockLoss[] {
+    return mergeDuplicateLockLosses(
+      evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(this.#evidence)),
+    ).filter(({ lock }) => this.covers(lock));
+  }
+
+  #losers(): readonly string[] {
+    return this.losses().flatMap(({ pod }) => pod ?? []);
+  }
+
+  /** In the diagnosed namespace, any pod may be a candidate. Elsewhere, only the workloads of diagnosed locks are searched. */
+  async #searchLogs(): Promise<void> {
+    const { namespace } = this.#question;
+    const { sketches, caveats } = await this.#namespaces.sketchPods(namespace === null);
+    const likely = likelyCandidatesFirst(sketches, {
+      losers: this.#losers(),
+      holders: [...this.#presentPods.values()].filter((pod) => pod !== null),
+      lockNamespaces: [...this.holders.keys()].map((lock) => parseLockRef(lock).namespace),
+      unclearNamespaces: [...this.#presentPods].flatMap(([lock, pod]) =>
+        pod === null && this.holders.get(lock) !== null ? parseLockRef(lock).namespace : [],
+      ),
+    }).filter((pod) => namespace === null || pod.namespace === namespace || pod.isOfElection);
+    await this.logs.search(likely, this.nowMs);
+    this.caveats.push(...caveats, ...this.logs.caveats);
+    await this.#readPods([...this.logs.electingNamespaces]);
+  }
+
+  /** Lists the pods in former holders' namespaces, to see whether their workloads still have pods, or hold a lock there. */
+  async #readFormerHolders(): Promise<void> {
+    const namespaces = new Set(this.#losers().flatMap((pod) => (pod.includes('/') ? pod.split('/', 1) : [])));
+    const unread = [...namespaces].filter((each) => !this.hasListed(each));
+    const holders = this.#loader.holders().filter(({ lock }) => unread.includes(lock.namespace));
+    await this.#readPods(unread);
+    await this.#loader.pods.find(this.#reading, holders);
+  }
+
+  async #readNodes(): Promise<void> {
+    const { client } = this.#question;
+    await forEachConcurrently([...new Set(this.#losers())].slice(0, podsMax), async (pod) => {
+      const lease = await readNodeLease(client, this.pods.get(pod));
+      this.#evidence.facts.push(...factsFromNodeLease(pod, lease, this.nowMs));
+    });
+  }
+}

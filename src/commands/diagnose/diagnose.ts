@@ -1,0 +1,114 @@
+/** `lockwarden diagnose`: says why leaders lost their locks. Read-only. */
+import { createKubeClient } from '../../kube-client/client.ts';
+import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { unknownLockName, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { buildDiagnosisReport, type DiagnosisReport } from './report.ts';
+import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { supportsColour } from '../../text/print/terminal.ts';
+import { formatRfc3339Seconds } from '../../text/print/words.ts';
+import { reportTimeCoverageAsJson } from '../../features/summary/coverage.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import { parseLockArgument } from '../cli/lock-name.ts';
+import { ProgressLine } from '../cli/progress.ts';
+import { auditLogSourceWithProgress } from '../output/audit-logs.ts';
+import { renderDiagnosisReport } from './diagnosis-text.ts';
+import { parseSince } from '../cli/review-io.ts';
+import { diagnoseNeedsCluster } from './sources.ts';
+
+export interface DiagnoseOptions extends KubeconfigFlags {
+  readonly lock?: string;
+  readonly namespace?: string;
+  readonly allNamespaces: boolean;
+  readonly since?: string;
+  readonly log: readonly string[];
+  readonly auditLog: readonly string[];
+  readonly output: 'text' | 'wide' | 'json' | 'yaml';
+  readonly lockwardenNamespace: string;
+}
+
+/**
+ * Prints why leaders lost their locks, based on a cluster or on log files.
+ *
+ * @throws LockwardenError if none of the given files can be used
+ * @throws KubeError if no kind of lock can be listed
+ */
+export async function runDiagnoseCommand(
+  options: DiagnoseOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const [asked, sinceAgoMs] = [scopeOf(options), parseSince(options.since)];
+  const config = diagnoseNeedsCluster(options) ? kubeconfigOf(options) : null;
+  const namespace =
+    asked.namespace ??
+    (config === null || options.allNamespaces ? null : parseNamespace(contextNamespace(config)));
+  const client = config && createKubeClient(config);
+  const report = await buildDiagnosisReport({
+    scope: { ...asked, namespace: namespace ?? unknownLockName.namespace },
+    logs: options.log,
+    audit: auditLogSourceWithProgress(options.auditLog, io),
+    cluster: client && { client, namespace },
+    ownNamespace: parseNamespace(options.lockwardenNamespace),
+    sinceAgoMs,
+    clock: io.clock,
+    progress: new ProgressLine(io.stderr, 'reading the cluster'),
+  }).finally(() => client?.close());
+  const { output } = options;
+  io.stdout.write(
+    output === 'text' || output === 'wide'
+      ? renderDiagnosisReport(
+          report,
+          { name: options.lock ?? null, namespace, isWide: output === 'wide' },
+          supportsColour(io.stdout, io.env),
+        )
+      : formatAsJsonOrYaml(dataOf(report), output),
+  );
+  return 0;
+}
+
+function scopeOf({
+  lock,
+  namespace,
+  allNamespaces,
+}: DiagnoseOptions): Omit<PartialLockName, 'namespace'> & { readonly namespace: string | null } {
+  if (allNamespaces && namespace !== undefined) throw usageError('give -n or -A, not both');
+  if (lock === undefined)
+    return { ...unknownLockName, namespace: namespace === undefined ? null : parseNamespace(namespace) };
+  const named = parseLockArgument(lock, namespace);
+  return { ...named, kind: named.kind?.toLowerCase() ?? unknownLockName.kind };
+}
+
+/** Builds the object that `lockwarden diagnose` prints as JSON or YAML. docs/diagnose.md describes its keys. */
+function dataOf({
+  sinceMs,
+  incidents,
+  findings,
+  abandoned,
+  work,
+  otherFailures,
+  waiting,
+  writers,
+  sources,
+  coverage,
+  caveats,
+}: DiagnosisReport): object {
+  return {
+    since: sinceMs === null ? null : formatRfc3339Seconds(sinceMs),
+    incidents,
+    findings,
+    abandoned: abandoned.map(({ lock, time, pod, abandoned: reason }) => ({ lock, time, pod, reason })),
+    work: work && { concurrent: work.concurrent, writes: work.writes, resources: work.resources },
+    otherFailures,
+    waiting,
+    writers: writers.map(({ fromMs, toMs, ...each }) => ({
+      ...each,
+      first: new Date(fromMs).toISOString(),
+      last: new Date(toMs).toISOString(),
+    })),
+    sources,
+    coverage: coverage && reportTimeCoverageAsJson(coverage),
+    limits: caveats,
+  };
+}

@@ -1,0 +1,198 @@
+/** Formats the report of `lockwarden diagnose`, which says why leaders lost their locks, as text. It does no I/O. */
+import type { LockLossIncident, OtherFailures } from '../../features/diagnosis/incident.ts';
+import { describePartlyNamedLock } from '../../features/diagnosis/lock-names.ts';
+import type { WaitingCandidate } from '../../features/diagnosis/waiting.ts';
+import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
+import type { DiagnosisReport } from './report.ts';
+import { createTextStyler } from '../../text/print/terminal.ts';
+import { printable } from '../../text/print/text.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
+import {
+  describeReportTimeCoverage,
+  isWholePeriodCovered,
+  type ReportTimeCoverage,
+} from '../../features/summary/coverage.ts';
+import { formatFirstFindingsPerCode } from '../output/finding-text.ts';
+import {
+  formatLockLossesByCause,
+  describeLockLossCounts,
+  formatTimeOfLockLoss,
+} from '../output/incident-text.ts';
+import { concurrentPodWritesParagraphs, concurrentPodWritesHeadline } from './work-text.ts';
+
+/** LIMIT: each list in the diagnosis shows at most this many lines, which is enough to see a pattern. `-o json` has all. */
+const linesMax = 10;
+
+/** The lock name and the namespace that the user has asked `lockwarden diagnose` about. Null means all. */
+interface Asked {
+  readonly name: string | null;
+  readonly namespace: string | null;
+  /** `-o wide`: whether the report also lists the logs that were read, and the steps to fix every lock instead of only one. */
+  readonly isWide?: boolean;
+}
+
+export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, colour: boolean): string {
+  const { findings, abandoned, work, otherFailures, writers, sources, coverage, caveats } = report;
+  const incidents = report.incidents.filter((each) => !isShownAsWork(each, report));
+  const { isWide = false } = asked;
+  const isAnswered = hasFault(incidents) || (work?.concurrent.length ?? 0) > 0;
+  const remedied = lastRemedies(incidents);
+  const stepped = isWide ? remedied : remedied.slice(-1);
+  const hasTwoLeaders = work?.concurrent.some(({ isTwoLeaders }) => isTwoLeaders) === true;
+  const ofWork = concurrentPodWritesParagraphs(work, colour);
+  // Incidents in which two pods led under one holder identity come first, because the long advice for other incidents would bury them.
+  const { shared = [], lost = [] } = Object.groupBy(incidents, ({ cause }) =>
+    cause === 'SharedIdentity' ? 'shared' : 'lost',
+  );
+  const ofIncidents = [shared, lost].flatMap((each) => formatLockLossesByCause(each, colour, stepped));
+  const paragraphs = [
+    withProblems(firstLine({ ...report, incidents }, asked), findings, isAnswered),
+    ...(hasTwoLeaders ? [...ofWork, ...ofIncidents] : [...ofIncidents, ...ofWork]),
+    formatFirstFindingsPerCode(findings, createTextStyler(colour)).join('\n'),
+    listOf(
+      // If some logs could not be read, they might show a candidate that fails to take a seemingly abandoned lock. The heading then does
+      // not promise that such locks may be deleted.
+      caveats.length === 0
+        ? 'Abandoned locks, which are no outage and may be deleted:'
+        : 'Abandoned locks, which may be deleted unless a pod fails to take them:',
+      abandoned.map(({ lock, abandoned: why = '' }) => `${lock}: ${why}`),
+    ),
+    listOf('Failed requests that are not known to have cost a lock:', otherFailures.map(failuresText)),
+    isAnswered && !isWide
+      ? ''
+      : listOf('Waiting for a lock, as a healthy standby does too:', report.waiting.map(waitingText)),
+    listOf(
+      'Writers, where the audit log has no objects:',
+      writers.map(
+        ({ lock, writer, fromMs, toMs, writes }) =>
+          `${lock}: ${writer}, ${countWithNoun(writes, 'write')} from ${formatRfc3339Seconds(fromMs)} to ${formatRfc3339Seconds(toMs)}`,
+      ),
+    ),
+    [
+      isWide ? listOf('Read:', sources.map(sourceText), Infinity) : '',
+      // If no lost leader was found, the report says which period it covers, because the result means little without that.
+      ...(coverage === null || (isAnswered && !isWide) ? [] : seenLines(coverage)),
+    ].join('\n'),
+    listOf('Not known:', caveats, Infinity),
+    isAnswered ? moreRemedies(isWide ? [] : remedied.slice(0, -1)) : `Next: ${nextStep(report)}`,
+  ];
+  return `${paragraphs
+    .map((each) => each.trim())
+    .filter((each) => each !== '')
+    .join('\n\n')}\n`;
+}
+
+/**
+ * Whether this incident, two pods with one holder identity, is already shown in the report's section on pods that wrote to the API at the
+ * same time. That section also names the renewals of both pods, so the incident is not printed twice.
+ */
+function isShownAsWork({ cause, lock, pod }: LockLossIncident, { work }: DiagnosisReport): boolean {
+  return (work?.concurrent ?? []).some(
+    (each) => each.cause === cause && each.locks.includes(lock) && each.pods.includes(pod ?? ''),
+  );
+}
+
+/** Picks for each lock the loss of leadership whose advice is printed: the latest of those that suggest the longest `RenewDeadline`. */
+function lastRemedies(incidents: readonly LockLossIncident[]): readonly LockLossIncident[] {
+  const rank = ({ remedy }: LockLossIncident): number => remedy?.durations?.renewDeadlineMs ?? 0;
+  const ranked = incidents.filter(({ remedy }) => remedy !== null).sort((a, b) => rank(a) - rank(b));
+  const last = new Map(ranked.map((each) => [each.lock, each]));
+  return ranked.filter((each) => last.get(each.lock) === each);
+}
+
+function moreRemedies(hidden: readonly LockLossIncident[]): string {
+  const count = hidden.filter(({ remedy }) => remedy?.steps.length !== 0).length;
+  return count === 0
+    ? ''
+    : `Next: name a lock, or add -o wide, for the steps for ${countWithNoun(count, 'other lock')}.`;
+}
+
+function hasFault(incidents: readonly LockLossIncident[]): boolean {
+  return incidents.some(({ cause }) => cause !== 'Released');
+}
+
+/**
+ * Adds the number of locks with current problems to the report's first line. If no leader was lost, that number comes first, so that nobody
+ * stops reading at "No incident".
+ */
+function withProblems(line: string, findings: DiagnosisReport['findings'], isAnswered: boolean): string {
+  const { size } = new Set(findings.map(({ lock }) => lock));
+  if (size === 0) return line;
+  return isAnswered
+    ? `${line} ${countWithNoun(size, 'lock has another problem', 'locks have other problems')}.`
+    : `${countWithNoun(size, 'lock has a problem', 'locks have problems')}. ${line}`;
+}
+
+function firstLine(
+  { incidents, work, otherFailures, sinceMs, coverage, caveats, hasLock }: DiagnosisReport,
+  { name, namespace }: Asked,
+): string {
+  const place = namespace === null ? '' : ` in ${namespace}`;
+  const scope = `${place}${sinceMs === null ? '' : ` since ${formatRfc3339Seconds(sinceMs)}`}`;
+  const failed = otherFailures.reduce((sum, { count }) => sum + count, 0);
+  const atOnce = concurrentPodWritesHeadline(work?.concurrent ?? [], scope);
+  if (atOnce !== '')
+    return `${atOnce}${hasFault(incidents) ? ` ${describeLockLossCounts(incidents)}.` : ''} Times are UTC.`;
+  if (hasFault(incidents))
+    return `${describeLockLossCounts(incidents)}${scope}.${incidents.some(({ time }) => formatTimeOfLockLoss(time) !== null) ? ' Times are UTC.' : ''}`;
+  if (failed > 0)
+    return `${countWithNoun(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;
+  const lock = `lock${name === null ? '' : ` called ${printable(name)}`}`;
+  if (hasLock === 'no' && incidents.length === 0)
+    return `There is no ${lock}${place}, and no incident of one is known.`;
+  if (hasLock === 'unknown' && incidents.length === 0)
+    return `No ${lock} was found${place}, but not every kind of lock could be listed.`;
+  const but = work?.writes === 0 ? ', but the audit log does not show which pods worked' : '';
+  const hasGaps = coverage !== null && !isWholePeriodCovered(coverage);
+  const isPartly = sinceMs !== null && hasGaps;
+  const doubt = but === '' && (hasGaps || caveats.length > 0) ? ', as far as is known' : '';
+  return `${describeLockLossCounts(incidents)}${scope}${isPartly ? ', as far as that time was seen' : doubt}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
+}
+
+/** Says which period the diagnosis covers. Without lockwarden, a cluster keeps only scattered records, so incidents may be missing. */
+function seenLines(coverage: ReportTimeCoverage): readonly string[] {
+  const { seen, fromMs, toMs } = coverage;
+  return seen.length > 0 || fromMs >= toMs
+    ? describeReportTimeCoverage(coverage)
+    : [
+        `Seen: only single records from ${formatRfc3339Seconds(fromMs)} to ${formatRfc3339Seconds(toMs)}, so there may be more incidents.`,
+      ];
+}
+
+function nextStep({ findings, otherFailures, waiting, coverage, caveats, hasLock }: DiagnosisReport): string {
+  if (findings.length > 0) return 'correct the problems above.';
+  if (otherFailures.length > 0) return 'if requests still fail, correct what their error names.';
+  if (hasLock === null && waiting.length > 0)
+    return 'if the pod that waits should lead, run `lockwarden diagnose` in its namespace without --log: that shows whether the holder is alive, and which workload it belongs to.';
+  if (hasLock === 'no') return '`lockwarden locks -A` lists the locks that exist.';
+  if (hasLock === 'unknown') return 'ask for the missing permissions, or try again.';
+  if (hasLock === null)
+    return 'if you expected an incident, check the lock’s name and -n, and that the logs cover that time.';
+  const isSeen = caveats.length === 0 && (coverage === null || isWholePeriodCovered(coverage));
+  return isSeen
+    ? 'if you expected an incident, give the logs of that time with --log or --audit-log.'
+    : 'to see what is not known, give the logs of that time with --log or --audit-log.';
+}
+
+function failuresText({ lock, count, first, last, message }: OtherFailures): string {
+  const [from, to] = [formatTimeOfLockLoss(first), formatTimeOfLockLoss(last)];
+  const when = from === null || to === null ? '' : count === 1 ? ` at ${to}` : ` from ${from} to ${to}`;
+  return `${describePartlyNamedLock(lock)}: ${count}${when}${count === 1 ? '' : ', the last'} with: ${message}`;
+}
+
+function waitingText({ lock, pod, waitsFor }: WaitingCandidate): string {
+  const whom = waitsFor === null ? ', and its log does not say for whom' : ` for ${waitsFor}`;
+  return `${describePartlyNamedLock(lock)}: ${pod === null ? 'this pod' : `the pod ${pod}`} waits${whom}`;
+}
+
+function sourceText({ name, lines, electionLines, otherLines }: LogLineCounts): string {
+  const other = otherLines === 0 ? '' : `, ${otherLines} more that may tell a cause`;
+  return `${name}: ${countWithNoun(lines, 'line')}, ${electionLines} about an election${other}`;
+}
+
+function listOf(title: string, lines: readonly string[], max = linesMax): string {
+  const left = lines.length > max ? [`${lines.length - max} more are left out: -o json`] : [];
+  return lines.length === 0
+    ? ''
+    : [title, ...[...left, ...lines.slice(-max)].map((line) => `  ${printable(line)}`)].join('\n');
+}

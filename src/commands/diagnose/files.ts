@@ -1,0 +1,202 @@
+/** Reads the evidence for `lockwarden diagnose` from the log files and audit logs that the user names. */
+import { createReadStream } from 'node:fs';
+import { parseLockRef, describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
+import type { ConsecutiveLockWritesByClient } from '../../features/diagnosis/audited-locks.ts';
+import { isFailedRequestOrWaitingFact, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import { isLockNameIncomplete, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
+import { ConcurrentPodWritesDetector } from '../../features/diagnosis/work/overlaps.ts';
+import type { AuditEvent } from '../../inspect/audit-logs/audit-check.ts';
+import { extractLockWritesFromAuditEvent } from '../../inspect/audit-logs/audit-event.ts';
+import {
+  lockWriteAndPodDeletionFilter,
+  lockAndControllerWriteFilter,
+  filterFieldsOfAuditRequest,
+} from '../../inspect/audit-logs/audit-filters.ts';
+import { AuditLogLockHistories } from '../../inspect/audit-logs/audit-history.ts';
+import { readAuditLogs, unusableLogError, type AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
+import { PolicyTestRequestDetector } from '../../inspect/audit-logs/audit-tests.ts';
+import { AuditLogPodRequestReader } from '../../inspect/audit-logs/audit-pods.ts';
+import { caveatsOfUnreadableInput, describeDamagedAuditEvents } from '../../inspect/past-writes/caveats.ts';
+import { AuditLogDiagnosisCollector } from '../../inspect/audit-logs/incident-audit.ts';
+import { displayNameOfInputFile, streamLogAsUtf8 } from '../../text/input/files.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import type { TimePeriod } from '../../features/summary/coverage.ts';
+import { readLogAsEvidence, type LogLineCounts } from '../../inspect/logs/log-evidence.ts';
+
+export interface LogFileDiagnosisOptions {
+  readonly logs: readonly string[];
+  readonly audit: AuditLogSource;
+  readonly ownNamespace: string;
+  readonly nowMs: number;
+  readonly scope: PartialLockName;
+  readonly isWanted: (lock: string) => boolean;
+}
+
+export interface LogFileReadResult {
+  readonly sources: LogLineCounts[];
+  readonly seen: TimePeriod[];
+  readonly writers: ConsecutiveLockWritesByClient[];
+  readonly caveats: string[];
+  /** The periods in which the audit log shows two pods of one workload writing at once. Null if no audit log was given. */
+  overlaps: ConcurrentPodWritesDetector | null;
+  /** Whether a lock is part of the diagnosis: the user asked about it, or pods of the diagnosed namespace use it in another namespace. */
+  readonly covers: (lock: string) => boolean;
+  /** Warnings that the audit log has none of the requested locks. They are dropped if other evidence confirms the lock's name. */
+  readonly doubts: string[];
+}
+
+/** @throws LockwardenError if a file cannot be read, or no audit log can be used */
+export async function readEvidenceFromLogFiles(
+  question: LogFileDiagnosisOptions,
+  evidence: DiagnosisEvidence,
+): Promise<LogFileReadResult> {
+  const { scope, isWanted } = question;
+  const elsewhere = new Set<string>();
+  const include = (lock: string): void => {
+    const ifHere = (): string => describeLock({ ...parseLockRef(lock), namespace: scope.namespace });
+    if (!isLockNameIncomplete(lock) && !isWanted(lock) && isWanted(ifHere())) elsewhere.add(lock);
+  };
+  const reading: LogFileReadResult = {
+    sources: [],
+    seen: [],
+    writers: [],
+    caveats: [],
+    overlaps: null,
+    covers: (lock) => isWanted(lock) || elsewhere.has(lock),
+    doubts: [],
+  };
+  for (const file of new Set(question.logs)) await readOneLog(file, question, evidence, reading);
+  const attempts = evidence.facts.filter(isFailedRequestOrWaitingFact);
+  for (const { lock, pod } of [...evidence.losses, ...evidence.acquisitions, ...attempts])
+    if (pod?.startsWith(`${scope.namespace}/`) === true) include(lock);
+  if (question.audit.files.length > 0) await readAudit(question, evidence, reading, include);
+  return reading;
+}
+
+async function readOneLog(
+  file: string,
+  { audit, nowMs }: LogFileDiagnosisOptions,
+  evidence: DiagnosisEvidence,
+  { sources, seen, caveats }: LogFileReadResult,
+): Promise<void> {
+  const chunks = streamLogAsUtf8(file, file === '-' ? audit.stdin() : createReadStream(file));
+  const {
+    lines,
+    own,
+    election,
+    signs,
+    dropped,
+    seen: periods,
+  } = await readLogAsEvidence(evidence, chunks, {
+    file,
+    pod: null,
+    nowMs,
+  });
+  sources.push({
+    name: displayNameOfInputFile(file),
+    lines,
+    electionLines: election,
+    otherLines: own + signs,
+  });
+  const name = `\`${displayNameOfInputFile(file)}\``;
+  if (own + election + signs === 0)
+    caveats.push(
+      lines === 0
+        ? `${name} is empty`
+        : `${name} has no line of lockwarden or about an election${audit.files.length === 0 ? '; for an audit log, use --audit-log' : ''}`,
+    );
+  else if (periods.length > 0) seen.push(...periods);
+  else if (election > 0)
+    caveats.push(
+      `${name} has no times, so it cannot be compared with other evidence: save it with \`kubectl logs --timestamps\``,
+    );
+  if (dropped > 0)
+    caveats.push(
+      `${name} is too long, and its last ${countWithNoun(dropped, 'line')} about an election were not used: split it`,
+    );
+}
+
+const noRequest = 'the audit log has no request for such a lock: check the name, and -n';
+const withoutContent =
+  'the audit log has Leases without their content, as GKE, EKS and AKS always have. It shows who wrote when and which requests failed, but not identities, lease durations or releases. So it cannot tell a handover from a theft; lockwarden’s log can';
+
+async function readAudit(
+  question: LogFileDiagnosisOptions,
+  evidence: DiagnosisEvidence,
+  reading: LogFileReadResult,
+  include: (lock: string) => void,
+): Promise<void> {
+  const { audit: source, scope, ownNamespace, isWanted } = question;
+  const history = new AuditLogLockHistories();
+  const audit = new AuditLogDiagnosisCollector(ownNamespace, history);
+  const overlaps = new ConcurrentPodWritesDetector();
+  const pods = new AuditLogPodRequestReader((request, role) => overlaps.add(request, role), history);
+  const tests = new PolicyTestRequestDetector();
+  let events = 0;
+  let hidden: string | undefined;
+  const counts = await readAuditLogs(source, lockAndControllerWriteFilter, (event) => {
+    if (lockWriteAndPodDeletionFilter.matches(filterFieldsOfAuditRequest(event))) events += 1;
+    if (tests.includes(event)) return;
+    audit.read(event);
+    pods.read(event);
+    hidden ??= hiddenRecordsIn(event).find(isWanted);
+  });
+  pods.end();
+  reading.overlaps = overlaps;
+  if (events === 0 && counts.damaged.count > 0)
+    throw unusableLogError(source.files, describeDamagedAuditEvents(counts));
+  const { losses, facts } = audit.evidence(counts.span?.toMs);
+  for (const loss of losses) evidence.losses.push(loss);
+  for (const fact of facts) evidence.facts.push(fact);
+  const { locks, writers, isCut } = audit.locks;
+  for (const lock of audit.locks.locksUsedFrom(scope.namespace)) include(lock);
+  for (const each of writers) if (reading.covers(each.lock)) reading.writers.push(each);
+  reading.sources.push({
+    name: source.files.map(displayNameOfInputFile).join(', '),
+    lines: counts.lines,
+    electionLines: events,
+    otherLines: 0,
+  });
+  const incomplete = [...audit.incomplete].filter(reading.covers);
+  if (counts.span != null)
+    reading.seen.push(...(incomplete.length === 0 ? [counts.span] : emptyPeriodsAround(counts.span)));
+  const isNamedHidden = hidden !== undefined && !isLockNameIncomplete(scope.name);
+  if (!locks.some(reading.covers)) {
+    if (locks.length > 0 && !isNamedHidden) reading.doubts.push(noRequest);
+    if (hidden !== undefined)
+      reading.doubts.push(
+        `the audit log has ${hidden} without its content, so it does not show whether that is a lock, or who held it: give the logs of the candidates with --log`,
+      );
+  }
+  const caveats = [
+    ...caveatsOfUnreadableInput(counts),
+    locks.length === 0 && !isNamedHidden && 'the audit log has no request for a lock: check its policy',
+    incomplete.length > 0 &&
+      `the audit log lacks writes to ${countWithNoun(incomplete.length, 'lock')}, such as ${incomplete[0] ?? ''}, so it may hide incidents: give the logs of all API servers together`,
+    reading.writers.length > 0 && withoutContent,
+    isCut && 'the audit log has too many incidents, and the later ones are left out: give a shorter one',
+  ];
+  reading.caveats.push(...caveats.filter((each) => each !== false));
+}
+
+/**
+ * The ConfigMaps and Endpoints objects that an audit event writes without including their content. Without the leader annotation, it is
+ * unknown whether such an object is a lock.
+ */
+function hiddenRecordsIn(event: AuditEvent): readonly string[] {
+  const writes = extractLockWritesFromAuditEvent(event);
+  if (typeof writes === 'string') return [];
+  return writes.flatMap(({ shows, lock }) =>
+    shows === 'nothing' && lock !== null && lock.name !== '' && hasRecordInAnnotation(lock.kind)
+      ? describeLock(lock)
+      : [],
+  );
+}
+
+/**
+ * Two periods of length zero, at the start and the end of an incomplete audit log. They tell the report which time the log spans, without
+ * counting any of that time as covered.
+ */
+function emptyPeriodsAround({ fromMs, toMs }: TimePeriod): readonly TimePeriod[] {
+  return [fromMs, toMs].map((atMs) => ({ fromMs: atMs, toMs: atMs }));
+}

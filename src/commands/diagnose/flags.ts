@@ -1,0 +1,61 @@
+/** The arguments and flags of `lockwarden diagnose`. */
+import { existsSync } from 'node:fs';
+import { Option } from 'commander';
+import { collectRepeatedFlag, type CliCommand } from '../cli/command.ts';
+import type { DiagnoseOptions } from './diagnose.ts';
+import { diagnoseNeedsCluster } from './sources.ts';
+
+export function addDiagnoseCommand(program: CliCommand): void {
+  const files = (flags: string, description: string): Option =>
+    new Option(flags, `${description}; takes several`).default([], 'none').argParser(collectRepeatedFlag);
+  program
+    .command('diagnose')
+    .description('Say why leaders lost their locks, and what to change.')
+    .argument('[lock]', 'only this lock: lease/NAME, KIND/NAMESPACE/NAME, or a name')
+    .clusterFlags()
+    .option(
+      '-n, --namespace <name>',
+      'one namespace; by default the context’s, or all if only files are read',
+    )
+    .option('-A, --all-namespaces', 'all namespaces', false)
+    .option('--since <duration>', 'only newer incidents: 30m, 12h, 7d; by default 24h, or all in files')
+    .addOption(files('--log <file...>', 'a log of lockwarden or of a candidate (`-`: standard input)'))
+    .addOption(files('--audit-log <file...>', 'an audit log of an API server'))
+    .outputFlag('text', 'wide', 'json', 'yaml')
+    .lockwardenNamespaceFlag('', (given) => diagnoseNeedsCluster(given))
+    .addHelpText('after', examples)
+    .runs(async () => {
+      const { runDiagnoseCommand: diagnose } = await import('./diagnose.ts');
+      return (options: DiagnoseOptions) => diagnose(separateLockNameFromLogFiles(options));
+    });
+}
+
+/**
+ * `--log` takes several files, so in `--log a.log lease/orders` the parser mistakes the lock for a second file. This function moves such a
+ * word to the lock argument if no file of that name exists.
+ */
+export function separateLockNameFromLogFiles(options: DiagnoseOptions): DiagnoseOptions {
+  const isLock = (word: string, index: number): boolean =>
+    index > 0 &&
+    /^[a-zA-Z0-9]/.test(word) &&
+    !/\.(?:log|gz|txt|jsonl?|csv|zst)$/.test(word) &&
+    !existsSync(word);
+  const lock =
+    options.lock === undefined
+      ? [...options.log.filter(isLock), ...options.auditLog.filter(isLock)][0]
+      : undefined;
+  const files = (words: readonly string[]): readonly string[] => words.filter((each) => each !== lock);
+  return lock === undefined
+    ? options
+    : { ...options, lock, log: files(options.log), auditLog: files(options.auditLog) };
+}
+
+const examples = `
+Examples:
+  lockwarden diagnose -n team                        why did the operator restart last night?
+  lockwarden diagnose -A --since 7d -o json
+  lockwarden diagnose lease/orders --log orders-*.log
+  lockwarden diagnose --audit-log audit.log
+
+It only reads, and also works where lockwarden is not installed. With files, it reads a cluster only if --kubeconfig or --context
+names one. The exit code is 0 if the evidence was read, 1 if it could not be, and 2 for wrong usage.`;

@@ -1,0 +1,145 @@
+/**
+ * Ranks pods by how likely their logs explain a missing leader. Logs must be searched because a program that has never acquired its lock
+ * leaves no other trace. Pure.
+ */
+import type { Pod } from '../../kube-client/objects.ts';
+import { workloadKeyFromPodName } from '../../features/diagnosis/abandoned.ts';
+import { parseOptionalTimestampMs, namespacedPodName } from '../../features/diagnosis/pod-facts.ts';
+
+/** The current or the previous run of a container. Each run has its own log. */
+export interface ContainerRun {
+  readonly container: string;
+  readonly isPrevious: boolean;
+  /** When this run of the container started. Null if the run has ended. */
+  readonly runsSinceMs: number | null;
+}
+
+/** The few fields of a pod that decide whether its log is searched. Whole Pods of a large cluster would be too much to keep. */
+export interface PodSummaryForLogSearch {
+  /** The pod's `NAMESPACE/NAME`. */
+  readonly key: string;
+  readonly namespace: string;
+  readonly workload: string;
+  readonly runs: readonly ContainerRun[];
+  readonly hasElectionSetting: boolean;
+  readonly isNamedLikeController: boolean;
+  /** Whether the pod has restarted, or is not ready. */
+  readonly isUnwell: boolean;
+  readonly hasOwnAccount: boolean;
+}
+
+/** The pods that hold or have lost a diagnosed lock, each as `NAMESPACE/NAME`, and the namespaces of those locks. */
+export interface CurrentAndFormerHolderPods {
+  readonly losers: readonly string[];
+  readonly holders: readonly string[];
+  readonly lockNamespaces: readonly string[];
+  /** The namespaces that have a held lock whose holder could not be matched to a pod. */
+  readonly unclearNamespaces: readonly string[];
+}
+
+export interface LikelyCandidatePod extends PodSummaryForLogSearch {
+  readonly mayHold: boolean;
+  /** Whether any pod of this pod's workload holds a lock, or has lost one. */
+  readonly isOfElection: boolean;
+}
+
+/** Matches flags and environment variables about leader election, but not `selector`, which contains `elect` too. */
+const electionWord = /leader|(?<!s)elect/i;
+const controllerWord =
+  /operator|controller|manager|provisioner|scheduler|autoscaler|ingress|injector|\bcsi\b/;
+
+export function summarizePodForLogSearch(pod: Pod): PodSummaryForLogSearch {
+  const key = namespacedPodName(pod);
+  const { containers = [], serviceAccountName = 'default' } = pod.spec ?? {};
+  const settings = containers.flatMap(({ command = [], args = [], env = [] }) => [
+    ...command,
+    ...args,
+    ...env.map(({ name = '' }) => name),
+  ]);
+  const names = [pod.metadata?.name, ...containers.flatMap(({ name, image }) => [name, image])];
+  return {
+    key,
+    namespace: pod.metadata?.namespace ?? '',
+    workload: workloadOfPod(key),
+    runs: runsOf(pod),
+    hasElectionSetting: settings.some((each) => electionWord.test(each) && !each.endsWith('=false')),
+    isNamedLikeController: controllerWord.test(names.join(' ')),
+    isUnwell: (pod.status?.containerStatuses ?? []).some(
+      ({ restartCount = 0, ready }) => restartCount > 0 || ready === false,
+    ),
+    hasOwnAccount: serviceAccountName !== 'default',
+  };
+}
+
+/** The workload of a pod, guessed from the pod's name, because the pod that lost a lock may be gone. */
+function workloadOfPod(key: string): string {
+  return workloadKeyFromPodName(key) ?? key;
+}
+
+/** The container runs that have a log. While a container waits for its restart, its current log is only the previous one. */
+function runsOf({ status }: Pod): readonly ContainerRun[] {
+  return (status?.containerStatuses ?? []).flatMap(({ name: container = '', state, lastState }) => {
+    const runsSinceMs =
+      state?.running === undefined ? null : (parseOptionalTimestampMs(state.running.startedAt) ?? 0);
+    return [
+      ...(lastState?.terminated === undefined ? [] : [{ container, isPrevious: true, runsSinceMs: null }]),
+      ...(state?.waiting === undefined ? [{ container, isPrevious: false, runsSinceMs }] : []),
+    ];
+  });
+}
+
+/**
+ * LIMIT: the logs of this many pods of a workload with an election are read first, enough for a leader and a standby or two. Its further
+ * pods wait until each other workload has had one log read.
+ */
+const podsOfElection = 3;
+
+/**
+ * Sorts the pods that have a log, with the likeliest candidates of an election first. Pods of one workload mostly log the same, so one pod
+ * of each workload comes before a second pod of any.
+ */
+export function likelyCandidatesFirst(
+  pods: readonly PodSummaryForLogSearch[],
+  known: CurrentAndFormerHolderPods,
+): readonly LikelyCandidatePod[] {
+  const [losers, holders, near] = [
+    new Set(known.losers),
+    new Set(known.holders),
+    new Set(known.lockNamespaces),
+  ];
+  const [losing, holding] = [
+    new Set(known.losers.map(workloadOfPod)),
+    new Set(known.holders.map(workloadOfPod)),
+  ];
+  /**
+   * The signs that a pod's log is worth reading, strongest first; each outweighs all later ones together. An election flag or a
+   * controller-like name counts only if the pod's workload holds no lock.
+   */
+  const signsOf = (pod: PodSummaryForLogSearch): readonly boolean[] => [
+    losers.has(pod.key),
+    losing.has(pod.workload),
+    pod.hasElectionSetting && !holding.has(pod.workload),
+    pod.isNamedLikeController && !holding.has(pod.workload),
+    holding.has(pod.workload),
+    pod.isUnwell,
+    holders.has(pod.key),
+    pod.hasOwnAccount,
+    near.has(pod.namespace),
+  ];
+  const ranked = pods
+    .filter(({ runs }) => runs.length > 0)
+    .map((pod) => ({ pod, score: signsOf(pod).reduce((sum, has) => 2 * sum + Number(has), 0) }))
+    .sort((a, b) => b.score - a.score);
+  const turns = new Map<string, number>();
+  return ranked
+    .map(({ pod }) => {
+      const turn = turns.get(pod.workload) ?? 0;
+      turns.set(pod.workload, turn + 1);
+      const isOfElection = losing.has(pod.workload) || holding.has(pod.workload);
+      const isFirst = losers.has(pod.key) || (isOfElection && turn < podsOfElection);
+      const mayHold = holders.has(pod.key) || known.unclearNamespaces.includes(pod.namespace);
+      return { pod: { ...pod, isOfElection, mayHold }, round: isFirst ? 0 : turn };
+    })
+    .sort((a, b) => a.round - b.round)
+    .map(({ pod }) => pod);
+}

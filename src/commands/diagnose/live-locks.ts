@@ -1,0 +1,116 @@
+/** Reads the policies, fences and permissions of locks that have lost a leader, on which the advice of `diagnose` depends. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import { summarizePodProcesses } from '../../kube-client/pod-reports.ts';
+import { roleBindings } from '../../kube-client/resources.ts';
+import { parseLockRef, describeLock, type LockRef, type LockState } from '../../core/lock.ts';
+import { legacyLockKindAlsoHeld } from '../../features/failover/dual-lock.ts';
+import { readEarlyReleaseStopReason } from '../../features/failover/stop.ts';
+import { installedFences } from '../../features/fences/installed.ts';
+import { suspensionRoleBindingPlace } from '../../webhook/judge/suspension.ts';
+import type { LockLoss } from '../../features/diagnosis/evidence.ts';
+import { failoverClusterRoleName } from '../../features/diagnosis/remedy/early-release.ts';
+import type {
+  CurrentLockInCluster,
+  EarlyReleasePrerequisites,
+} from '../../features/diagnosis/remedy/subject.ts';
+import { readAdmissionPolicies } from '../../inspect/cluster/fences.ts';
+import { canFencedAccountImpersonate } from '../../inspect/cluster/impersonation.ts';
+import { readObjectIfPermitted } from '../../inspect/cluster/installation.ts';
+import {
+  lacksPermissionToReleaseLocks,
+  readPoliciesCollectingErrors,
+} from '../../inspect/cluster/policies.ts';
+import { nullOnKubeError } from '../../inspect/cluster/read.ts';
+import type { ClusterEvidenceReader } from './cluster.ts';
+import { forEachConcurrently } from './for-each.ts';
+
+/**
+ * LIMIT: the policies of at most this many namespaces are read, because each takes eight requests. For further namespaces, the advice says
+ * that their policies were not read.
+ */
+const namespacesMax = 100;
+const suspended = 'lockwarden is suspended';
+
+export async function readLockSettingsForRemedies(
+  { client, ownNamespace }: { readonly client: KubeClient; readonly ownNamespace: string },
+  cluster: ClusterEvidenceReader,
+): Promise<(loss: LockLoss) => CurrentLockInCluster | null> {
+  const lost = cluster.losses().filter(({ lock }) => cluster.holders.has(lock));
+  const namespaces = new Set(lost.map(({ lock }) => parseLockRef(lock).namespace));
+  const setups = new Map<string, EarlyReleasePrerequisites | null>();
+  await forEachConcurrently([...namespaces].slice(0, namespacesMax), async (namespace) =>
+    setups.set(namespace, await nullOnKubeError(readSetup(client, ownNamespace, namespace))),
+  );
+
+  const fenced = await readFencedLocks(client, new Set(lost.map(({ lock }) => lock)));
+  const stateOf = (lock: LockRef): LockState | null => cluster.locks.get(lock)?.last?.state ?? null;
+  return (loss) => {
+    const lock = parseLockRef(loss.lock);
+    const state = stateOf(lock);
+    const setup = setups.get(lock.namespace) ?? null;
+    const isFenced = fenced.has(loss.lock) && setup !== null && setup.obstacle !== suspended;
+    const holder = holderPodIn(cluster, loss);
+    return state && { state, olderKind: legacyLockKindAlsoHeld(lock, stateOf), holder, setup, isFenced };
+  };
+}
+
+/**
+ * Picks the locks that have a fence that is known to reject a former leader's writes. A fence does not count if the leader's ServiceAccount
+ * may impersonate, because impersonation evades every fence.
+ */
+async function readFencedLocks(client: KubeClient, locks: ReadonlySet<string>): Promise<ReadonlySet<string>> {
+  const admission = locks.size === 0 ? null : await nullOnKubeError(readAdmissionPolicies(client));
+  const fenced = new Set<string>();
+  await forEachConcurrently(
+    installedFences(admission?.policies ?? [], admission?.bindings ?? []),
+    async (fence) => {
+      const lock = describeLock({ kind: 'Lease', namespace: fence.namespace, name: fence.lock });
+      if (
+        fence.enforcement === 'Deny' &&
+        locks.has(lock) &&
+        (await canFencedAccountImpersonate(client, fence)) === false
+      )
+        fenced.add(lock);
+    },
+  );
+  return fenced;
+}
+
+function holderPodIn(cluster: ClusterEvidenceReader, loss: LockLoss): CurrentLockInCluster['holder'] {
+  const object = cluster.candidateOf({ ...loss, pod: null, holder: null })?.pod;
+  const report = summarizePodProcesses(object, false);
+  if (report === null) return null;
+  const pod = { namespace: object?.metadata?.namespace ?? '', name: report.name, uid: report.uid };
+  return { pod, report, isSeen: cluster.locks.get(parseLockRef(loss.lock))?.holderPod()?.uid === pod.uid };
+}
+
+/**
+ * Reads whether lockwarden may release dead holders' locks early in a namespace: the policies, a suspension, and lockwarden's permissions.
+ * Null if the policies cannot be read; the diagnosis is still useful then, but its advice does not promise an early release.
+ *
+ * @throws KubeError
+ */
+async function readSetup(
+  client: KubeClient,
+  ownNamespace: string,
+  namespace: string,
+): Promise<EarlyReleasePrerequisites | null> {
+  const exists = async (place: ObjectApiLocation<unknown>): Promise<boolean> =>
+    (await readObjectIfPermitted(client, place)).kind === 'found';
+  const [policies, isSuspended, hasRoleBinding] = await Promise.all([
+    readPoliciesCollectingErrors({ client, namespace, ownNamespace }, true),
+    exists(suspensionRoleBindingPlace(ownNamespace)),
+    exists({ ...roleBindings, namespace, name: failoverClusterRoleName }),
+  ]);
+  if (policies.errors.length > 0) return null;
+  const obstacle = isSuspended
+    ? suspended
+    : await nullOnKubeError(readEarlyReleaseStopReason(client, ownNamespace, namespace));
+  return {
+    policies: policies.store,
+    obstacle,
+    lacksPermission: lacksPermissionToReleaseLocks(policies, namespace),
+    hasRoleBinding,
+  };
+}

@@ -1,0 +1,43 @@
+/** Finds the Leases that the pods of a namespace hold in other namespaces, as cert-manager does in `kube-system`. */
+import type { Lease } from '../../kube-client/objects.ts';
+import type { WatchedObject } from '../../kube-client/resource.ts';
+import { leases } from '../../kube-client/resources.ts';
+import { addOnNamespace } from '../../policy/add-ons.ts';
+import { nodeLeaseNamespace } from '../../policy/built-in.ts';
+import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
+import type { HolderPodLoader } from '../../inspect/cluster/pods/holder-pods.ts';
+import type { HolderPodClues } from '../../inspect/cluster/pods/holder.ts';
+import {
+  forEachListedObject,
+  nullOnKubeError,
+  type ClientAndNamespaces,
+} from '../../inspect/cluster/read.ts';
+import type { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
+
+/** Adds the Leases outside the diagnosed namespace to `locks`. If they cannot all be listed, tries those of `kube-system`. */
+export async function listLeasesInOtherNamespaces(
+  reading: BestEffortClusterReader,
+  locks: LockHistoryStore,
+): Promise<void> {
+  const { client, clock } = reading;
+  const add = ({ namespace, name, object }: WatchedObject<Lease>): void => {
+    if (namespace !== reading.namespace)
+      locks.found({ kind: 'Lease', namespace, name }, object, clock.monotonicMs());
+  };
+  const consequence = 'locks that these pods hold in other namespaces may be missing';
+  const all = { ...leases, fieldSelector: `metadata.namespace!=${nodeLeaseNamespace}` };
+  if ((await reading.attempt(consequence, forEachListedObject(client, all, add))) === null)
+    await nullOnKubeError(forEachListedObject(client, { ...leases, namespace: addOnNamespace }, add));
+}
+
+/** The holders whose pods run in the diagnosed namespace. All pods are listed only if a holder resembles a pod there. */
+export async function holdersWithPodsInNamespace(
+  scope: ClientAndNamespaces,
+  holders: readonly HolderPodClues[],
+  pods: HolderPodLoader,
+): Promise<readonly HolderPodClues[]> {
+  const namespace = scope.namespace ?? '';
+  const possible = holders.filter((each) => pods.index.mayBeIn(namespace, each));
+  await pods.find(scope, possible);
+  return possible.filter((each) => pods.index.resolve(each)?.namespace === namespace);
+}

@@ -1,0 +1,98 @@
+/** Reads the pods and Events of namespaces as evidence for `lockwarden diagnose`. Each namespace is read at most once. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { listPages } from '../../kube-client/list.ts';
+import type { Pod } from '../../kube-client/objects.ts';
+import { collectionPath, type ResourceCollection } from '../../kube-client/paths.ts';
+import type { WatchedObject } from '../../kube-client/resource.ts';
+import { coreEvents, pods } from '../../kube-client/resources.ts';
+import {
+  addEvidenceFromKubernetesEvent,
+  addSharedIdentityFromEvent,
+} from '../../features/diagnosis/event-facts.ts';
+import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import { lifecycleFactsOfPod, namespacedPodName } from '../../features/diagnosis/pod-facts.ts';
+import { forEachListedObject, resultOrKubeError } from '../../inspect/cluster/read.ts';
+import { summarizePodForLogSearch, type PodSummaryForLogSearch } from './likely-pods.ts';
+
+/** LIMIT: the timeout for listing all pods. It suffices for tens of thousands, and leaves the rest of a minute for logs. */
+const listMaxMs = 15_000;
+
+export class NamespacePodAndEventReader {
+  /** The pods that have been read so far, keyed by `NAMESPACE/NAME`. */
+  readonly pods = new Map<string, Pod>();
+  readonly #client: KubeClient;
+  readonly #evidence: DiagnosisEvidence;
+  readonly #askedPaths = new Set<string>();
+  /** For each namespace whose pods were listed, the uids of the pods that are not being deleted. */
+  readonly #staying = new Map<string, ReadonlySet<string>>();
+
+  constructor(client: KubeClient, evidence: DiagnosisEvidence) {
+    this.#client = client;
+    this.#evidence = evidence;
+  }
+
+  /** Adds the status of a namespace's pods to the evidence, unless that was already done. @throws KubeError */
+  async readPods(namespace: string, nowMs: number): Promise<void> {
+    const resource = { ...pods, namespace };
+    if (!this.#isFirst(resource)) return;
+    const staying = new Set<string>();
+    await forEachListedObject(this.#client, resource, ({ uid, object }) => {
+      this.pods.set(namespacedPodName(object), object);
+      this.#evidence.facts.push(...lifecycleFactsOfPod(object, nowMs));
+      if (object.metadata?.deletionTimestamp == null) staying.add(uid);
+    });
+    this.#staying.set(namespace, staying);
+  }
+
+  hasListed(namespace: string): boolean {
+    return this.#staying.has(namespace);
+  }
+
+  /**
+   * Summarises the pods whose logs may be searched: those read so far, and with `isAll` the unfinished pods of all other namespaces.
+   * `caveats` says why some pods may be missing.
+   */
+  async sketchPods(
+    isAll: boolean,
+  ): Promise<{ sketches: readonly PodSummaryForLogSearch[]; caveats: readonly string[] }> {
+    const sketches = [...this.pods.values()].map(summarizePodForLogSearch);
+    if (!isAll) return { sketches, caveats: [] };
+    const add = (page: readonly WatchedObject<Pod>[]): void => {
+      for (const { object } of page)
+        if (!this.pods.has(namespacedPodName(object))) sketches.push(summarizePodForLogSearch(object));
+    };
+    const unfinished = { ...pods, fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed' };
+    const error = await resultOrKubeError(
+      listPages(this.#client, unfinished, add, AbortSignal.timeout(listMaxMs)),
+    );
+    if (error === undefined) return { sketches, caveats: [] };
+    const why = error.kind === 'aborted' ? 'listing all pods took too long; name a namespace' : error.message;
+    return { sketches, caveats: [`a program in a namespace without a lock may have been missed: ${why}`] };
+  }
+
+  /**
+   * Reads the Events of a namespace, or of all if `scope` is null. Call this after `readPods`, because an Event counts as evidence of a
+   * pod's deletion only if that pod is known to be gone.
+   *
+   * @throws KubeError
+   */
+  async readEvents(scope: string | null): Promise<void> {
+    const resource = { ...coreEvents, namespace: scope };
+    if (!this.#isFirst(resource)) return;
+    await forEachListedObject(this.#client, resource, ({ namespace, object }) => {
+      addSharedIdentityFromEvent(this.#evidence, object);
+      addEvidenceFromKubernetesEvent(
+        this.#evidence,
+        object,
+        (uid) => uid !== '' && this.#staying.get(namespace)?.has(uid) === false,
+      );
+    });
+  }
+
+  #isFirst(collection: ResourceCollection<unknown>): boolean {
+    const path = collectionPath(collection);
+    const isFirst = !this.#askedPaths.has(path);
+    this.#askedPaths.add(path);
+    return isFirst;
+  }
+}

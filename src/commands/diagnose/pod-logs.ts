@@ -1,0 +1,181 @@
+/** Searches the logs of pods for leader elections, within limits on pods and time, and reports which logs it did not read. */
+import { setMaxListeners } from 'node:events';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { resultOrKubeError } from '../../inspect/cluster/read.ts';
+import {
+  readLogAsEvidence,
+  type LogStatistics,
+  type LogLineCounts,
+} from '../../inspect/logs/log-evidence.ts';
+import { podLogApiPath } from '../../inspect/logs/pod-logs.ts';
+import { forEachConcurrently } from './for-each.ts';
+import type { ContainerRun, LikelyCandidatePod, PodSummaryForLogSearch } from './likely-pods.ts';
+
+/**
+ * LIMIT: the search reads the logs of at most this many pods, for at most this long. A kubelet takes up to a second per log, and the whole
+ * command should stay under a minute.
+ */
+const usualBudget = { pods: 200, ms: 35_000 };
+/**
+ * LIMIT: this many lines are read from the end of a likely candidate's log, which is a few mebibytes per container. A leader that gives up
+ * says so in its last lines.
+ */
+const candidateLinesMax = 20_000;
+/**
+ * LIMIT: in a search of all namespaces, only this many lines are read from the end of an unrelated pod's log. A candidate that cannot get
+ * its lock says so every few seconds.
+ */
+const searchedLinesMax = 2_000;
+/** LIMIT: this many bytes are read from the start of a log, because a program joins its election in its first 1,000 lines. */
+const beginningBytes = 128 * 1_024;
+/** LIMIT: the timeout for a pod's log. A kubelet is slow to seek in a long log, and one that is down never answers. */
+const logTimeoutMs = 15_000;
+
+export interface PodLogSearchOptions {
+  readonly client: KubeClient;
+  /** The namespace that is being diagnosed; null means all namespaces. */
+  readonly namespace: string | null;
+  readonly sinceAgoMs: number;
+}
+
+interface LogRequest {
+  readonly pod: PodSummaryForLogSearch;
+  readonly run: ContainerRun;
+  readonly nowMs: number;
+  readonly signal?: AbortSignal;
+}
+
+export class PodLogSearch {
+  readonly sources: LogLineCounts[] = [];
+  /** The namespaces in which some pod's log mentions a leader election. */
+  readonly electingNamespaces = new Set<string>();
+  readonly #question: PodLogSearchOptions;
+  readonly #evidence: DiagnosisEvidence;
+  readonly #replicas = new Set<string>();
+  readonly #unread: string[] = [];
+  /** For each namespace in which the user may not read logs, the API server's error message. */
+  readonly #denied = new Map<string, string>();
+  readonly #pods = { all: 0, chosen: 0, tried: 0 };
+  #isOutOfTime = false;
+
+  constructor(question: PodLogSearchOptions, evidence: DiagnosisEvidence) {
+    this.#question = question;
+    this.#evidence = evidence;
+  }
+
+  get progress(): string {
+    const { chosen, tried } = this.#pods;
+    return chosen === 0
+      ? 'locks, pods and Events'
+      : `the logs of ${tried} of ${countWithNoun(chosen, 'pod')}`;
+  }
+
+  get caveats(): readonly string[] {
+    const { all, tried } = this.#pods;
+    const [[denial], [first]] = [[...this.#denied.values()], this.#unread];
+    const where = this.#denied.size > 1 ? ` in ${this.#denied.size} namespaces` : '';
+    const until = this.#isOutOfTime ? ' until the time was up' : '';
+    const cure = this.#question.namespace === null ? 'name a namespace' : 'give a pod’s log with --log';
+    return [
+      denial !== undefined && `the logs of candidates were not read${where}: ${denial}`,
+      tried < all &&
+        `the logs of ${all - tried} of ${countWithNoun(all, 'pod')} were not read, as the likely candidates came first${until}: ${cure}`,
+      first !== undefined &&
+        `${countWithNoun(this.#unread.length, 'log')} could not be read, such as that of ${first}`,
+    ].filter((each) => each !== false);
+  }
+
+  /** Reads the logs of lockwarden's own replicas for the whole diagnosed period. @throws KubeError if RBAC denies that */
+  async readReplicas(replicas: readonly PodSummaryForLogSearch[], nowMs: number): Promise<void> {
+    for (const { key } of replicas) this.#replicas.add(key);
+    await forEachConcurrently(replicas, (pod) =>
+      this.#eachRun(pod, (run) => this.#readEnd({ pod, run, nowMs }, {})),
+    );
+  }
+
+  /** Searches the logs of `pods`, which has the likeliest candidates first, until the budget of pods or time is used up. */
+  async search(pods: readonly LikelyCandidatePod[], nowMs: number, budget = usualBudget): Promise<void> {
+    const others = pods.filter(({ key }) => !this.#replicas.has(key));
+    const chosen = others.slice(0, budget.pods);
+    Object.assign(this.#pods, { all: others.length, chosen: chosen.length });
+    const signal = AbortSignal.timeout(budget.ms);
+    setMaxListeners(0, signal);
+    await forEachConcurrently(chosen, async (pod) => {
+      const read = (run: ContainerRun): Promise<void> => this.#searchRun(pod, { pod, run, nowMs, signal });
+      const error = this.#denied.has(pod.namespace)
+        ? null
+        : await resultOrKubeError(this.#eachRun(pod, read));
+      if (error?.kind === 'forbidden') this.#denied.set(pod.namespace, error.message);
+      if (error?.kind === 'aborted') this.#isOutOfTime = true;
+      else this.#pods.tried += 1;
+    });
+  }
+
+  /** @throws KubeError if RBAC denies reading logs, or the search's time is up */
+  async #eachRun(pod: PodSummaryForLogSearch, read: (run: ContainerRun) => Promise<unknown>): Promise<void> {
+    for (const run of pod.runs) {
+      const error = await resultOrKubeError(read(run));
+      if (!(error instanceof KubeError)) continue;
+      if (error.kind === 'forbidden' || error.kind === 'aborted') throw error;
+      this.#unread.push(`${pod.key}: ${error.message}`);
+      if (error.kind === 'timeout') return;
+    }
+  }
+
+  async #searchRun({ mayHold, isOfElection }: LikelyCandidatePod, request: LogRequest): Promise<void> {
+    const { namespace, sinceAgoMs } = this.#question;
+    const linesMax = isOfElection || namespace !== null ? candidateLinesMax : searchedLinesMax;
+    const { lines, election } = await this.#readEnd(request, { tailLines: String(linesMax) });
+    const { runsSinceMs } = request.run;
+    // Do not read the beginning of a possible holder's log. It would show the pod as waiting, although the pod may have acquired the lock
+    // in the unread middle of the log.
+    if (election > 0 || mayHold || runsSinceMs === null) return;
+    if (lines >= linesMax || runsSinceMs < request.nowMs - sinceAgoMs) await this.#readBeginning(request);
+  }
+
+  /** Reads the end of a container's log. It sets no `limitBytes`, because the kubelet would cut off the newest lines. */
+  async #readEnd(request: LogRequest, flags: Readonly<Record<string, string>>): Promise<LogStatistics> {
+    const sinceSeconds = String(Math.ceil(this.#question.sinceAgoMs / 1_000));
+    const counts = await this.#read(this.#evidence, request, { ...flags, sinceSeconds });
+    if (counts.election + counts.own > 0) this.#noteSource(request, counts);
+    return counts;
+  }
+
+  /**
+   * Reads the start of a pod's log, because a standby logs which lock it waits for only when it starts. All other lines from the start are
+   * discarded as too old.
+   */
+  async #readBeginning(request: LogRequest): Promise<void> {
+    const old = emptyDiagnosisEvidence();
+    const counts = await this.#read(old, request, { limitBytes: String(beginningBytes) });
+    const standing = old.facts.filter(({ kind }) => kind === 'stands');
+    this.#evidence.facts.push(...standing);
+    if (standing.length > 0) this.#noteSource(request, counts);
+  }
+
+  async #read(
+    evidence: DiagnosisEvidence,
+    { pod, run: { container, isPrevious, runsSinceMs }, nowMs, signal }: LogRequest,
+    flags: Readonly<Record<string, string>>,
+  ): Promise<LogStatistics> {
+    const { chunks } = await this.#question.client.stream({
+      method: 'GET',
+      path: podLogApiPath(pod.namespace, pod.key.slice(pod.namespace.length + 1)),
+      query: { ...flags, timestamps: 'true', container, previous: String(isPrevious) },
+      accept: 'application/json, */*',
+      timeoutMs: logTimeoutMs,
+      signal,
+    });
+    const origin = { file: null, pod: pod.key, container, nowMs, isLive: runsSinceMs !== null };
+    return readLogAsEvidence(evidence, chunks, origin);
+  }
+
+  #noteSource({ pod, run }: LogRequest, { lines, election, own, signs }: LogStatistics): void {
+    const name = `${pod.key} (${run.container}${run.isPrevious ? ', previous' : ''})`;
+    this.sources.push({ name, lines, electionLines: election, otherLines: own + signs });
+    this.electingNamespaces.add(pod.namespace);
+  }
+}

@@ -1,0 +1,312 @@
+/** Builds the report of `lockwarden diagnose`, which says why leaders lost their locks, from log files, a cluster or both. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { ConsecutiveLockWritesByClient } from '../../features/diagnosis/audited-locks.ts';
+import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import {
+  diagnoseLockLosses,
+  type LockLossDiagnosis,
+  type LockLossIncident,
+} from '../../features/diagnosis/incident.ts';
+import {
+  isLockNameIncomplete,
+  formatPartialLockName,
+  mayBeSameLock,
+  unknownLockName,
+  type PartialLockName,
+} from '../../features/diagnosis/lock-names.ts';
+import {
+  didRequestsFailInCandidateLockout,
+  incidentsForLockedOutCandidates,
+} from '../../features/diagnosis/lockouts.ts';
+import type { ClusterLookupsForRemedy } from '../../features/diagnosis/remedy/remedy.ts';
+import { isPlaceholderLogTimestamp } from '../../features/diagnosis/timing.ts';
+import { findCandidatesWaitingForLocks, type WaitingCandidate } from '../../features/diagnosis/waiting.ts';
+import {
+  computeReportTimeCoverage,
+  smallestPeriodContainingAll,
+  subtractPeriods,
+  type ReportTimeCoverage,
+  type TimePeriod,
+} from '../../features/summary/coverage.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { LockwardenError, usageError } from '../../runtime/errors.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
+import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
+import type { LockProblem } from '../../inspect/cluster/rows/lock-rows.ts';
+import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
+import { ClusterEvidenceReader, type ClusterDiagnosisOptions } from './cluster.ts';
+import { readEvidenceFromLogFiles, type LogFileReadResult } from './files.ts';
+import {
+  readCurrentLockProblems,
+  findWorkloadsSharingOneLock,
+  withoutAlreadyReportedProblems,
+} from './findings.ts';
+import { readLockSettingsForRemedies } from './live-locks.ts';
+import { buildSplitBrainWritesReport, type SplitBrainWritesReport } from './work.ts';
+
+export interface DiagnoseCommandOptions {
+  /** The kind, namespace and name of the locks to diagnose. A part that is `?` matches everything. */
+  readonly scope: PartialLockName;
+  readonly logs: readonly string[];
+  readonly audit: AuditLogSource;
+  /** The cluster to read evidence from. Null if only the given log files are read. */
+  readonly cluster: { readonly client: KubeClient; readonly namespace: string | null } | null;
+  readonly ownNamespace: string;
+  /** How far back the diagnosis looks. Null selects the default: one day for a cluster, or the whole of the log files. */
+  readonly sinceAgoMs: number | null;
+  readonly clock: Clock;
+  readonly progress?: AuditLogSource['progress'];
+}
+
+export interface DiagnosisReport extends LockLossDiagnosis {
+  readonly sinceMs: number | null;
+  /** The present problems of the locks, other than those that a diagnosed loss of a leader already reports. */
+  readonly findings: readonly LockProblem[];
+  readonly sources: readonly LogLineCounts[];
+  readonly waiting: readonly WaitingCandidate[];
+  readonly writers: readonly ConsecutiveLockWritesByClient[];
+  /** The report on whether two pods of one workload were writing at once (a split brain). Null if no audit log was given. */
+  readonly work: SplitBrainWritesReport | null;
+  /** The parts of the diagnosed period that the logs and other sources cover. Null if no source has timestamps. */
+  readonly coverage: ReportTimeCoverage | null;
+  readonly caveats: readonly string[];
+  /**
+   * Whether the cluster has any of the locks that the user asked about. `unknown`: none was found, but a kind of lock could not be listed.
+   * Null: no cluster was read.
+   */
+  readonly hasLock: 'yes' | 'no' | 'unknown' | null;
+}
+
+/** LIMIT: how far the diagnosis of a cluster looks back by default. It includes last night whenever the user asks. */
+const usualSinceMs = 86_400_000;
+
+/**
+ * Whether a lock matches the user's query. If the user named one lock, evidence that does not name its lock counts only if log files were
+ * given: those were chosen for that lock, whereas any pod of a cluster may have some other election.
+ */
+function isAskedAbout(lock: string, { scope, logs }: DiagnoseCommandOptions): boolean {
+  return (
+    mayBeSameLock(formatPartialLockName(scope), lock) &&
+    (logs.length > 0 || isLockNameIncomplete(scope.name) || !isLockNameIncomplete(lock))
+  );
+}
+
+/** @throws LockwardenError if no file can be used; KubeError if no kind of lock can be listed */
+export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Promise<DiagnosisReport> {
+  const { scope, logs, ownNamespace, clock } = question;
+  const isWanted = (lock: string): boolean => isAskedAbout(lock, question);
+  const evidence = emptyDiagnosisEvidence();
+  const files = await readFilesInto(evidence, question, isWanted);
+  const inFiles = question.cluster && [...new Set(evidence.losses.map(({ lock }) => lock))];
+  const sinceAgoMs = question.sinceAgoMs ?? (question.cluster && usualSinceMs);
+  const cluster = await readClusterInto(evidence, question, { isWanted, sinceAgoMs: sinceAgoMs ?? 0 });
+  const present =
+    question.cluster &&
+    cluster &&
+    (await readCurrentLockProblems({ ...question.cluster, clock, ownNamespace }, cluster));
+  const nowMs = cluster?.nowMs ?? clock.wallMs();
+  const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
+  const fromMs = sinceMs ?? 0;
+  const site = { ...(await siteOf(question, cluster)), ...restraintsOf(files, present?.problems) };
+  const { incidents: lost, abandoned, otherFailures } = diagnoseLockLosses(evidence, fromMs, site);
+  const renewedMsOf = (lock: string) => cluster?.renewedMsOf(lock) ?? null;
+  const lockouts = incidentsForLockedOutCandidates(evidence, lost, renewedMsOf);
+  const incidents = withStuck([...lost, ...lockouts], cluster?.stuck ?? [], fromMs);
+  const isShown = ({ lock }: { readonly lock: string }): boolean =>
+    files.covers(lock) || cluster?.covers(lock) === true;
+  const hidden = incidents.filter((each) => !isShown(each));
+  const work =
+    files.overlaps &&
+    buildSplitBrainWritesReport(files.overlaps, {
+      scope,
+      isWanted: files.covers,
+      ownNamespace,
+      sinceMs: fromMs,
+    });
+  const hasLock = cluster && hasLockIn(cluster, scope);
+  const notFound = isLockNameIncomplete(scope.name) ? noLock : noSuchLock;
+  const doubts = [...files.doubts, ...(hasLock === 'no' ? [notFound] : [])];
+  // Drop the warnings that no such lock was found if pods were writing at once, or failed to acquire the lock: that shows that the name and
+  // the namespace are right.
+  const isBlocked =
+    lockouts.some(isShown) || (cluster?.losses() ?? []).some(({ ending }) => ending === 'blocked');
+  const absent = (work?.concurrent.length ?? 0) > 0 || isBlocked ? [] : doubts;
+  const period = sinceMs === null ? null : { fromMs, toMs: nowMs };
+  return {
+    sinceMs,
+    incidents: incidents.filter(isShown),
+    abandoned: abandoned.filter((each) => isShown(each) && isSince(each, fromMs) && mayExist(each, cluster)),
+    findings: withoutAlreadyReportedProblems(
+      [...findWorkloadsSharingOneLock(evidence, cluster).filter(isShown), ...(present?.problems ?? [])],
+      { incidents, abandoned },
+    ),
+    otherFailures: otherFailures.filter(
+      (each) => isShown(each) && !didRequestsFailInCandidateLockout(each, lockouts),
+    ),
+    // Without log files, a candidate counts as waiting for the lock only if its container still runs now.
+    waiting: findCandidatesWaitingForLocks(
+      evidence,
+      logs.length > 0 ? fromMs : nowMs,
+      cluster?.holders,
+    ).filter(isShown),
+    work,
+    sources: [...files.sources, ...(cluster?.sources ?? [])],
+    writers: files.writers.filter(({ toMs }) => toMs >= fromMs),
+    coverage: coverageWith(files.seen, cluster?.coverage ?? null, period),
+    caveats: [
+      ...files.caveats,
+      ...(work?.caveats ?? []),
+      ...otherLocksIn(inFiles, hidden),
+      ...absent,
+      ...(cluster?.caveats ?? []),
+      ...(present?.caveats ?? []),
+    ],
+    hasLock,
+  };
+}
+
+async function readFilesInto(
+  evidence: DiagnosisEvidence,
+  question: DiagnoseCommandOptions,
+  isWanted: (lock: string) => boolean,
+): Promise<LogFileReadResult> {
+  const { logs, audit, clock } = question;
+  if ([...logs, ...audit.files].filter((file) => file === '-').length > 1)
+    throw usageError('give `-` once only');
+  const files = await readEvidenceFromLogFiles({ ...question, nowMs: clock.wallMs(), isWanted }, evidence);
+  const isUsable =
+    audit.files.length > 0 || files.sources.some((each) => each.electionLines + each.otherLines > 0);
+  if (!isUsable && question.cluster === null)
+    throw new LockwardenError('StorageFailed', files.caveats.join('; '));
+  return files;
+}
+
+async function readClusterInto(
+  evidence: DiagnosisEvidence,
+  { cluster: asked, scope, clock, ownNamespace, progress }: DiagnoseCommandOptions,
+  wanted: Pick<ClusterDiagnosisOptions, 'isWanted' | 'sinceAgoMs'>,
+): Promise<ClusterEvidenceReader | null> {
+  if (asked === null) return null;
+  const place = { ...asked, clock, ownNamespace };
+  const question = { ...place, ...wanted, isNamed: !isLockNameIncomplete(scope.name) };
+  const cluster = new ClusterEvidenceReader(question, await BestEffortClusterReader.begin(place), evidence);
+  progress?.begin(() => cluster.logs.progress);
+  await cluster.read().finally(() => progress?.end());
+  return cluster;
+}
+
+/** Combines the periods that log files and the cluster's records cover. Without `period`, the result spans all of them. */
+function coverageWith(
+  ofFiles: readonly TimePeriod[],
+  ofCluster: ReportTimeCoverage | null,
+  period: TimePeriod | null,
+): ReportTimeCoverage | null {
+  const seen = [...ofFiles, ...(ofCluster?.seen ?? [])];
+  // For each period that neither the cluster's records nor a log file covers, keep the known reason why the cluster's records are missing.
+  const unseen = (ofCluster?.gaps ?? []).flatMap((gap) =>
+    gap.cause === 'NoRecord' ? [] : subtractPeriods([gap], ofFiles).map((part) => ({ ...gap, ...part })),
+  );
+  const asked = period ?? smallestPeriodContainingAll(seen);
+  return asked && computeReportTimeCoverage(asked, [...seen, ...unseen], unseen);
+}
+
+/**
+ * Builds a warning that the log files show lost leaders of locks that the user did not ask about.
+ *
+ * @param inFiles the locks that lost a leader according to the log files; null if the files are the only source
+ * @param hidden the losses of leaders that the report omits, because the user did not ask about their locks
+ */
+function otherLocksIn(
+  inFiles: readonly string[] | null,
+  hidden: readonly LockLossIncident[],
+): readonly string[] {
+  const [first, ...more] = hidden.filter(
+    ({ lock }) => inFiles?.some((each) => mayBeSameLock(each, lock)) ?? true,
+  );
+  if (first === undefined) return [];
+  return [
+    `the files have ${countWithNoun(1 + more.length, 'incident')} of other locks than were asked about, such as ${first.lock}`,
+  ];
+}
+
+async function siteOf(
+  { ownNamespace, cluster: asked }: DiagnoseCommandOptions,
+  cluster: ClusterEvidenceReader | null,
+): Promise<ClusterLookupsForRemedy> {
+  return {
+    ownNamespace,
+    candidateOf: (loss) => cluster?.candidateOf(loss) ?? null,
+    leaseMsOf: (lock) => cluster?.leasesMs.get(lock) ?? null,
+    ...(asked &&
+      cluster && { liveLockOf: await readLockSettingsForRemedies({ ...asked, ownNamespace }, cluster) }),
+  };
+}
+
+/** Detects when the usual advice for a lost lock would not help: the former leader kept writing, or the election is off. */
+function restraintsOf(
+  { overlaps }: LogFileReadResult,
+  problems: readonly LockProblem[] = [],
+): Pick<ClusterLookupsForRemedy, 'hasWorkedOn' | 'isElectionOff'> {
+  return {
+    hasWorkedOn: (loss) => overlaps?.hasWorkedOn(loss) ?? false,
+    isElectionOff: (lock) => problems.some((each) => each.lock === lock && each.code === 'no-election'),
+  };
+}
+
+/**
+ * Merges the outages found in logs (`lost`) with those that the locks' present state shows (`stuck`). A broken leader annotation is
+ * reported from the lock, which says more than a blocked candidate's log. A lock that has been free since before `sinceMs`, with no known
+ * pod, is dropped as a leftover.
+ */
+function withStuck(
+  lost: readonly LockLossIncident[],
+  stuck: readonly LockLossIncident[],
+  sinceMs: number,
+): readonly LockLossIncident[] {
+  const nameOf = (lock: string): string => lock.slice(lock.indexOf('/'));
+  const broken = new Set(
+    stuck.filter(({ cause }) => cause === 'BrokenRecord').map(({ lock }) => nameOf(lock)),
+  );
+  const isRepeated = ({ cause, lock }: LockLossIncident): boolean =>
+    cause === 'BrokenRecord' && broken.has(nameOf(lock));
+  return [
+    ...lost.filter((each) => isSince(each, sinceMs) && !isRepeated(each)),
+    ...stuck.filter(
+      ({ cause, pod, time }) => cause !== 'NoCandidate' || pod !== null || Date.parse(time) >= sinceMs,
+    ),
+  ].sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
+}
+
+const noLock =
+  'there is no lock there now; check the name of the namespace if you expected one, or ask again in a minute if it was just deleted';
+const noSuchLock =
+  'there is no such lock in the cluster now; check its name and namespace if you expected one, or ask again in a minute if it was just deleted';
+
+/** Whether an abandoned lock may still exist. Records of a lost leader outlive the lock, but a deleted lock needs no cleanup. */
+function mayExist({ lock }: LockLossIncident, cluster: ClusterEvidenceReader | null): boolean {
+  return cluster === null || cluster.holders.has(lock) || cluster.unlistedKinds.length > 0;
+}
+
+function hasLockIn(
+  { holders, unlistedKinds }: ClusterEvidenceReader,
+  { kind }: PartialLockName,
+): 'yes' | 'no' | 'unknown' {
+  if (holders.size > 0) return 'yes';
+  const mayBeHidden = unlistedKinds.some(
+    (each) => kind === unknownLockName.kind || kind === each.toLowerCase(),
+  );
+  return mayBeHidden ? 'unknown' : 'no';
+}
+
+/**
+ * Whether a loss of a leader falls into the diagnosed period. An older loss counts only if the lock is still leaderless although its
+ * program runs, because most old expired locks belong to programs that are gone.
+ */
+function isSince(
+  { time, ledAgain, ongoing, cause, failedUntil }: LockLossIncident,
+  sinceMs: number,
+): boolean {
+  const lastMs = Date.parse(ledAgain ?? failedUntil ?? time);
+  return lastMs >= sinceMs || isPlaceholderLogTimestamp(lastMs) || (ongoing && cause === 'NoCandidate');
+}

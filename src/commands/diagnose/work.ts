@@ -1,0 +1,97 @@
+/**
+ * Reports from an audit log whether two pods of one workload were writing at once (a split brain), for the diagnosed locks and period. It
+ * also says what the audit log lacks for that answer.
+ */
+import { serviceAccountOf } from '../../core/identity.ts';
+import { isLockNameIncomplete, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
+import {
+  describeConcurrentPodWrites,
+  type ConcurrentPodWritesReport,
+} from '../../features/diagnosis/work/concurrent-work.ts';
+import type {
+  ConcurrentPodWritesDetector,
+  UserWritesInAuditLog,
+} from '../../features/diagnosis/work/overlaps.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { unknownRequester } from '../../inspect/locks/seen-write.ts';
+
+export interface SplitBrainReportOptions {
+  readonly scope: PartialLockName;
+  readonly isWanted: (lock: string) => boolean;
+  readonly ownNamespace: string;
+  readonly sinceMs: number;
+}
+
+export interface SplitBrainWritesReport {
+  readonly concurrent: readonly ConcurrentPodWritesReport[];
+  /** The number of writes that were checked for a split brain: all writes by the pods in question, except those to locks. */
+  readonly writes: number;
+  readonly resources: readonly string[];
+  readonly caveats: readonly string[];
+}
+
+const auditRule =
+  '{level: Metadata, userGroups: ["system:serviceaccounts"], verbs: [create, update, patch, delete]}';
+
+export function buildSplitBrainWritesReport(
+  overlaps: ConcurrentPodWritesDetector,
+  question: SplitBrainReportOptions,
+): SplitBrainWritesReport {
+  const all = [...overlaps.writers.values()];
+  const writers = all.filter((writer) => isAskedAbout(writer, question));
+  const users = new Set(writers.map(({ user }) => user));
+  const found = overlaps.found
+    .filter(({ writer }) => users.has(writer.user))
+    .sort((a, b) => a.fromMs - b.fromMs);
+  const recent = found.filter(({ toMs }) => toMs >= question.sinceMs);
+  const hasLeases = all.some(({ locks }) => locks.length > 0);
+  const writes = writers.reduce((sum, writer) => sum + writer.writes, 0);
+  const [possibleLock] = writers.flatMap(({ locks, possibleLocks }) =>
+    locks.length > 0 ? [] : possibleLocks.names,
+  );
+  const caveats = [
+    ...unseenWork(writes === 0 ? writers : writers.filter(({ locks }) => locks.length > 0), writes),
+    possibleLock !== undefined &&
+      `whether ${possibleLock} is a lock: it is written like one, but the audit log lacks its content, so a former holder would not be recognised`,
+    recent.length < found.length &&
+      `the audit log has ${countWithNoun(found.length - recent.length, 'earlier case')} of pods that wrote in turn or late: see them with a longer --since`,
+    overlaps.isCut &&
+      'the audit log has too many writes to compare all of them: give only the lines of one ServiceAccount, or a shorter log',
+  ];
+  return {
+    concurrent: recent.map((overlap) => describeConcurrentPodWrites(overlap, hasLeases)),
+    writes,
+    resources: [...new Set(writers.flatMap(({ resources }) => [...resources.keys()]))].sort(),
+    caveats: caveats.filter((each) => each !== false),
+  };
+}
+
+/**
+ * Whether a user in the audit log belongs to the diagnosed locks or namespace. lockwarden's own ServiceAccount never does, because its
+ * replicas all write its ConfigMaps by design.
+ */
+function isAskedAbout(
+  { user, locks }: UserWritesInAuditLog,
+  { scope, isWanted, ownNamespace }: SplitBrainReportOptions,
+): boolean {
+  const account = serviceAccountOf({ ...unknownRequester, username: user });
+  if (account?.namespace === ownNamespace && account.name === 'lockwarden') return false;
+  const isInScope = isLockNameIncomplete(scope.namespace) || account?.namespace === scope.namespace;
+  return locks.some(isWanted) || (account !== null && isInScope && isLockNameIncomplete(scope.name));
+}
+
+function unseenWork(
+  writers: readonly UserWritesInAuditLog[],
+  allWrites: number,
+): readonly (string | false)[] {
+  const usersIn = ([first, ...more]: readonly UserWritesInAuditLog[]): string =>
+    `${first?.user ?? 'these pods'}${more.length === 0 ? '' : ` and ${countWithNoun(more.length, 'other user')}`}`;
+  const unnamed = writers.filter(({ hasPodNames }) => !hasPodNames);
+  const idle = writers.filter(({ hasPodNames, writes }) => hasPodNames && writes === 0);
+  return [
+    (idle.length > 0 || (allWrites === 0 && unnamed.length === 0)) &&
+      `which pods worked: apart from locks, the audit log has no writes of ${usersIn(idle)}. If they make any, the audit policy lacks the rule \`${auditRule}\``,
+    unnamed.length > 0 &&
+      `which pods worked: the audit log names no pod for ${usersIn(unnamed)}. The audit rule \`${auditRule}\` shows pods only if each uses its own projected token, and the export keeps \`user.extra\`; GKE's does not`,
+  ];
+}

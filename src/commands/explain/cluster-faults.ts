@@ -1,0 +1,167 @@
+/**
+ * Finds, for `lockwarden explain`, the parts of one lock's configuration that do not work as intended: fences with weaknesses, policies
+ * that are not in force, and a policy that would reject the present holder.
+ */
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import { listWithoutPaging } from '../../kube-client/list.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { describeFence, lockFenceResource } from '../../features/fences/api.ts';
+import { describeFenceProtectionGap, findFenceProtectionGaps } from '../../features/fences/gaps.ts';
+import { installedFences } from '../../features/fences/installed.ts';
+import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
+import { readServedResources } from '../../features/fences/served.ts';
+import { notReadyReasonsWithoutPolicy } from '../../features/fences/status.ts';
+import { lintOverriddenValuesForLock } from '../../features/lint/combinations.ts';
+import {
+  mayRejectTakeoverOfExpiredLock,
+  checkHolderCanBeReelected,
+  type LockRecordWithHolderUser,
+} from '../../features/lint/lock-out.ts';
+import { describeLintRemark } from '../../features/lint/policy-remarks.ts';
+import { lintExemptUserAndGroupNames } from '../../features/lint/subjects.ts';
+import { textAt } from '../../core/locks/json.ts';
+import type { EffectivePolicy } from '../../policy/effective.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import { describeWhyPolicyNotInForce } from '../../features/policy-conditions/status.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import {
+  readAdmissionPolicies,
+  readLeaseInfoForFenceCheck,
+  findMissingFenceNamespaces,
+} from '../../inspect/cluster/fences.ts';
+import {
+  impersonationUnknownMessage,
+  canFencedAccountImpersonate,
+} from '../../inspect/cluster/impersonation.ts';
+import type { FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
+
+/** The problems in a lock's policies, each as a clause of a sentence. `holding` is null if nobody holds the lock. Pure. */
+export function policyProblemsOfLock(
+  store: PolicyStore,
+  lock: LockRef,
+  holding: LockRecordWithHolderUser | null,
+): readonly string[] {
+  const effective = store.effectiveFor(lock);
+  const isRestricted = effective !== null && mayRejectTakeoverOfExpiredLock(effective.settings);
+  const reelection =
+    isRestricted && holding !== null ? checkHolderCanBeReelected(lock, holding, effective) : null;
+  return [
+    ...(reelection?.kind === 'refused' ? [reelection.why] : []),
+    ...policiesNotInForce(store, lock),
+    ...(effective === null ? [] : policyWarnings(store, effective)),
+  ];
+}
+
+interface FencedLock extends Pick<FetchedLockWithHolder, 'memory' | 'now'> {
+  readonly effective: EffectivePolicy | null;
+}
+
+const unsafeRelease =
+  'if the program impersonates, `ReleaseSilent` lets two leaders write at once: it releases the lock of a leader that may still run (use `Release`, which needs a proof of death)';
+
+/**
+ * Describes the weaknesses and errors of a lock's fences. The caller passes null as `fenced` if the lock has no installed fence. @throws
+ * KubeError
+ */
+export async function readFenceProblemsOfLock(
+  client: KubeClient,
+  lock: LockRef,
+  fenced: FencedLock | null,
+): Promise<readonly string[]> {
+  return [
+    ...(fenced === null ? [] : await fenceFaults(client, lock, fenced)),
+    ...(lock.kind === 'Lease' ? await unwrittenFences(client, lock) : []),
+  ];
+}
+
+/** LIMIT: at most this many policies or fences that are not in force are listed, because a namespace may have any number. */
+const policiesMax = 5;
+
+/**
+ * Describes the policies that are not in force and may be meant for this lock. A policy that has never had a valid spec is always included,
+ * because nobody knows which locks it was meant for.
+ */
+function policiesNotInForce(store: PolicyStore, lock: LockRef): readonly string[] {
+  const labels = store.labelsOf(lock.namespace);
+  const faults = [...store.policies]
+    .filter(({ inForce }) => inForce?.scope.lockRank(lock, labels) !== null)
+    .flatMap((policy) => {
+      const why = describeWhyPolicyNotInForce(policy);
+      return why === null ? [] : `${describePolicy(policy.ref)}: ${why}`;
+    });
+  const more =
+    faults.length > policiesMax ? [`${faults.length - policiesMax} more policies are not in force`] : [];
+  return [...faults.slice(0, policiesMax), ...more];
+}
+
+/** Warns of values that a floor overrides, inherited values that a policy drops, and user or group names that match nobody. */
+function policyWarnings(store: PolicyStore, effective: EffectivePolicy): readonly string[] {
+  return effective.policies
+    .flatMap((ref) => store.get(ref)?.inForce ?? [])
+    .flatMap((policy) =>
+      [...lintOverriddenValuesForLock(policy, effective), ...lintExemptUserAndGroupNames(policy)].map(
+        (remark) => `${describePolicy(policy.ref)}: ${describeLintRemark(remark)}`,
+      ),
+    );
+}
+
+/** Describes the lock's LockFences that have no ValidatingAdmissionPolicy, and so escape the check of installed fences. */
+async function unwrittenFences(client: KubeClient, { namespace, name }: LockRef): Promise<readonly string[]> {
+  const fences = await listWithoutPaging(client, { ...lockFenceResource, namespace })
+    .catch(nullOnErrorKind('not-found'))
+    .catch(nullOnErrorKind('forbidden'));
+  // Read the field `lock` defensively, because the spec of an invalid LockFence may have any shape.
+  return (fences ?? [])
+    .filter(({ spec }) => textAt(spec, 'lock') === name)
+    .flatMap(({ metadata, status }) =>
+      (status?.conditions ?? [])
+        .filter(({ reason }) => notReadyReasonsWithoutPolicy.includes(reason))
+        .map(({ message }) => `${describeFence({ namespace, name: metadata?.name ?? '' })}: ${message}`),
+    )
+    .slice(0, policiesMax);
+}
+
+async function fenceFaults(client: KubeClient, lock: LockRef, found: FencedLock): Promise<readonly string[]> {
+  const admission = await readAdmissionPolicies(client);
+  if (admission === null)
+    return ['whether its fences work is not known, because you may not list ValidatingAdmissionPolicies'];
+  const { policies } = admission;
+  const ofNamespace = admission.bindings.filter(
+    (binding) =>
+      (binding.spec?.policyName ?? '').startsWith(fencePolicyNamePrefix) &&
+      binding.spec?.paramRef?.namespace === lock.namespace,
+  );
+  const bindings = ofNamespace.filter((binding) => binding.spec?.paramRef?.name === lock.name);
+  const fences = installedFences(policies, bindings);
+  const [served, leases, namespaces, impersonation] = await Promise.all([
+    readServedResources(client, fences),
+    readLeaseInfoForFenceCheck(client, lock, found),
+    findMissingFenceNamespaces(client, fences),
+    Promise.all(fences.map((fence) => canFencedAccountImpersonate(client, fence))),
+  ]);
+  const facts = { ...leases, ...namespaces, served, fences: installedFences(policies, ofNamespace) };
+  const releasesSilent = found.effective?.deadHolder.action === 'ReleaseSilent';
+  const unbacked = bindings.filter((binding) => installedFences(policies, [binding]).length === 0);
+  return [
+    ...new Set(
+      unbacked.map(
+        (binding) =>
+          `${binding.spec?.policyName ?? ''} rejects nobody: its ValidatingAdmissionPolicy is missing, or is not that of a fence`,
+      ),
+    ),
+    ...fences.flatMap((fence, index) => {
+      const mayImpersonate = impersonation[index] ?? null;
+      const gaps = findFenceProtectionGaps(fence, { ...facts, mayImpersonate }).map(
+        describeFenceProtectionGap,
+      );
+      const unread = mayImpersonate === null ? [impersonationUnknownMessage] : [];
+      const isUnsafe = releasesSilent && fence.enforcement === 'Deny' && mayImpersonate !== false;
+      return [...gaps, ...unread, ...(isUnsafe ? [unsafeRelease] : [])].map(
+        (clause) => `${describeFence(fence)}: ${clause}`,
+      );
+    }),
+    ...leases.unread,
+    ...namespaces.unread,
+  ];
+}

@@ -1,0 +1,36 @@
+/** `lockwarden explain`: shows the settings of a lock, which policy each comes from, and whether a takeover would be rejected now. */
+import { withKubeClient } from '../../inspect/cluster/connect.ts';
+import { readLockExplanation } from './read-explanation.ts';
+import { terminalWidthOrDefault } from '../../text/print/terminal.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../cli/lock-name.ts';
+import { renderExplanation, type OutputFormat } from './render.ts';
+
+export interface ExplainOptions extends LockArgumentOptions {
+  /** The namespace in which lockwarden is installed. No policy applies to its locks. */
+  readonly lockwardenNamespace: string;
+  readonly output: OutputFormat;
+}
+
+export async function runExplainCommand(
+  options: ExplainOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const { lock, config } = parseLockAndLoadKubeconfig(options);
+  return withKubeClient(config, async (client) => {
+    const scope = {
+      client,
+      clock: io.clock,
+      namespace: lock.namespace,
+      ownNamespace: options.lockwardenNamespace,
+    };
+    io.stdout.write(
+      renderExplanation(
+        await readLockExplanation(scope, lock),
+        options.output,
+        terminalWidthOrDefault(io.stdout),
+      ),
+    );
+    return 0;
+  });
+}

@@ -1,0 +1,397 @@
+/**
+ * Builds the report of `lockwarden explain`: the settings of one lock, the policies that they come from, and whether a takeover would be
+ * rejected now. Pure.
+ */
+import { decide } from '../../core/decide.ts';
+import { emptyDecisionFacts } from '../../core/facts.ts';
+import { describeLock, hasRecordInAnnotation, type LockRef, type Requester } from '../../core/lock.ts';
+import { leaderAnnotation } from '../../core/locks/annotation.ts';
+import { deadHolderPodReportsOf, type DurationlessLock } from '../../core/locks/durationless-holders.ts';
+import { releaseCommandLine } from '../../core/message.ts';
+import {
+  podCompletedLeavingLockHeld,
+  holderAcquireAndRenewTimesOf,
+  type HolderProcessState,
+} from '../../core/process.ts';
+import { compatibleEnforcementProfile, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
+import { overrideSettingsAndFloors, floorAndOwnSettings, type Settings } from '../../core/settings.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import type { Interval } from '../../core/time.ts';
+import type { FailoverForecast } from '../../features/failover/outlook.ts';
+import {
+  describeProtectionGap,
+  type ProtectionGapDescription,
+  type ProtectionGap,
+} from '../../features/protection/gaps.ts';
+import type {
+  Protection,
+  ProtectionState,
+  ProtectionWhileWebhookIsDown,
+} from '../../features/protection/protection.ts';
+import { suspendedSettings } from '../../webhook/judge/suspension.ts';
+import { simulatedPodRequester, simulatedTakeoverWrite } from '../../features/protection/thefts.ts';
+import { isExcludedNamespace } from '../../policy/built-in.ts';
+import type { EffectivePolicy, PolicyFieldName } from '../../policy/effective.ts';
+import { describeRequiredSetting, actualEnforcementOfRule } from '../../features/lint/needs.ts';
+import {
+  describeServiceAccounts,
+  describeDurationBounds,
+  describeCandidates,
+  describeDeadHolderSettings,
+  joinOrNone,
+  formatMsAsSeconds,
+} from '../../features/lint/values.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import type { SingleValuedPolicyField } from '../../policy/policy.ts';
+import { hasApacheCamelLabel } from '../../inspect/locks/client-form.ts';
+import { policyYamlForApacheCamelLock } from '../../inspect/locks/exception.ts';
+import type { LockFinding } from '../../inspect/locks/lock-findings.ts';
+import type { ClusterProblem } from '../../inspect/cluster/causes.ts';
+import { describeUnreadData, unreadDataWarningLines, type UnreadData } from '../../inspect/cluster/limits.ts';
+import type { LockWithHolderProcess } from '../../inspect/cluster/one-lock.ts';
+import type { HolderPod } from '../../inspect/cluster/pods/pod-index.ts';
+import {
+  durationlessLockHoldersOf,
+  type DurationlessLockHolders,
+} from '../../inspect/cluster/rows/lock-rows.ts';
+
+export interface SettingValueWithSource {
+  readonly name: string;
+  readonly value: string;
+  readonly from: string;
+}
+
+/** One of lockwarden's rules, how it is enforced for this lock, and the policy or default that says so. */
+export interface RuleEnforcementWithSource {
+  readonly reason: ViolationReason;
+  /** The rule's actual enforcement. It is milder than configured if the rule lacks the setting in `needs`. */
+  readonly enforcement: Enforcement;
+  readonly from: string;
+  /** The name of a missing setting without which the rule does nothing, or less than it could. */
+  readonly needs?: string;
+}
+
+/**
+ * The predicted result of a takeover now, by a candidate that meets the policy's requirements. The outcome `Free` means that the lock
+ * has no holder, and the write gets no warning or rejection.
+ */
+interface ExplainedTakeover {
+  readonly outcome: 'Allow' | 'Warn' | 'Deny' | 'Free';
+  readonly messages: readonly string[];
+  /** The requirements that policies set for a candidate, such as its ServiceAccount. A takeover must meet all of them. */
+  readonly onlyIf: readonly string[];
+}
+
+export type ExplainedProtectionGap = ProtectionGap & ProtectionGapDescription;
+
+interface ExplainedLeaseless extends DurationlessLockHolders {
+  /** The holders of a never-expiring lock whose pods have ended, each with the evidence and a remedy. */
+  readonly abandoned: readonly { readonly evidence: string; readonly remedy: string }[];
+}
+
+/** The report of `lockwarden explain`. For an excluded lock, `guarded` is false, and there are no policies, values or rules. */
+export interface LockExplanation {
+  readonly lock: string;
+  readonly exists: boolean;
+  /** Whether the object exists, and is a Lease or has a leader annotation. lockwarden checks no other objects. */
+  readonly hasRecord: boolean;
+  /** The program and the holders of a lock that has no lease duration and never expires. Null for an ordinary lock. */
+  readonly leaseless: ExplainedLeaseless | null;
+  readonly holder: string | null;
+  readonly pod: HolderPod | null;
+  /** Whether the lock's program takes over unexpired locks by design, as Apache Camel does. */
+  readonly isTakenByDesign: boolean;
+  /** The YAML of the policy that the lock's program needs if it takes over unexpired locks by design; otherwise null. */
+  readonly neededPolicy: string | null;
+  /** Why the lock's leader election record cannot be parsed. Null if it can. */
+  readonly unreadable: string | null;
+  readonly guarded: boolean;
+  /** Whether lockwarden is installed and turned on. Null if that could not be read. */
+  readonly isInstalled: boolean | null;
+  readonly policies: readonly string[];
+  /** False if some policies could not be read. `guarded`, `policies`, `values` and `rules` then reflect only the others. */
+  readonly arePoliciesKnown: boolean;
+  readonly values: readonly SettingValueWithSource[];
+  readonly rules: readonly RuleEnforcementWithSource[];
+  readonly conflicts: readonly string[];
+  /** Whether a takeover would be allowed, warned about or rejected now. Null if the lock is excluded, or that is not known. */
+  readonly takeover: ExplainedTakeover | null;
+  /** How well the lock is protected against theft now. `Unknown` if an object that this depends on could not be read. */
+  readonly protection: ProtectionState | 'Unknown';
+  /** Describes a failing task of a lockwarden replica. Set only if there is one, and the lock's protection is `Unknown`. */
+  readonly failure?: string;
+  /** The worst problem of the cluster that weakens the protection of all locks, as `lockwarden status` reports it. */
+  readonly cause: Pick<ClusterProblem, 'answer' | 'headline' | 'why' | 'remedy'> | null;
+  /** The lock's problems as `lockwarden locks` reports them, except those that need a costly search of the cluster. */
+  readonly findings: readonly LockFinding[];
+  /** The ways to steal the lock that would not be rejected now, grouped by the reason. */
+  readonly gaps: readonly ExplainedProtectionGap[];
+  /** For a fully protected lock, a caveat about writers that could still take it, such as exempt users; otherwise null. */
+  readonly exception: string | null;
+  readonly holderProcess: HolderProcessState;
+  /** How the lock would pass to a new leader if its holder died now. Null if nobody holds the lock, or that is not known. */
+  readonly ifHolderDies: FailoverForecast | null;
+  readonly releaseCommand: string;
+  /** The lock's protection while lockwarden's webhook is down, such as the stand-in. `Unknown` if that could not be read. */
+  readonly whileDown: ProtectionWhileWebhookIsDown['by'] | 'Unknown';
+  /** Why a takeover before the lease expires would pass while lockwarden is down. Null if it would be rejected. */
+  readonly gapWhileDown: ExplainedProtectionGap | null;
+  /** The fences that reject writes by this lock's former leaders. Null if the user may not read fences. */
+  readonly fences: readonly string[] | null;
+  /** Problems of the lock's configuration, such as fences with weaknesses, or policies that are not in force. */
+  readonly faults: readonly string[];
+  /** One message about all data that the command could not read, or null. The field `limits` lists each failed read. */
+  readonly limit: string | null;
+  readonly limits: readonly string[];
+}
+
+type AsExplained =
+  | 'whileDown'
+  | 'fences'
+  | 'pod'
+  | 'faults'
+  | 'findings'
+  | 'ifHolderDies'
+  | 'isInstalled'
+  | 'arePoliciesKnown';
+
+export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExplanation, AsExplained> {
+  readonly lock: LockRef;
+  readonly now: Interval;
+  readonly object: unknown;
+  readonly leaseless: DurationlessLock | null;
+  /** The Kubernetes user that the lock's holder writes as; null if it is not known. */
+  readonly account: Requester | null;
+  /** The settings that apply to the lock after all its policies are merged. Null if the lock is excluded. */
+  readonly effective: EffectivePolicy | null;
+  readonly isJudgeKnown: boolean;
+  readonly cause: ClusterProblem | null;
+  readonly limits: readonly UnreadData[];
+  /** How well the lock is protected against theft. Absent if lockwarden's state could not be read. */
+  readonly protection?: Protection;
+  readonly failure?: string;
+  readonly gapWhileDown?: ProtectionGap | null;
+  /** The user for whom the takeover is simulated: the one most likely to succeed. The default is a user that no policy exempts. */
+  readonly thief?: Requester;
+}
+
+/**
+ * The warning that `explain` shows if lockwarden knows the holder's pod only by its name, and not from the ServiceAccount token that
+ * acquired the lock. SOURCE: the rule that lets another client act as such a holder is `requesterMayBeRealHolder` in src/core/found-pod.ts.
+ */
+const ofFoundPod =
+  'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';
+
+const ofMissingRecord = `this holds only if its program writes the annotation ${leaderAnnotation}`;
+const ofMissingDuration = 'it has no duration now, and this holds only if its next holder writes one';
+
+export const builtInDefaultsSourceLabel = 'built-in defaults';
+
+export function lockExplanationOf(subject: ExplanationInputs): LockExplanation {
+  const { lock, state, effective, cause, limits } = subject;
+  const { policies = [], conflicts = [] } = effective ?? {};
+  const holder = lockRecordOf(state)?.holder ?? null;
+  const { state: protection, gaps } = subject.protection ?? { state: 'Unknown' as const, gaps: [] };
+  const { gapWhileDown = null, leaseless, object, account } = subject;
+  return {
+    lock: describeLock(lock),
+    exists: state !== null,
+    hasRecord: state !== null && state.reading.kind !== 'none',
+    leaseless: leaseless && {
+      ...durationlessLockHoldersOf(leaseless),
+      abandoned: deadHolderPodReportsOf(leaseless).map(({ evidence, remedy }) => ({ evidence, remedy })),
+    },
+    holder,
+    pod: subject.pod,
+    isTakenByDesign: lock.kind === 'Lease' && hasApacheCamelLabel(object),
+    neededPolicy: policyYamlForApacheCamelLock(lock, object, effective, account),
+    unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,
+    whileDown: subject.whileDown,
+    gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
+    holderProcess: subject.holderProcess,
+    fences: subject.fences,
+    faults: [...subject.faults, ...(effective === null ? [] : idleValuesOf(effective, lock))],
+    ifHolderDies: subject.ifHolderDies,
+    releaseCommand: releaseCommandLine(lock),
+    limit: unreadDataWarningLines(limits).join('; ') || null,
+    limits: limits.map(describeUnreadData),
+    guarded: effective !== null,
+    isInstalled: subject.isInstalled,
+    policies: policies.map(describePolicy),
+    arePoliciesKnown: subject.arePoliciesKnown,
+    values: effective === null ? [] : valuesOf(effective),
+    rules: effective === null ? [] : rulesOf(effective, lock),
+    conflicts: conflicts.map(
+      ({ field, between, winner }) =>
+        `${field}: ${between.map(describePolicy).join(' and ')} disagree; what ${describePolicy(winner)} says holds`,
+    ),
+    takeover: effective !== null && subject.isJudgeKnown ? takeoverOf(subject, effective.settings) : null,
+    protection,
+    ...(subject.failure !== undefined && { failure: subject.failure }),
+    cause: cause && { answer: cause.answer, headline: cause.headline, why: cause.why, remedy: cause.remedy },
+    findings: subject.findings,
+    gaps: gaps.map(explainGap),
+    exception: protection === 'Enforcing' ? exceptionOf(subject) : null,
+  };
+}
+
+function exceptionOf({ lock, state, effective, holderPod }: ExplanationInputs): string | null {
+  const record = lockRecordOf(state);
+  const pod = record?.holder == null ? null : holderPod;
+  const { usernames = [], groups = [] } = effective?.settings.exempt ?? {};
+  const exempt = [...usernames, ...groups];
+  const exceptions = [
+    ...(exempt.length === 0 ? [] : [`a policy exempts ${joinOrNone(exempt)}`]),
+    ...(pod?.isFound === true ? [ofFoundPod] : []),
+    ...(state === null && hasRecordInAnnotation(lock.kind) ? [ofMissingRecord] : []),
+    ...(record !== null && record.leaseDurationMs === null ? [ofMissingDuration] : []),
+  ];
+  return exceptions.length === 0 ? null : exceptions.join('; and ');
+}
+
+function explainGap(gap: ProtectionGap): ExplainedProtectionGap {
+  return { ...gap, ...describeProtectionGap(gap) };
+}
+
+const unjudged: readonly ProtectionGap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
+
+function valuesOf({
+  settings,
+  renewals,
+  failurePolicy,
+  deadHolder,
+  sources,
+}: EffectivePolicy): SettingValueWithSource[] {
+  const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
+  // `profile` and `enforcement` are omitted here, because the report shows them in its list of rules.
+  const values: Record<Exclude<SingleValuedPolicyField, 'profile' | 'enforcement'> | 'conditions', string> = {
+    tolerance: formatMsAsSeconds(settings.toleranceMs),
+    leaseDuration: describeDurationBounds(leaseDurationMs),
+    candidates: describeCandidates(candidates),
+    deletion: settings.deletion,
+    exempt: joinOrNone([...exempt.usernames, ...exempt.groups]),
+    conditions: joinOrNone(conditions.map(({ name }) => name)),
+    inspectRenewals: renewals,
+    failurePolicy,
+    deadHolder: describeDeadHolderSettings(deadHolder),
+    message: note === '' ? 'none' : note,
+  };
+  return Object.entries(values).map(([field, value]) => ({
+    name: field === 'inspectRenewals' ? 'renewals' : field,
+    value,
+    from: sources.get(field as PolicyFieldName) ?? builtInDefaultsSourceLabel,
+  }));
+}
+
+function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly RuleEnforcementWithSource[] {
+  const { settings, sources, changedBy } = effective;
+  return (Object.keys(settings.enforcement) as ViolationReason[]).map((reason) => {
+    const { enforcement, need } = actualEnforcementOfRule(reason, effective, kind);
+    return {
+      reason,
+      enforcement,
+      from: sources.get(`rules[${reason}]`) ?? changedBy?.get(reason) ?? builtInDefaultsSourceLabel,
+      ...(need && { needs: need.setting }),
+    };
+  });
+}
+
+/**
+ * Describes the settings of this lock's policies that have little or no effect, such as a rule that needs another setting that is unset.
+ */
+function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef): readonly string[] {
+  const { settings, sources } = effective;
+  const rules = (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
+    const { need } = actualEnforcementOfRule(reason, effective, kind);
+    const isByProfile =
+      need?.isMinor !== true &&
+      settings.enforcement[reason] === 'Deny' &&
+      compatibleEnforcementProfile[reason] !== 'Deny';
+    const source = sources.get(`rules[${reason}]`) ?? (isByProfile ? sources.get('profile') : undefined);
+    return source === undefined || need === null ? [] : `${source}: ${describeRequiredSetting(reason, need)}`;
+  });
+  const fixed = (['inspectRenewals', 'failurePolicy'] as const).flatMap((field) => {
+    const source = isExcludedNamespace(namespace) ? sources.get(field) : undefined;
+    return source === undefined
+      ? []
+      : `${source}: \`${field}\` has no effect in ${namespace}, which never waits for lockwarden`;
+  });
+  return [...rules, ...fixed];
+}
+
+/**
+ * Simulates a takeover of the lock, as a replica would check it that has watched no renewals. The simulation uses only the lock object, the
+ * remembered holder of a deleted lock, and whether the holder's process runs.
+ */
+function takeoverOf(subject: ExplanationInputs, configured: Settings): ExplainedTakeover {
+  const {
+    lock,
+    memory,
+    now,
+    tombstone,
+    holderPod,
+    protection,
+    thief = simulatedPodRequester('thief', ''),
+  } = subject;
+  const holderProcess = processForTakeover(subject);
+  if (protection?.state === 'FailingClosed')
+    return {
+      outcome: 'Deny',
+      messages: ['its policy fails closed, and lockwarden does not answer'],
+      onlyIf: [],
+    };
+  const passesUnjudged = protection?.gaps.some(
+    ({ cause, ways }) => unjudged.includes(cause) && ways.includes('Take'),
+  );
+  const settings = passesUnjudged === true ? suspendedSettings(configured) : configured;
+  const write = simulatedTakeoverWrite({ lock, memory, now }, thief);
+  const bindings = { ...emptyDecisionFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
+  const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
+  const { outcome, violations } = decide(write, facts, overrideSettingsAndFloors(settings, noRequirements));
+  const warns = violations[0]?.enforcement === 'Warn';
+  const isFree = lockRecordOf(write.before)?.holder == null;
+  return {
+    outcome: outcome === 'Deny' ? outcome : warns ? 'Warn' : isFree ? 'Free' : outcome,
+    messages: violations.filter(({ enforcement }) => enforcement !== 'Audit').map(({ message }) => message),
+    onlyIf: [...new Set(floorAndOwnSettings(settings).flatMap(requirementsOf))],
+  };
+}
+
+/** A pod that has completed and left its lock held on purpose does not count as dead, so its lock cannot be taken early. */
+function processForTakeover({
+  state,
+  holderProcess,
+  holderReport = null,
+}: ExplanationInputs): HolderProcessState {
+  const tenancy = state && holderAcquireAndRenewTimesOf(state);
+  const isLeftHeld =
+    tenancy !== null && holderReport !== null && podCompletedLeavingLockHeld(holderReport, tenancy);
+  return isLeftHeld && holderProcess === 'ended' ? 'unknown' : holderProcess;
+}
+
+/**
+ * Settings that turn off the policy's requirements for candidates during a simulated takeover. The next candidate is unknown, so the report
+ * lists the requirements instead of evaluating them.
+ */
+const noRequirements: Pick<Settings, 'candidates' | 'conditions' | 'leaseDurationMs'> = {
+  candidates: { usernames: null, holder: 'Any', holderCondition: null },
+  conditions: [],
+  leaseDurationMs: { min: null, max: null },
+};
+
+function requirementsOf({ candidates, conditions, leaseDurationMs, enforcement }: Settings): string[] {
+  const { usernames, holder, holderCondition } = candidates;
+  const lease = describeDurationBounds(leaseDurationMs);
+  const requirements: readonly (readonly [ViolationReason, string | false])[] = [
+    [
+      'CandidateNotAllowed',
+      usernames !== null && `its ServiceAccount is one of: ${describeServiceAccounts(usernames)}`,
+    ],
+    ['HolderMismatch', holder === 'PodName' && 'its identity is the name of its pod'],
+    ['HolderMismatch', holder === 'PodNamePrefix' && 'its identity begins with the name of its pod'],
+    ['HolderMismatch', holderCondition !== null && 'candidates.holderExpression is true'],
+    ['LeaseDurationOutOfBounds', lease !== 'any' && `its lease is ${lease}`],
+    ...conditions.map(({ name }) => ['ConditionNotMet', `the condition \`${name}\` is met`] as const),
+  ];
+  return requirements.flatMap(([reason, text]) => (text && enforcement[reason] === 'Deny' ? text : []));
+}

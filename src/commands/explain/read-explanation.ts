@@ -1,0 +1,92 @@
+/** Reads the data for the report of `lockwarden explain` about one lock from a cluster. */
+import { KubeError } from '../../kube-client/errors.ts';
+import { readPodByName } from '../../kube-client/pod-reports.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import type { HolderProcessState } from '../../core/process.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import { HolderFenceChecker } from '../../features/failover/fences.ts';
+import type { EffectivePolicy } from '../../policy/effective.ts';
+import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
+import {
+  findLegacyKindOfMultiLock,
+  lookUpHolderProcess,
+  type LockWithHolderProcess,
+} from '../../inspect/cluster/one-lock.ts';
+import { abandonedLocksUnknownMessage } from '../../inspect/cluster/pods/workload-facts.ts';
+import { throwIfPolicyReadFailed } from '../../inspect/cluster/policies.ts';
+import { completeSnapshotWithHealth, readSnapshotLockDetails } from '../../inspect/cluster/read-cluster.ts';
+import { isNamespaceMissing, nullOnKubeError, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
+import { hasLeaderlessLock } from '../../inspect/cluster/rows/read-findings.ts';
+import type { HolderProcessDetails } from '../../inspect/cluster/snapshot.ts';
+import { readFenceProblemsOfLock } from './cluster-faults.ts';
+import { lockExplanationOf, type LockExplanation } from './explanation.ts';
+import { explanationInputsIn } from './subject.ts';
+
+/** @throws KubeError if the lock cannot be read, its namespace does not exist, or a request for policies fails */
+export async function readLockExplanation(
+  scope: ClientAndNamespaces,
+  lock: LockRef,
+): Promise<LockExplanation> {
+  const reading = await BestEffortClusterReader.begin({ ...scope, namespace: lock.namespace });
+  const { client } = reading;
+  const loader = new LockLoader(reading);
+  await loader.get(reading, lock);
+  if (loader.locks.get(lock)?.last === null && (await isNamespaceMissing(client, lock.namespace)))
+    throw new KubeError('not-found', `the namespace \`${lock.namespace}\` does not exist`);
+  // A leaderless lock counts as abandoned if its workload holds another lock instead, so list the other locks too.
+  if (hasLeaderlessLock(reading, loader))
+    await reading.attempt(abandonedLocksUnknownMessage, loader.listKind(reading, lock.kind));
+  const parts = await readSnapshotLockDetails(reading, loader, { only: lock });
+  const { store } = throwIfPolicyReadFailed(parts.context.policies);
+
+  const found = await lookUpHolderProcess(client, loader.locks, lock, reading.clock.monotonicMs());
+  const effective = store.effectiveFor(lock);
+  const details = await readHolderDetails(reading, lock, found, effective);
+  const hasFences = parts.context.fences?.has(describeLock(lock)) === true;
+  const fenceFaults = await reading.attempt(
+    'whether its fences work is not known',
+    readFenceProblemsOfLock(client, lock, hasFences ? { ...found, now: loader.now(), effective } : null),
+  );
+  const context = {
+    ...parts.context,
+    holderDetails: new Map([[describeLock(lock), details]]),
+    limits: [...parts.context.limits, ...reading.takeLimits()],
+  };
+  const snapshot = await completeSnapshotWithHealth(reading, loader, { ...parts, context });
+  return lockExplanationOf(explanationInputsIn(snapshot, lock, found, fenceFaults ?? []));
+}
+
+async function readHolderDetails(
+  reading: BestEffortClusterReader,
+  lock: LockRef,
+  found: LockWithHolderProcess,
+  effective: EffectivePolicy | null,
+): Promise<HolderProcessDetails> {
+  const { state, holderPod: pod, holderReport: report = null } = found;
+  const action = effective?.deadHolder.action ?? 'Wait';
+  const holder = lockRecordOf(state)?.holder ?? null;
+  const [process, olderKind, fencing] = await Promise.all([
+    processForReplicas(reading, found),
+    action === 'Wait' ? null : findLegacyKindOfMultiLock(reading.client, lock, state),
+    action === 'ReleaseSilent' && holder !== null && pod !== null
+      ? nullOnKubeError(
+          new HolderFenceChecker(reading).of({ lock, holder, pod }, new AbortController().signal),
+        )
+      : null,
+  ]);
+  return { process, report, olderKind, fencing };
+}
+
+/** The holder's process as lockwarden's replicas would see it. If the user may not read its pod, it is assumed to run. */
+async function processForReplicas(
+  reading: BestEffortClusterReader,
+  { holderPod: pod, holderProcess }: LockWithHolderProcess,
+): Promise<HolderProcessState> {
+  if (pod === null || holderProcess !== 'unknown') return pod === null ? 'running' : holderProcess;
+  const read = await reading.settle(
+    'whether its holder runs is not known',
+    readPodByName(reading.client, pod),
+  );
+  return read instanceof KubeError ? 'running' : 'unknown';
+}

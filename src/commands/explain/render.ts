@@ -1,0 +1,301 @@
+/** Formats the report of `lockwarden explain` about one lock as text with tables, or as JSON or YAML. */
+import { parseLockRef } from '../../core/lock.ts';
+import { leaderAnnotation } from '../../core/locks/annotation.ts';
+import { quoteUntrustedText, releaseCommandLine as commandFor } from '../../core/message.ts';
+import { describeFailoverForecast } from '../../features/failover/outlook.ts';
+import {
+  protectionStates,
+  outageProtectionDescriptions,
+  type ProtectionState,
+} from '../../features/protection/protection.ts';
+import { listAddOnLocksCommand, isAddOnLock } from '../../policy/add-ons.ts';
+import { isExcludedNamespace } from '../../policy/built-in.ts';
+import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
+import { Table, type Column } from '../../text/print/table.ts';
+import { printable } from '../../text/print/text.ts';
+import { capitalised } from '../../text/print/words.ts';
+import { apacheCamelTakeoverExplanation } from '../../inspect/locks/exception.ts';
+import { findingNeedsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
+import { isPodGuessedAcrossNamespaces } from '../../inspect/cluster/pods/pod-index.ts';
+import { isAbandonedLock } from '../../inspect/cluster/rows/lock-rows.ts';
+import {
+  builtInDefaultsSourceLabel,
+  type RuleEnforcementWithSource,
+  type SettingValueWithSource,
+  type LockExplanation,
+} from './explanation.ts';
+
+export type OutputFormat = 'table' | 'wide' | DataFormat;
+
+const valueColumns: readonly Column<SettingValueWithSource>[] = [
+  ['SETTING', ({ name }) => name],
+  ['VALUE', ({ value }) => value],
+  ['FROM', ({ from }) => from],
+];
+
+const ruleColumns: readonly Column<RuleEnforcementWithSource>[] = [
+  ['RULE', ({ reason }) => reason],
+  ['ENFORCEMENT', ({ enforcement }) => enforcement],
+  ['FROM', ({ from }) => from],
+  ['NEEDS', ({ needs = '' }) => needs.replaceAll('`', '')],
+];
+
+export function renderExplanation(
+  explanation: LockExplanation,
+  format: OutputFormat,
+  width = Infinity,
+): string {
+  if (format !== 'table' && format !== 'wide') return formatAsJsonOrYaml(explanation, format);
+  const { lock, guarded, isInstalled, policies, arePoliciesKnown, conflicts, limit } = explanation;
+  const warnings = [
+    ...findingSentences(explanation),
+    ...(explanation.fences?.length ? [`Fences: ${explanation.fences.join(', ')}.`] : []),
+    ...explanation.faults.map((fault) => `Warning: ${printable(fault)}.`),
+    ...(limit === null ? [] : [`${capitalised(printable(limit))}.`]),
+  ];
+  const brief = withoutLeaseLines(explanation);
+  if (brief !== null) return [...brief, ...warnings, ''].join('\n');
+  if (!guarded && arePoliciesKnown) {
+    const verdict = `${lock} is excluded: neither the built-in defaults nor a policy covers it.`;
+    const lines =
+      isAddOnLock(parseLockRef(lock)) && explanation.pod !== null
+        ? [
+            holderSentence(explanation),
+            ...warnings,
+            `To see a policy that covers only add-ons: ${listAddOnLocksCommand}`,
+          ]
+        : [...warnings, 'To see which locks a policy can cover, read docs/policies.md.'];
+    return [verdict, ...lines, ''].join('\n');
+  }
+  if (isInstalled === false && policies.length === 0) {
+    const verdict = `${lock} is not protected: lockwarden is not installed, or is turned off.`;
+    return [
+      verdict,
+      holderSentence(explanation),
+      ...warnings,
+      ...policyLines(explanation),
+      'To see what is missing: lockwarden status',
+      '',
+    ].join('\n');
+  }
+  return [
+    verdictSentence(explanation),
+    ...explanation.gaps.map(({ thief, why }) => `${capitalised(thief)}, because ${why}.`),
+    ...(explanation.exception === null ? [] : [`But ${printable(explanation.exception)}.`]),
+    '',
+    holderSentence(explanation),
+    ...(explanation.takeover === null ? [] : [takeoverSentence(explanation, explanation.takeover)]),
+    ...outageSentences(explanation),
+    ...outlookSentences(explanation),
+    ...policySentences(explanation),
+    ...warnings,
+    ...conflicts.map((conflict) => `Conflict: ${conflict}.`),
+    '',
+    ...(format === 'wide' ? allSettings(explanation, width) : changedSettings(explanation)),
+    ...(explanation.neededPolicy === null ? [nextSentence(explanation)] : policyLines(explanation)),
+    '',
+  ].join('\n');
+}
+
+/** Returns the short report for an object without an election record or a lease duration. Null for an ordinary lock. */
+function withoutLeaseLines(explanation: LockExplanation): readonly string[] | null {
+  const { lock, exists, hasRecord, leaseless, protection } = explanation;
+  if (leaseless === null && (hasRecord || !exists)) return null;
+  if (leaseless === null)
+    return [
+      `${lock} is not protected: lockwarden finds no election record there.`,
+      `It reads Leases, and the annotation ${leaderAnnotation}. Any other lock in this object is not protected either, and no setting changes that.`,
+      'To see the locks that it knows: lockwarden locks -A',
+    ];
+  // If an admission policy blocks writes to this object while lockwarden is down, the full report is needed: it names that policy.
+  if (protection === 'FailingClosed') return null;
+  const holders = leaseless.holders.map(({ identity, role, pod }) => {
+    const inPod = pod === null || pod.name === identity ? '' : `, in the pod ${pod.name}`;
+    return `${role === null ? 'It' : `Its role ${role}`} is held by ${quoteUntrustedText(identity)}${inPod}.`;
+  });
+  return [
+    `${lock} is not protected: it is a lock of ${leaseless.program}, without a lease.`,
+    'It promises no time, so no takeover is early, and no setting can protect it.',
+    '',
+    ...(holders.length === 0 ? ['Nobody holds it.'] : holders),
+    ...leaseless.abandoned.map(({ evidence, remedy }) => `${capitalised(evidence)}. ${remedy}`),
+  ];
+}
+
+/** Says what would happen if the lock's holder died. Empty if the holder is gone already, or the lock has no lease that can expire. */
+function outlookSentences({
+  ifHolderDies,
+  holderProcess,
+  gaps,
+  findings,
+}: LockExplanation): readonly string[] {
+  const isMoot =
+    holderProcess === 'ended' || findings[0]?.code === 'abandoned' || gaps[0]?.cause === 'Untimed';
+  return ifHolderDies === null || isMoot ? [] : [describeFailoverForecast(ifHolderDies)];
+}
+
+/** The problems that `lockwarden explain` does not list, because other sentences of its report already describe them. */
+const toldFindings: readonly FindingCode[] = ['needs-policy', 'untimed', 'unreadable'];
+
+function findingSentences({ findings, leaseless }: LockExplanation): readonly string[] {
+  return findings
+    .filter(({ code }) => leaseless === null && !toldFindings.includes(code))
+    .map(
+      ({ code, message }) => `${code === 'abandoned' ? 'It is abandoned' : `Problem (${code})`}: ${message}.`,
+    );
+}
+
+function policySentences({ policies, arePoliciesKnown }: LockExplanation): readonly string[] {
+  const names = policies.join(', ');
+  if (!arePoliciesKnown)
+    return names === '' ? [] : [`Policies that could be read: ${names}. Others may change their settings.`];
+  return [
+    names === ''
+      ? 'No policy covers it: the built-in defaults hold.'
+      : `Policies, the most specific last: ${names}.`,
+  ];
+}
+
+function policyLines({ neededPolicy }: LockExplanation): readonly string[] {
+  if (neededPolicy === null) return [];
+  const advice = `${apacheCamelTakeoverExplanation}, and lockwarden rejects that unless the holder is proven to have ended. To allow it, give this policy to \`kubectl apply -f -\`:`;
+  return [advice, '', neededPolicy];
+}
+
+/**
+ * LIMIT: if more rules than this have the same enforcement from the same source, `lockwarden explain` names the first and counts the rest.
+ * A profile or a default enforcement changes most rules, which would fill the screen.
+ */
+const namedRulesMax = 3;
+
+function changedSettings({ values, rules }: LockExplanation): readonly string[] {
+  const changed = rules.filter(({ from }) => from !== builtInDefaultsSourceLabel);
+  const groups = Map.groupBy(changed, ({ enforcement, from }) => `${enforcement} ${from}`);
+  const ofRules = [...groups.values()].flatMap((all) => {
+    const named = all.map(({ reason: name, enforcement: value, from }) => ({ name, value, from }));
+    if (all.length <= namedRulesMax) return named;
+    return named
+      .slice(0, 1)
+      .map((row) => ({ ...row, name: `${row.name} and ${all.length - 1} other rules` }));
+  });
+  const rows = [...values.filter(({ from }) => from !== builtInDefaultsSourceLabel), ...ofRules];
+  return rows.length === 0 ? [] : [new Table(valueColumns, { textMax: Infinity }).print(rows)];
+}
+
+function allSettings({ values, rules }: LockExplanation, width: number): readonly string[] {
+  return values.length === 0
+    ? []
+    : [new Table(valueColumns, { textMax: Infinity }).print(values), ruleTable(rules, width)];
+}
+
+/** Formats the table of a lock's rules. If one policy or default sets them all, it is named above the table instead of in a column. */
+function ruleTable(rules: readonly RuleEnforcementWithSource[], width: number): string {
+  const [source, ...others] = new Set(rules.map(({ from }) => from));
+  const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
+  if (others.length > 0) return new Table(ruleColumns, options).print(rules);
+  const table = new Table(
+    ruleColumns.filter(([title]) => title !== 'FROM'),
+    options,
+  );
+  return `The enforcement of all rules is from ${printable(source ?? '')}.\n${table.print(rules)}`;
+}
+
+function verdictSentence({ lock, protection, exists, failure, cause }: LockExplanation): string {
+  if (protection === 'Unknown') {
+    const known = cause?.answer === 'no' ? ` ${printable(cause.headline ?? `${cause.why}.`)}` : '';
+    return `The protection of ${lock} is not known${failure === undefined ? '' : `: ${failure}`}.${known}`;
+  }
+  const [, meaning] = protectionStates[protection];
+  // The report goes on to list how this lock can be stolen. That list omits cluster-wide problems, such as writes that bypassed the webhook
+  // or an API server that may not call it, so this sentence mentions them.
+  const but = protection === 'Enforcing' && cause !== null ? ` But ${printable(cause.why)}.` : '';
+  const verdict = verdicts[protection];
+  const wouldBe = verdict === 'not protected' ? 'not be protected' : `be ${verdict}`;
+  return `${lock} ${exists ? `is ${verdict}` : `does not exist. It would ${wouldBe}`}: ${meaning}.${but}`;
+}
+
+const verdicts: Readonly<Record<ProtectionState, string>> = {
+  Enforcing: 'protected',
+  Partial: 'partly protected',
+  WarningOnly: 'not protected',
+  AuditOnly: 'not protected',
+  Suspended: 'not protected',
+  StandInOnly: 'partly protected',
+  FailingClosed: 'frozen',
+  Nothing: 'not protected',
+};
+
+/** Says what protects the lock while lockwarden is down, and why that is not enough, unless the report has already said why. */
+function outageSentences({ whileDown, gapWhileDown: gap, gaps }: LockExplanation): readonly string[] {
+  if (whileDown === 'Unknown') return [];
+  const isReported = gaps.some(
+    ({ cause, ways }) =>
+      cause === gap?.cause || (whileDown === 'Nothing' && cause !== 'NotSent' && ways.includes('Take')),
+  );
+  const why =
+    gap === null || isReported
+      ? ''
+      : `${whileDown === 'Switch' ? ', but' : ', because'} ${gap.why} (${gap.remedy})`;
+  return [`While lockwarden is down, ${outageProtectionDescriptions[whileDown]}${why}.`];
+}
+
+function nextSentence(explanation: LockExplanation): string {
+  const { lock, exists, protection, gaps, faults, conflicts, isTakenByDesign, cause } = explanation;
+  if (cause !== null && (protection === 'Unknown' || protection === 'Enforcing'))
+    return printable(cause.remedy);
+  if (protection === 'FailingClosed') return 'To see why lockwarden does not answer: lockwarden status';
+  if (gaps[0]?.cause === 'Untimed') return 'No setting can protect it, because its record promises no time.';
+  const isOpened = gaps[0]?.ways.includes('Take') === true && ['Exempt', 'MildRule'].includes(gaps[0].cause);
+  if (isTakenByDesign && isOpened)
+    return `Leave it like this: ${apacheCamelTakeoverExplanation}, and stricter settings would reject that.`;
+  const { namespace } = parseLockRef(lock);
+  if (gaps[0]?.cause === 'MildRule' && isExcludedNamespace(namespace))
+    return 'Before you enforce rules in this namespace, read policies/control-plane-guard/README.md.';
+  if (gaps[0]?.cause === 'MildRule')
+    return `To protect it: ${gaps[0].remedy}. First see whom that would reject: lockwarden review --may-enforce -n ${namespace}`;
+  if (gaps.length > 0) return `To protect it: ${gaps.map(({ remedy }) => remedy).join('; and ')}.`;
+  if (explanation.holder === null && explanation.takeover?.outcome === 'Deny')
+    return `It is kept for its last holder until that lease expires. If the holder is dead: ${commandFor(parseLockRef(lock), { force: true })}`;
+  if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
+  if (explanation.findings.some(({ code }) => findingNeedsAttention(code)))
+    return `To see the remedies: lockwarden locks -n ${namespace}`;
+  if (isAbandonedLock(explanation))
+    return `To see whether a pod fails to take it: lockwarden diagnose -n ${namespace}`;
+  return exists ? 'Nothing needs to be done.' : 'To see the locks that exist: lockwarden locks -A';
+}
+
+function holderSentence({ lock, exists, holder, pod, unreadable }: LockExplanation): string {
+  if (!exists) return 'It does not exist. This report holds once it does.';
+  if (unreadable !== null)
+    return `Its record cannot be read (${unreadable}), so nobody can tell who holds it.`;
+  if (holder === null) return 'Nobody holds it.';
+  if (pod?.state === 'runs' && isPodGuessedAcrossNamespaces(pod, parseLockRef(lock).namespace))
+    return `It is held by ${quoteUntrustedText(holder)}, perhaps in the pod ${pod.namespace}/${pod.name}: that is a guess from names.`;
+  const isNews =
+    pod?.state === 'runs' && (pod.namespace !== parseLockRef(lock).namespace || !holder.startsWith(pod.name));
+  return `It is held by ${quoteUntrustedText(holder)}${isNews ? `, in the pod ${pod.namespace}/${pod.name}` : ''}.`;
+}
+
+function takeoverSentence(
+  explanation: LockExplanation,
+  takeover: NonNullable<LockExplanation['takeover']>,
+): string {
+  const { holder, holderProcess, unreadable, releaseCommand } = explanation;
+  const { outcome, messages, onlyIf } = takeover;
+  const what = holder === null ? 'Acquiring it' : 'A takeover';
+  const reasons = messages.map((message) => `\n  ${message}`).join('');
+  const hasEnded = holderProcess === 'ended';
+  const when = hasEnded ? 'Its holder’s process has ended, so free it' : 'If its holder is dead';
+  const byHand = holder === null ? '' : `\n${when}: ${releaseCommand}`;
+  if (outcome === 'Deny') return `${what} now would be rejected:${reasons}${byHand}`;
+  const requirements = onlyIf.map((requirement) => `\n  ${requirement}`).join('');
+  const unless = requirements === '' ? '' : `\nThe policy lets nobody take it unless${requirements}`;
+  if (outcome === 'Warn')
+    return `${what} now would pass, with a warning:${reasons}${unless}${hasEnded ? byHand : ''}`;
+  if (outcome === 'Allow') return `${what} now would pass.${unless}`;
+  if (unreadable !== null)
+    return `lockwarden lets anybody replace it, but a client that cannot read it may not try.${unless}`;
+  return requirements === ''
+    ? 'There is nothing to take over: anybody may acquire it.'
+    : `There is nothing to take over.${unless}`;
+}

@@ -1,0 +1,111 @@
+/** Picks from a snapshot of the cluster the data that `lockwarden explain` needs about one lock. Pure. */
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import {
+  findFailureBlockingCallsOrProof,
+  describeFailure,
+  worstFailureOf,
+} from '../../webhook/replica/tasks.ts';
+import {
+  protectionWhileWebhookIsDown,
+  likeliestThiefOf,
+  type Protection,
+} from '../../features/protection/protection.ts';
+import { theftMethodsFor } from '../../features/protection/thefts.ts';
+import { assessCluster, worstProblemAffectingAllLocks } from '../../inspect/cluster/assessment.ts';
+import type { LockWithHolderProcess } from '../../inspect/cluster/one-lock.ts';
+import {
+  isEnforcementStateKnown,
+  predictFailoverIfHolderDies,
+  lockProtectionInSnapshot,
+  theftSimulationInputsFor,
+} from '../../inspect/cluster/rows/claims.ts';
+import { lockRowOf, findingsToPrintForLock } from '../../inspect/cluster/rows/lock-rows.ts';
+import { unreadDataOfSnapshot, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { policyProblemsOfLock } from './cluster-faults.ts';
+import type { ExplanationInputs } from './explanation.ts';
+
+export function explanationInputsIn(
+  snapshot: ClusterSnapshot,
+  lock: LockRef,
+  found: LockWithHolderProcess,
+  fenceFaults: readonly string[],
+): ExplanationInputs {
+  const { context, own } = snapshot;
+  const { store, errors } = context.policies;
+  const key = describeLock(lock);
+  const row = lockRowOf(snapshot, lock);
+  const target = theftSimulationInputsFor(snapshot, lock);
+  const protection = lockProtectionInSnapshot(snapshot, lock);
+  // The API server does not call the webhook for a ConfigMap or Endpoints object without a leader annotation, whatever the policies say.
+  const effective = found.state?.reading.kind === 'none' ? null : store.effectiveFor(lock);
+  const account = context.accounts.get(key) ?? null;
+  const record = lockRecordOf(found.state);
+  const fences = context.fences && (context.fences.get(key) ?? []);
+  const failure = own.obstacle?.isUnprovable
+    ? findFailureBlockingCallsOrProof(own.failures, 'proof')
+    : worstFailureOf(own.failures);
+  const { causes, lockedOut } = assessCluster(snapshot, row === null ? [] : [row]);
+  const isRegisteredKnown = own.obstacle === null || snapshot.objects.configuration.kind !== 'unread';
+  return {
+    ...found,
+    ...whileDownIn(snapshot, lock, protection),
+    lock,
+    now: target.now,
+    object: snapshot.locks.get(lock)?.last?.object,
+    pod: row?.pod ?? null,
+    findings: row === null ? [] : findingsToPrintForLock(row),
+    leaseless: context.leaseless.get(key) ?? null,
+    account,
+    effective,
+    arePoliciesKnown: errors.length === 0,
+    isJudgeKnown: isEnforcementStateKnown(snapshot),
+    isInstalled:
+      own.obstacle?.kind === 'NotInstalled' || own.obstacle?.kind === 'TurnedOff'
+        ? false
+        : isRegisteredKnown || null,
+    ...(protection === null
+      ? failure && { failure: `a replica ${describeFailure(failure)}` }
+      : { protection }),
+    ...(effective && { thief: likeliestThiefOf(target, effective.settings) }),
+    cause: worstProblemAffectingAllLocks(causes),
+    ifHolderDies: predictFailoverIfHolderDies(snapshot, lock),
+    fences,
+    faults: [
+      ...lockedOut.filter((each) => each.lock === key).map(({ message }) => `it has no leader: ${message}`),
+      ...policyProblemsOfLock(store, lock, record?.holder == null ? null : { record, requester: account }),
+      ...(fences?.length && own.state === 'Suspended'
+        ? ['while lockwarden is suspended, only fences that were applied by hand reject anything']
+        : []),
+      ...fenceFaults,
+    ],
+    limits: unreadDataOfSnapshot(snapshot),
+  };
+}
+
+function whileDownIn(
+  snapshot: ClusterSnapshot,
+  lock: LockRef,
+  protection: Protection | null,
+): Pick<ExplanationInputs, 'whileDown' | 'gapWhileDown'> {
+  const { own, context } = snapshot;
+  const target = theftSimulationInputsFor(snapshot, lock);
+  if (target.memory.stored?.state.reading.kind === 'none')
+    return { whileDown: 'Nothing', gapWhileDown: protection?.gaps[0] ?? null };
+  if (own.doubt?.kind === 'Denied' || own.doubt?.kind === 'ReadFailed' || own.state === 'Elsewhere')
+    return { whileDown: 'Unknown' };
+  const { by, gap } = protectionWhileWebhookIsDown(
+    own.installation,
+    target,
+    context.policies.store.effectiveFor(lock)?.settings ?? null,
+  );
+  if (by !== 'Closed' && context.leaseless.has(describeLock(lock)))
+    return {
+      whileDown: 'Nothing',
+      gapWhileDown: { cause: 'Untimed', ways: theftMethodsFor(lock), subjects: [] },
+    };
+  const dependsOnStandIn = lock.kind === 'Lease' && gap?.cause === 'NoStandIn';
+  return dependsOnStandIn && own.standIn === 'Unknown'
+    ? { whileDown: 'Unknown' }
+    : { whileDown: by, gapWhileDown: gap };
+}

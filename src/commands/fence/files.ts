@@ -1,0 +1,60 @@
+/** Reads and validates the LockFence manifests in the files that are given to `lockwarden fence`. */
+import { usageError } from '../../runtime/errors.ts';
+import { lockFenceKindDefinition, type LockFence } from '../../features/fences/api.ts';
+import { readFences } from '../../features/fences/parse.ts';
+import type { StandardInput } from '../../text/input/files.ts';
+import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
+import { textAt } from '../../core/locks/json.ts';
+import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../policy/api.ts';
+import { printable } from '../../text/print/text.ts';
+import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
+
+/**
+ * Reads the LockFence objects in files and folders, in order, and skips objects of other kinds.
+ *
+ * @throws LockwardenError `UsageInvalid` with the file and line of the first error, or if there is no fence
+ */
+export async function readFencesFromFiles(
+  names: readonly string[],
+  stdin: StandardInput,
+): Promise<readonly LockFence[]> {
+  const files = await readPolicyFilesAndFolders(names, stdin);
+  const fences = files.flatMap(fencesIn);
+  if (fences.length === 0) throw usageError('there is no LockFence in these files');
+  return fences;
+}
+
+function fencesIn(file: SourceFile): readonly LockFence[] {
+  const read = readFences(file);
+  if ('faults' in read) {
+    const { line = 1, message = '' } = read.faults[0] ?? {};
+    throw usageError(`${file.name}:${line}: ${message}`);
+  }
+  rejectUnknownKinds(file);
+  return read.fences.map(({ manifest, parsed }) => {
+    if ('fence' in parsed) return parsed.fence;
+    const { path = [], message = '' } = parsed.faults[0] ?? {};
+    throw usageError(`${file.name}:${manifest.placeOf(path).line}: \`${path.join('.')}\`: ${message}`);
+  });
+}
+
+const ownKinds = [
+  lockFenceKindDefinition.kind,
+  lockPolicyKindDefinition.kind,
+  clusterLockPolicyKindDefinition.kind,
+  'LockTest',
+];
+
+/** Throws for an unknown `kind` of lockwarden's API group. Skipping a misspelled LockFence would let a former leader's writes pass. */
+function rejectUnknownKinds(file: SourceFile): void {
+  const read = readManifests(file);
+  for (const { value, placeOf } of 'manifests' in read ? read.manifests : []) {
+    const kind = textAt(value, 'kind');
+    const isOurs =
+      textAt(value, 'apiVersion').startsWith(`${apiGroup}/`) || kind.toLowerCase() === 'lockfence';
+    if (isOurs && !ownKinds.includes(kind))
+      throw usageError(
+        `${file.name}:${placeOf(['kind']).line}: \`${printable(kind)}\` is no kind of ${apiGroup}; a fence is a \`LockFence\``,
+      );
+  }
+}

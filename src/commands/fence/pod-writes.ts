@@ -1,0 +1,159 @@
+/**
+ * Collects from an audit log what the candidates of a lock have tried to write, and whether each was the holder, a former holder or a
+ * standby at that time.
+ */
+import { describeLock } from '../../core/lock.ts';
+import { identityContainsPodName } from '../../core/pod-names.ts';
+import { workloadPodNamePattern } from '../../features/fences/pods.ts';
+import type { CandidatePodWrite } from '../../features/fences/suggest.ts';
+import { mayBeLeaderOnlyWrite } from '../../features/diagnosis/work/overlaps.ts';
+import type {
+  PodRequestInAuditLog,
+  LeadershipTermOfPod,
+  PodElectionRole,
+} from '../../features/diagnosis/work/role.ts';
+import type { PodBoundToToken } from '../../features/history/event.ts';
+import { leaseExpiryToleranceMs } from '../../features/history/term.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+
+/** The present state of the leader election for which a fence is to be suggested. Times are Unix milliseconds. */
+export interface CurrentElectionState {
+  readonly namespace: string;
+  readonly lock: string;
+  readonly workload: string;
+  /** The name of the pod that holds the lock now. */
+  readonly pod: string;
+  /** When the present holder acquired the lock; NaN if the Lease has no acquire time. */
+  readonly sinceMs: number;
+  /** For each pod name, the time of the latest restart of any of the pod's containers. */
+  readonly restartsMs: ReadonlyMap<string, number>;
+}
+
+interface LockWrite {
+  readonly term: LeadershipTermOfPod;
+  readonly atMs: number;
+}
+
+/**
+ * A group of writes by one pod with the same resource and outcome. The pod's role (holder, former holder or standby) is null for writes
+ * made before the audit log showed any holder.
+ */
+interface Seen extends Omit<CandidatePodWrite, 'role'> {
+  readonly role: CandidatePodWrite['role'] | null;
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
+/**
+ * LIMIT: at most this many groups of writes from the audit log are kept. That is about 30 MiB, and enough for a thousand pods that each
+ * write a hundred resources.
+ */
+const keptMax = 100_000;
+
+/** Groups the audited writes of a lock's candidates by pod, by resource, and by whether the pod held the lock. */
+export class CandidatePodWriteCollector {
+  readonly #election: CurrentElectionState;
+  readonly #lock: string;
+  readonly #candidates: RegExp;
+  readonly #seen = new Map<string, Seen>();
+  /** Each pod's latest successful write to the lock, keyed by the pod's id. */
+  readonly #renewals = new Map<string, LockWrite>();
+  /** When each pod first read the lock, keyed by the pod's name. */
+  readonly #firstReadsMs = new Map<string, number>();
+  #firstLockWrite: LockWrite | null = null;
+  events = 0;
+  eventsOfPods = 0;
+
+  constructor(election: CurrentElectionState) {
+    this.#election = election;
+    this.#lock = describeLock({ kind: 'Lease', namespace: election.namespace, name: election.lock });
+    this.#candidates = new RegExp(workloadPodNamePattern(election.workload));
+  }
+
+  add(request: PodRequestInAuditLog, role: () => PodElectionRole): void {
+    const { pod } = request;
+    this.events += 1;
+    if (pod === null) return;
+    this.eventsOfPods += 1;
+    // Skip the requests that a fence would never reject: those of the ServiceAccount's other pods, such as a Job's, and those that
+    // impersonate another user.
+    if (!this.#candidates.test(pod.name) || request.impersonated !== null) return;
+    if (request.lock === this.#lock) this.#addForLock(pod, request, role);
+    else if (request.isWrite && mayBeLeaderOnlyWrite(request.target)) this.#addWrite(pod, request, role);
+  }
+
+  /** Whether the audit log has any write to the lock. Without those writes, a former holder cannot be told from a standby. */
+  get showsHolders(): boolean {
+    return this.#firstLockWrite !== null;
+  }
+
+  get writes(): readonly CandidatePodWrite[] {
+    return [...this.#seen.values()].flatMap((seen) => {
+      const role = seen.role ?? this.#roleAtStartOfLog(seen);
+      return role === null ? [] : { ...seen, role };
+    });
+  }
+
+  #addForLock(pod: PodBoundToToken, request: PodRequestInAuditLog, role: () => PodElectionRole): void {
+    const { verb, isWrite, isDryRun, result, arrivedMs: atMs } = request;
+    if (verb === 'get' && !this.#firstReadsMs.has(pod.name))
+      setInLruMap(this.#firstReadsMs, pod.name, atMs, keptMax);
+    if (!isWrite || isDryRun || result !== 'succeeded') return;
+    const term = role().held.findLast(({ lock }) => lock === this.#lock);
+    if (term === undefined) return;
+    this.#firstLockWrite ??= { term, atMs };
+    setInLruMap(this.#renewals, pod.id, { term, atMs }, keptMax);
+  }
+
+  #addWrite(pod: PodBoundToToken, request: PodRequestInAuditLog, roleOf: () => PodElectionRole): void {
+    const { apiGroup, resource, namespace } = request.target;
+    const inNamespace = namespace === this.#election.namespace ? 'own namespace' : 'other namespace';
+    const place = namespace === '' ? 'cluster' : inNamespace;
+    const role = this.showsHolders ? this.#roleOf(pod, request, roleOf()) : null;
+    const write = { pod: pod.name, role, apiGroup, resource, place, outcome: outcomeOf(request) } as const;
+    const key = JSON.stringify(write);
+    const { firstMs = request.arrivedMs } = this.#seen.get(key) ?? {};
+    setInLruMap(this.#seen, key, { ...write, firstMs, lastMs: request.arrivedMs }, keptMax);
+  }
+
+  /**
+   * Whether a pod was the holder, a former holder or a standby when it made a write. A write just before the pod acquired the lock counts
+   * as a standby's, whereas `PodElectionRole` allows a tolerance: a pod may write at its start, and win the lock only a moment later.
+   */
+  #roleOf(
+    pod: PodBoundToToken,
+    { target, arrivedMs }: PodRequestInAuditLog,
+    { own }: PodElectionRole,
+  ): CandidatePodWrite['role'] {
+    const renewal = this.#renewals.get(pod.id);
+    const restartMs = this.#election.restartsMs.get(pod.name) ?? NaN;
+    if (renewal === undefined || (renewal.atMs < restartMs && restartMs <= arrivedMs)) return 'standby';
+    const term = own.find(({ lock, seenMs }) => lock === this.#lock && seenMs === renewal.term.seenMs);
+    if (term !== undefined && arrivedMs <= term.endedMs) return 'holder';
+    // A former holder's write to an object that is named after its own pod counts as a standby's write, so that the fence will still let it
+    // remove its leader label.
+    return identityContainsPodName(target.name, pod.name) ? 'standby' : 'former holder';
+  }
+
+  /** Whether a pod was the holder or a standby before the audit log's first write to the lock. Null if that cannot be told. */
+  #roleAtStartOfLog({ pod, firstMs, lastMs }: Seen): CandidatePodWrite['role'] | null {
+    const { pod: holder, sinceMs } = this.#election;
+    const first = this.#firstLockWrite;
+    if (first !== null) {
+      if (first.term.writer.name !== pod || first.term.fromMs !== -Infinity) return 'standby';
+      // The Lease shows only when its present holder acquired it, so nothing is known about who led before that.
+      if (pod !== holder || first.atMs < sinceMs - leaseExpiryToleranceMs) return null;
+    }
+    if (pod === holder && !Number.isNaN(sinceMs)) return firstMs < sinceMs ? 'standby' : 'holder';
+    // A candidate reads the lock before it acquires it, so a write before the pod's first read is a standby's.
+    if (firstMs < (this.#firstReadsMs.get(pod) ?? NaN)) return 'standby';
+    if (pod === holder) return 'holder';
+    return lastMs < sinceMs ? null : 'standby';
+  }
+}
+
+function outcomeOf({ result, isDryRun }: PodRequestInAuditLog): CandidatePodWrite['outcome'] {
+  if (isDryRun) return 'attempt';
+  if (result === 'succeeded') return 'stored';
+  return result === 'conflict' ? 'conflict' : 'attempt';
+}

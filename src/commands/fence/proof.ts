@@ -1,0 +1,389 @@
+/**
+ * Verifies a fence by sending a dry-run write as each candidate pod to each API server. The user needs the verb `impersonate` on the
+ * candidates' ServiceAccount, and on `userextras/authentication.kubernetes.io/pod-name`.
+ */
+import type { KubeConfig } from '@kubernetes/client-node';
+import { leases as leaseResource, pods as podResource } from '../../kube-client/resources.ts';
+import { listWithoutPaging } from '../../kube-client/list.ts';
+import { sendObjectRequest } from '../../kube-client/requests.ts';
+import { createKubeClient, type KubeClient, type KubeRequest } from '../../kube-client/client.ts';
+import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { hasLeaseWatchAnchorPolicy } from '../../webhook/registration/anchors.ts';
+import { describeFence, fenceWorkloadOf, type LockFence } from '../../features/fences/api.ts';
+import { fenceRejectionSuffix } from '../../features/fences/expressions.ts';
+import {
+  describeFenceProtectionGap,
+  findFenceProtectionGaps,
+  type FenceProtectionGap,
+} from '../../features/fences/gaps.ts';
+import { installedFences } from '../../features/fences/installed.ts';
+import { fenceAdmissionPolicyNameOf } from '../../features/fences/objects.ts';
+import {
+  workloadHolderIdentityPattern,
+  identityStartsWithPodName,
+  workloadPodNamePattern,
+  madeUpSiblingPodName,
+} from '../../features/fences/pods.ts';
+import { readServedResources, type ServedResources } from '../../features/fences/served.ts';
+import {
+  readAdmissionPolicies,
+  readLeaseInfoForFenceCheck,
+  findMissingFenceNamespaces,
+} from '../../inspect/cluster/fences.ts';
+import {
+  impersonationUnknownMessage,
+  canFencedAccountImpersonate,
+} from '../../inspect/cluster/impersonation.ts';
+import { fetchLockWithHolder } from '../../inspect/cluster/one-lock.ts';
+import { fencedResourcesToDryRun, type FencedResourceToDryRun } from './protected-object.ts';
+import {
+  installedFenceCoversWrites,
+  didFenceAllowAllNonHolders,
+  didFenceSeeStaleLease,
+  fencedLeaseOf,
+  type FenceDryRunOutcome,
+  type FencedLease,
+} from './stale-view.ts';
+
+export interface FenceDryRunWrite extends FenceDryRunOutcome {
+  readonly fence: LockFence;
+  readonly server: string;
+  readonly target: FencedResourceToDryRun;
+  readonly pod: string;
+}
+
+export interface FenceVerificationOptions {
+  readonly admin: KubeClient;
+  readonly servers: readonly string[];
+  /** Returns a kubeconfig that connects to one particular API server. */
+  readonly configFor: (server: string) => KubeConfig;
+  /** lockwarden's namespace, where its replicas record which pod holds each lock. */
+  readonly ownNamespace: string;
+  readonly clock: Clock;
+  readonly sleep: (ms: number) => Promise<unknown>;
+}
+
+/** The findings about a fence before any dry run is sent, such as the weaknesses that the cluster's objects show. */
+interface Survey {
+  readonly gaps: readonly FenceProtectionGap[];
+  readonly notes: readonly string[];
+  /**
+   * Whether the fence under test is installed in the cluster as given, so that every API server must reject or warn about the writes of
+   * non-holders.
+   */
+  readonly mustAnswer: boolean;
+  readonly mayImpersonate: boolean | null;
+}
+
+interface Plan extends Survey {
+  readonly lease: FencedLease;
+  readonly pods: readonly string[];
+  readonly targets: readonly FencedResourceToDryRun[];
+}
+
+/**
+ * LIMIT: how long to wait before testing again an API server that seems to be behind. An API server learns of a new admission policy within
+ * about a second, and of a Lease's change within milliseconds.
+ */
+const catchUpMs = 2_000;
+
+/** @throws KubeError, or LockwardenError if there is no holder or no object to test the fence with */
+export async function verifyFenceWithDryRuns(
+  fence: LockFence,
+  scope: FenceVerificationOptions,
+): Promise<FenceVerificationResult> {
+  const plan = await prepare(fence, scope);
+  const [all, staleServers]: [FenceDryRunWrite[], string[]] = [[], []];
+  for (const server of scope.servers) {
+    const { trials, isStale } = await tryServer(fence, plan, scope, server);
+    all.push(...trials);
+    if (isStale) staleServers.push(server);
+  }
+  if (all.length === 0) throw usageError(unproven(fence, 'there is no object yet that it protects', plan));
+  return proofOf(fence, plan, all, { servers: scope.servers, staleServers });
+}
+
+/** Tests a fence at one API server. A server that seems to use an outdated Lease gets time to catch up, and a second test. */
+async function tryServer(
+  fence: LockFence,
+  plan: Plan,
+  { admin, configFor, sleep }: FenceVerificationOptions,
+  server: string,
+): Promise<{ readonly trials: readonly FenceDryRunWrite[]; readonly isStale: boolean }> {
+  const { lease, mustAnswer, gaps } = plan;
+  const rejectsSome = gaps.every(({ kind }) => !openingGaps.includes(kind));
+  const seemsStale = (trials: readonly FenceDryRunWrite[], { isLive }: FencedLease): boolean =>
+    mustAnswer &&
+    (didFenceSeeStaleLease(trials, lease) || (rejectsSome && isLive && didFenceAllowAllNonHolders(trials)));
+  const first = await tryAll(fence, plan, configFor(server), server);
+  if (!seemsStale(first, lease)) return { trials: first, isStale: false };
+  await sleep(catchUpMs);
+  const trials = await tryAll(fence, plan, configFor(server), server);
+  // Read the Lease again before blaming the API server: the lock may have changed hands or expired during the dry runs.
+  const after = await readLease(fence, admin);
+  return { trials, isStale: after.holder === lease.holder && seemsStale(trials, after) };
+}
+
+/** The weaknesses that make a fence allow every write, so that passing dry runs are no sign of an outdated API server. */
+const openingGaps: readonly FenceProtectionGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
+
+async function tryAll(
+  fence: LockFence,
+  plan: Plan,
+  config: KubeConfig,
+  server: string,
+): Promise<readonly FenceDryRunWrite[]> {
+  const trials: FenceDryRunWrite[] = [];
+  for (const target of plan.targets)
+    for (const outcome of await tryTarget(fence, plan, config, target))
+      trials.push({ fence, server, target, ...outcome });
+  return trials;
+}
+
+/** LIMIT: how often a dry run is tried if its object disappears, which it would have to do within milliseconds each time. */
+const attemptsMax = 3;
+
+/** Sends the same dry-run write to one fenced resource as each candidate pod. The result is empty if no write could be tried. */
+async function tryTarget(
+  fence: LockFence,
+  { lease, pods }: Plan,
+  config: KubeConfig,
+  { findWrite }: FencedResourceToDryRun,
+): Promise<readonly (FenceDryRunOutcome & Pick<FenceDryRunWrite, 'pod'>)[]> {
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const write = await findWrite();
+    if (write === null) break;
+    const outcomes = [];
+    for (const pod of pods) {
+      const outcome = await tryWrite(config, fence, pod, write);
+      if (outcome !== null)
+        outcomes.push({ pod, holds: identityStartsWithPodName(pod, lease.holder), ...outcome });
+    }
+    if (outcomes.length === pods.length) return outcomes;
+    if (write.method === 'POST') break;
+  }
+  return [];
+}
+
+/**
+ * Drops the dry runs that RBAC denied, unless there are no others. Such a denial is no fault of the fence: a controller may be allowed to
+ * create a resource but not to patch it.
+ */
+function withoutForbidden(trials: readonly FenceDryRunWrite[]): readonly FenceDryRunWrite[] {
+  const allowed = trials.filter(({ result }) => result !== 'forbidden');
+  return allowed.length > 0 ? allowed : trials;
+}
+
+export interface FenceVerificationResult {
+  readonly fence: LockFence;
+  /** Whether the dry runs showed that the fence rejects the other candidates' writes, and lets the holder write. */
+  readonly isProven: boolean;
+  /** Whether every resource that the fence covers was tested with a dry run. */
+  readonly isComplete: boolean;
+  /** Whether the fenced ServiceAccount may evade the fence by impersonation, which no dry run tests. Null if not known. */
+  readonly mayImpersonate: boolean | null;
+  readonly trials: readonly FenceDryRunWrite[];
+  /** Sentences for the user about the fence's weaknesses, and about the resources that could not be tested. */
+  readonly notes: readonly string[];
+  readonly gaps: readonly FenceProtectionGap[];
+  /** The API servers that evaluate the fence against an outdated copy of the Lease. */
+  readonly staleServers: readonly string[];
+}
+
+function proofOf(
+  fence: LockFence,
+  plan: Plan,
+  all: readonly FenceDryRunWrite[],
+  { servers, staleServers }: Readonly<Record<'servers' | 'staleServers', readonly string[]>>,
+): FenceVerificationResult {
+  const tried = withoutForbidden(all);
+  const hasRejected = (server: string): boolean =>
+    tried.some((each) => each.server === server && each.result === 'refused');
+  const hasFault = plan.gaps.some(({ isFault }) => isFault);
+  const isProven =
+    !hasFault &&
+    staleServers.length === 0 &&
+    tried.every((trial) => isExpectedDryRunResult(trial) && trial.result !== 'warned') &&
+    servers.every(hasRejected);
+  const resourcesOf = (some: readonly FencedResourceToDryRun[]): string =>
+    [...new Set(some.map(({ resource }) => resource))].join(', ');
+  const missing = resourcesOf(
+    plan.targets.filter(
+      (target) =>
+        !servers.every((server) => all.some((trial) => trial.target === target && trial.server === server)),
+    ),
+  );
+  const forbidden = resourcesOf(all.filter((trial) => !tried.includes(trial)).map(({ target }) => target));
+  const notes = [
+    ...staleServers.map(
+      (server) =>
+        `the fence is applied, but the API server at ${server} does not use the present state of lease/${fence.lock}`,
+    ),
+    ...plan.notes,
+    ...plan.gaps.map(describeFenceProtectionGap),
+    ...(missing === '' ? [] : [`not tried, because no object was found: ${missing}`]),
+    ...(forbidden === '' ? [] : [`not tried, because the candidates may not patch them: ${forbidden}`]),
+    ...(tried.some(({ result }) => result === 'warned') ? [warningNote(fence)] : []),
+  ];
+  const isComplete = missing === '' && forbidden === '';
+  const { gaps, mayImpersonate } = plan;
+  return { fence, isProven, isComplete, mayImpersonate, trials: tried, notes, gaps, staleServers };
+}
+
+function warningNote({ enforcement = 'Deny' }: LockFence): string {
+  return enforcement === 'Warn'
+    ? 'it only warns; `enforcement: Deny` rejects'
+    : `the file says ${enforcement}, but the fence in the cluster still warns`;
+}
+
+async function prepare(fence: LockFence, scope: FenceVerificationOptions): Promise<Plan> {
+  const [{ admin }, { lock, namespace }] = [scope, fence];
+  const lease = await readLease(fence, admin).catch(nullOnErrorKind('not-found'));
+  const served = await readServedResources(admin, [fence]);
+  const known = await survey(fence, served, scope);
+  if (lease === null) {
+    const why = `lease/${lock} does not exist in \`${namespace}\`. Check \`lock\`, or start the workload`;
+    throw new KubeError('not-found', unproven(fence, why, known));
+  }
+  const pods = await podsOf(fence, admin);
+  const holderPod = pods.find((pod) => identityStartsWithPodName(pod, lease.holder));
+  if (holderPod === undefined) throw usageError(unproven(fence, whyNoHolder(fence, lease, known), known));
+  const targets = fencedResourcesToDryRun(admin, fence, served);
+  if (pods.length > 1) return { ...known, lease, pods, targets };
+  // The workload has only one pod, so make up the name of a second one to test with. Impersonation needs only a name, and the next rollout
+  // will have a second pod too.
+  const standby = madeUpSiblingPodName(holderPod);
+  const notes = [
+    ...known.notes,
+    `the workload has one pod, so the other write was tried as ${standby}, which does not exist`,
+  ];
+  return { ...known, lease, pods: [holderPod, standby], targets, notes };
+}
+
+function whyNoHolder(fence: LockFence, { holder, isLive }: FencedLease, { gaps }: Survey): string {
+  const held = `lease/${fence.lock} is held by`;
+  if (holder === '') return `${held} nobody, so it rejects nobody`;
+  const wasCandidate =
+    new RegExp(workloadHolderIdentityPattern(fenceWorkloadOf(fence))).test(holder) &&
+    gaps.every(({ kind }) => !openingGaps.includes(kind));
+  if (!wasCandidate) return `${held} ${quoteUntrustedText(holder)}, which is not one of its pods`;
+  const effect = isLive ? '\n  until that lease expires, the fence applies to the other pods' : '';
+  return `${held} ${quoteUntrustedText(holder)}, whose pod is gone. Prove it again once a new pod leads${effect}`;
+}
+
+async function readLease({ namespace, lock: name }: LockFence, admin: KubeClient): Promise<FencedLease> {
+  const { object, dateMs } = await sendObjectRequest(
+    admin,
+    { ...leaseResource, namespace, name },
+    { method: 'GET' },
+  );
+  return fencedLeaseOf(object, dateMs);
+}
+
+async function survey(
+  fence: LockFence,
+  served: ServedResources,
+  { admin: client, clock, ownNamespace, configFor }: FenceVerificationOptions,
+): Promise<Survey> {
+  const { namespace, name } = fence;
+  const lock = { kind: 'Lease', namespace, name: fence.lock } as const;
+  const leases = await readLeaseInfoForFenceCheck(
+    client,
+    lock,
+    await fetchLockWithHolder({ client, clock, namespace, ownNamespace }, lock),
+  );
+  const namespaces = await findMissingFenceNamespaces(client, [fence]);
+  const mayImpersonate = await canFencedAccountImpersonate(client, fence, configFor(client.server));
+  const admission = await readAdmissionPolicies(client);
+  const { policies = [], bindings = [] } = admission ?? {};
+  const fences = installedFences(policies, bindings).filter((each) => each.namespace === namespace);
+  const installed = fences.find((each) => each.name === name && each.lock === fence.lock);
+  const mustAnswer = installed !== undefined && installedFenceCoversWrites(installed, fence);
+  const identities = mustAnswer ? installed.identities : undefined;
+  const enforced = { ...fence, identities, expiredRenewal: installed?.expiredRenewal };
+  const notes = [
+    ...leases.unread,
+    ...namespaces.unread,
+    ...(mayImpersonate === null ? [impersonationUnknownMessage] : []),
+    ...(admission === null ? [unreadPolicies] : []),
+    ...(installed === undefined || hasLeaseWatchAnchorPolicy(policies, bindings) ? [] : [missingAnchor]),
+  ];
+  const gaps = findFenceProtectionGaps(enforced, {
+    ...leases,
+    ...namespaces,
+    served,
+    fences,
+    mayImpersonate,
+  });
+  return { gaps, notes, mustAnswer, mayImpersonate };
+}
+
+const unreadPolicies =
+  'whether API servers see the present Lease is not known, because you may not list ValidatingAdmissionPolicies';
+const missingAnchor =
+  'the cluster has no anchor, so deleting this fence can freeze the API servers’ view of Leases (`lockwarden fence FILE | kubectl apply -f -` adds one)';
+
+function unproven(fence: LockFence, why: string, { gaps }: Survey): string {
+  return [`${describeFence(fence)} cannot be proven: ${why}`, ...gaps.map(describeFenceProtectionGap)].join(
+    '\n  ',
+  );
+}
+
+async function podsOf(fence: LockFence, admin: KubeClient): Promise<readonly string[]> {
+  const pods = await listWithoutPaging(admin, { ...podResource, namespace: fence.namespace });
+  const isCandidate = new RegExp(workloadPodNamePattern(fenceWorkloadOf(fence)));
+  return pods
+    .filter((pod) => pod.spec?.serviceAccountName === fence.candidates.serviceAccount)
+    .map((pod) => pod.metadata?.name ?? '')
+    .filter((name) => isCandidate.test(name));
+}
+
+/**
+ * Sends one dry-run write while impersonating a candidate pod. Null if the response says nothing about the fence: the object is gone, or an
+ * empty object cannot be created.
+ */
+async function tryWrite(
+  config: KubeConfig,
+  fence: LockFence,
+  pod: string,
+  write: KubeRequest,
+): Promise<Pick<FenceDryRunWrite, 'result' | 'why'> | null> {
+  const { namespace, candidates } = fence;
+  const client = createKubeClient(config, {
+    impersonate: {
+      user: `system:serviceaccount:${namespace}:${candidates.serviceAccount}`,
+      groups: [],
+      extra: { 'authentication.kubernetes.io/pod-name': pod },
+    },
+  });
+  try {
+    const { warnings } = await client.request(write);
+    const warning = warnings.find((each) => isSaidBy(fence, each));
+    return warning === undefined ? { result: 'passes', why: '' } : { result: 'warned', why: warning };
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    if (isSaidBy(fence, error.message)) return { result: 'refused', why: error.message };
+    if (error.missing?.verb === 'patch') return { result: 'forbidden', why: error.message };
+    const isGone = error.kind === 'not-found';
+    const cannotCreate =
+      write.method === 'POST' && error.status !== null && (error.missing?.verb ?? 'create') === 'create';
+    return isGone || cannotCreate ? null : { result: 'failed', why: error.message };
+  } finally {
+    client.close();
+  }
+}
+
+/** Whether a rejection or warning comes from the fence under test. A message from another fence proves nothing about it. */
+function isSaidBy(fence: LockFence, message: string): boolean {
+  const [, policy = fenceAdmissionPolicyNameOf(fence)] =
+    /ValidatingAdmissionPolicy '([^']+)'/.exec(message) ?? [];
+  return message.includes(fenceRejectionSuffix) && policy === fenceAdmissionPolicyNameOf(fence);
+}
+
+export function isExpectedDryRunResult({ fence, holds, result }: FenceDryRunWrite): boolean {
+  if (holds) return result === 'passes';
+  return result === 'refused' || (result === 'warned' && fence.enforcement === 'Warn');
+}

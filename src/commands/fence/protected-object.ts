@@ -1,0 +1,97 @@
+/** Builds write requests that a fence covers, so that `lockwarden fence prove` can send them as dry runs. */
+import { collectionPath, objectPath, type ResourceCollection } from '../../kube-client/paths.ts';
+import type { KubeObject } from '../../kube-client/objects.ts';
+import { listWithoutPaging } from '../../kube-client/list.ts';
+import type { KubeClient, KubeRequest } from '../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import type { FencedResourceRule, LockFence } from '../../features/fences/api.ts';
+import {
+  kubectlResourceNameOf,
+  resourcesProtectedBy,
+  type ProtectedResource,
+} from '../../features/fences/resources.ts';
+import type { ServedResources } from '../../features/fences/served.ts';
+
+export interface FencedResourceToDryRun {
+  /** The resource's name, such as `deployments.apps`. */
+  readonly resource: string;
+  /** Builds a dry run that patches an existing object, or else creates an empty one. Null if neither is possible. */
+  readonly findWrite: () => Promise<KubeRequest | null>;
+}
+
+/** Lists each resource in the fence's `writes`. A `*` skips resources that store nothing, such as SubjectAccessReviews. */
+export function fencedResourcesToDryRun(
+  client: KubeClient,
+  fence: LockFence,
+  served: ServedResources,
+): readonly FencedResourceToDryRun[] {
+  return fence.writes.flatMap((entry) =>
+    resourcesProtectedBy(entry, served)
+      .filter((each) => isPatchable(each) || !entry.resources.includes('*'))
+      .map((each) => ({
+        resource: kubectlResourceNameOf(each.apiGroup, each.name),
+        findWrite: () => findWrite(client, each, entry, fence.namespace),
+      })),
+  );
+}
+
+function isPatchable({ verbs }: ProtectedResource): boolean {
+  return verbs.includes('list') && verbs.includes('patch');
+}
+
+async function findWrite(
+  client: KubeClient,
+  resource: ProtectedResource,
+  entry: FencedResourceRule,
+  own: string,
+): Promise<KubeRequest | null> {
+  const path = isPatchable(resource) ? await findObject(client, resource, entry, own) : null;
+  const query = { dryRun: 'All' };
+  // The patch sets an annotation to the current time, because fences always allow a write that changes nothing.
+  const annotations = { 'lockwarden.dev/proof': new Date().toISOString() };
+  const contentType = 'application/merge-patch+json';
+  if (path !== null)
+    return { method: 'PATCH', path, query, body: { metadata: { annotations } }, contentType };
+  // Never try to create a Namespace: its generated name would not be among the `namespaces` that the fence covers.
+  if (!isPatchable(resource) || resource.name === 'namespaces') return null;
+  const { apiVersion, kind, isNamespaced } = resource;
+  const metadata = { generateName: 'lockwarden-proof-', annotations, labels: entry.objects ?? {} };
+  const body = { apiVersion, kind, metadata };
+  return {
+    method: 'POST',
+    path: collectionPath(collectionOf(resource, isNamespaced ? (entry.namespaces?.[0] ?? own) : '')),
+    query,
+    body,
+  };
+}
+
+async function findObject(
+  client: KubeClient,
+  resource: ProtectedResource,
+  { namespaces, objects = {} }: FencedResourceRule,
+  own: string,
+): Promise<string | null> {
+  const isNamespace = resource.apiGroup === '' && resource.name === 'namespaces';
+  const labels = Object.entries(objects).map(([key, value]) => `${key}=${value}`);
+  // For Namespace objects, the fence's list of `namespaces` selects the objects themselves, by name.
+  if (isNamespace && namespaces !== undefined)
+    labels.push(`kubernetes.io/metadata.name in (${namespaces.join()})`);
+  const query = { limit: '1', labelSelector: labels.join(',') };
+  // Look for an object in the candidates' own namespace first, because they most likely may write there.
+  for (const namespace of resource.isNamespaced ? (namespaces ?? [own, '']) : ['']) {
+    const found = await listWithoutPaging(client, collectionOf(resource, namespace), { query }).catch(
+      nullOnErrorKind('forbidden'),
+    );
+    const metadata = found?.[0]?.metadata;
+    if (metadata !== undefined)
+      return objectPath({ ...collectionOf(resource, metadata.namespace ?? ''), name: metadata.name ?? '' });
+  }
+  return null;
+}
+
+function collectionOf(
+  { apiVersion, name }: ProtectedResource,
+  namespace: string,
+): ResourceCollection<KubeObject> {
+  return { apiVersion, plural: name, namespace: namespace === '' ? null : namespace };
+}

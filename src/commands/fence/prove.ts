@@ -1,0 +1,142 @@
+/** `lockwarden fence prove`: checks that fences work, by sending a dry-run write as each candidate pod to each API server. */
+import { createKubeClient } from '../../kube-client/client.ts';
+import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { describeFence } from '../../features/fences/api.ts';
+import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
+import {
+  isExpectedDryRunResult,
+  verifyFenceWithDryRuns,
+  type FenceVerificationResult,
+  type FenceVerificationOptions,
+  type FenceDryRunWrite,
+} from './proof.ts';
+import { Table, type Column } from '../../text/print/table.ts';
+import { terminalWidthOrDefault } from '../../text/print/terminal.ts';
+import { printable } from '../../text/print/text.ts';
+import { defaultLockwardenNamespace } from '../cli/command.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import { joinParagraphs } from '../output/report-text.ts';
+import { readFencesFromFiles } from './files.ts';
+
+export interface FenceProveOptions extends KubeconfigFlags {
+  readonly files: readonly string[];
+  /** The URLs of the API servers at which the fences are tested. If empty, the kubeconfig's server is used. */
+  readonly server: readonly string[];
+}
+
+/** Resolves to the exit code: 0 if, in dry runs, every fence let the holder write and rejected the other candidates, else 3. */
+export async function runFenceProveCommand(
+  options: FenceProveOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const insecure = options.server.find((server) => !/^https:\/\/[^/]/.test(server));
+  if (insecure !== undefined) throw usageError(`--server cannot be \`${insecure}\`: give https://HOST:PORT`);
+  const fences = await readFencesFromFiles(options.files, io.stdin);
+  const source = { file: options.kubeconfig, context: options.context };
+  const admin = createKubeClient(loadKubeconfig(source));
+  try {
+    const servers = options.server.length === 0 ? [admin.server] : options.server;
+    const configFor: FenceVerificationOptions['configFor'] = (server) =>
+      loadKubeconfig({ ...source, server });
+    const ownNamespace = (await findOwnNamespace(admin)) ?? defaultLockwardenNamespace;
+    const scope = { admin, servers, configFor, ownNamespace, clock: io.clock, sleep: io.sleep };
+    const proofs: FenceVerificationResult[] = [];
+    for (const fence of fences) proofs.push(await verifyFenceWithDryRuns(fence, scope));
+    const trials = proofs.flatMap((proof) => proof.trials);
+    const table = tableOf(fences.length > 1, servers.length > 1, terminalWidthOrDefault(io.stdout));
+    const verdicts = proofs.flatMap(linesOf).map((line) => printable(line));
+    io.stdout.write(joinParagraphs([verdicts.join('\n'), table.print(trials), nextStep(proofs)]));
+    return proofs.every(({ isProven }) => isProven) ? 0 : 3;
+  } finally {
+    admin.close();
+  }
+}
+
+function linesOf({
+  fence,
+  isProven,
+  isComplete,
+  mayImpersonate,
+  notes,
+  trials,
+}: FenceVerificationResult): readonly string[] {
+  const failed = trials.filter(({ result }) => result === 'failed' || result === 'forbidden');
+  // Each error message is printed once, because all dry-run writes of a fence usually fail for the same reason.
+  const reasons = [...new Set([...notes, ...failed.map(({ why }) => why)])];
+  const proven = isComplete && mayImpersonate === false ? 'proven' : 'only partly proven';
+  const verdict = `${describeFence(fence)} is ${isProven ? proven : 'not proven'}${reasons.length === 0 ? '.' : ':'}`;
+  return [verdict, ...reasons.map((note) => `  ${note}`)];
+}
+
+function nextStep(proofs: readonly FenceVerificationResult[]): string {
+  const open = proofs.filter(({ isProven }) => !isProven);
+  if (open.length === 0) return afterProof(proofs);
+  if (open.some(({ staleServers }) => staleServers.length > 0)) return frozenView;
+  const [first] = open;
+  if (first !== undefined && open.every(onlyWarns))
+    return open.every(({ fence }) => fence.enforcement === 'Warn') ? beforeDeny(first) : notYetApplied;
+  const isUnapplied = open.some(
+    ({ gaps, trials }) =>
+      gaps.every(({ kind }) => kind !== 'LockRunOut') && trials.every(({ result }) => result === 'passes'),
+  );
+  return isUnapplied
+    ? 'Next: no write was rejected. Apply the fence (`lockwarden fence FILE | kubectl apply -f -`), and check `lockwarden status` for a suspension.'
+    : 'Next: correct what is listed above, and prove it again.';
+}
+
+function afterProof(proofs: readonly FenceVerificationResult[]): string {
+  if (proofs.some(({ mayImpersonate }) => mayImpersonate !== false))
+    return 'Next: find out whether the program impersonates, as Flux does for its tenants. Do not rely on the fence for such writes.';
+  return proofs.every(({ isComplete }) => isComplete)
+    ? 'Next: nothing. Prove it again after a change of the fence, its workload or its permissions.'
+    : 'Next: check the entries that were not tried, and prove it again once they have objects that the candidates may patch.';
+}
+
+const notYetApplied =
+  'Next: apply the file. If you have just done that, wait ten seconds for the change to take effect, and prove it again.';
+
+const frozenView = [
+  'Next: unless `lockwarden status` shows a suspension, that API server’s view of Leases lags or is frozen. It freezes when the anchor is deleted.',
+  'Add the anchor if it is missing, and then restart the API server. On a managed cluster, ask the provider.',
+  'Until then, set `enforcement: Warn`, because the fence can reject the next leader.',
+].join('\n');
+
+function onlyWarns({ gaps, trials }: FenceVerificationResult): boolean {
+  return (
+    !gaps.some(({ isFault }) => isFault) &&
+    trials.every(({ holds, result }) => result === (holds ? 'passes' : 'warned'))
+  );
+}
+
+function beforeDeny({ fence: { namespace, candidates } }: FenceVerificationResult): string {
+  const logs = `kubectl logs -n ${namespace} $pod --all-containers --prefix`;
+  return [
+    'Next: see whom it would reject. Go through a rollout and a failover, and search the logs for the warnings:',
+    `  for pod in $(kubectl get pods -n ${namespace} -o name --field-selector spec.serviceAccountName=${candidates.serviceAccount}); do`,
+    `    ${logs}`,
+    // A leader exits when it loses its lock, so the warnings about its last writes are in the log of the previous container.
+    `    ${logs} --previous --ignore-errors`,
+    '  done | grep NotTheHolder',
+    'A log ends with its pod, and not every client logs warnings. The audit log and the API servers’ metrics have them all. If only old leaders were warned, set `enforcement: Deny`.',
+  ].join('\n');
+}
+
+function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<FenceDryRunWrite> {
+  const fence: Column<FenceDryRunWrite> = [
+    'FENCE',
+    (trial) => `${trial.fence.namespace}/${trial.fence.name}`,
+  ];
+  const server: Column<FenceDryRunWrite> = ['API SERVER', (trial) => trial.server.replace('https://', '')];
+  const columns: readonly Column<FenceDryRunWrite>[] = [
+    ...(hasFences ? [fence] : []),
+    ...(hasServers ? [server] : []),
+    ['RESOURCE', ({ target }) => target.resource],
+    ['POD', ({ pod }) => pod],
+    ['LEADS', ({ holds }) => (holds ? 'yes' : 'no')],
+    ['WRITE', ({ result }) => (result === 'refused' ? 'rejected' : result)],
+    ['CORRECT', (trial) => (isExpectedDryRunResult(trial) ? 'yes' : 'no')],
+  ];
+  return new Table(columns, { fit: { width, shorten: ['FENCE', 'RESOURCE', 'POD'] } });
+}

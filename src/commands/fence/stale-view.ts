@@ -1,0 +1,61 @@
+/**
+ * Tells from the dry-run writes that test a fence whether an API server evaluates the fence against an outdated copy of the Lease
+ * (docs/limits.md#a-frozen-view). Pure.
+ */
+import type { Lease } from '../../kube-client/objects.ts';
+import { serverTimestampResolutionMs } from '../../core/time.ts';
+import { isQuotedRenewTimeStale } from '../../webhook/registration/stale-view.ts';
+import type { LockFence } from '../../features/fences/api.ts';
+import {
+  holderClockAheadMarginSeconds,
+  renewTimeInRejectionMessage,
+} from '../../features/fences/expressions.ts';
+import { fencePolicyAndBindings } from '../../features/fences/objects.ts';
+
+export interface FenceDryRunOutcome {
+  /** Whether the pod that the dry run impersonated holds the lock. */
+  readonly holds: boolean;
+  /** The result of the dry run. `refused`: the fence rejected it. `forbidden`: RBAC does not let the candidates patch the object. */
+  readonly result: 'passes' | 'warned' | 'refused' | 'failed' | 'forbidden';
+  readonly why: string;
+}
+
+/** The fence's Lease as it is stored now. Every API server's admission policies should see this state within milliseconds. */
+export interface FencedLease {
+  readonly holder: string;
+  readonly renewTime: string;
+  /** Whether a fence regards the Lease as unexpired. It trusts the renew time, so this is false if the holder's clock lags far. */
+  readonly isLive: boolean;
+}
+
+export function fencedLeaseOf({ spec }: Lease, dateMs: number | null): FencedLease {
+  const renewTime = spec?.renewTime ?? '';
+  const liveMs = (Number(spec?.leaseDurationSeconds) - holderClockAheadMarginSeconds) * 1_000;
+  const isLive = dateMs !== null && dateMs + serverTimestampResolutionMs < Date.parse(renewTime) + liveMs;
+  return { holder: spec?.holderIdentity ?? '', renewTime, isLive };
+}
+
+/** Whether the fence that is `installed` in the cluster would reject or warn about all writes of the `fence` under test. */
+export function installedFenceCoversWrites(installed: LockFence, fence: LockFence): boolean {
+  const entriesOf = (of: LockFence): readonly string[] =>
+    of.writes.map((entry) =>
+      JSON.stringify(fencePolicyAndBindings({ ...of, enforcement: 'Deny', writes: [entry] })),
+    );
+  const entries = entriesOf(installed);
+  return installed.enforcement !== 'Audit' && entriesOf(fence).every((entry) => entries.includes(entry));
+}
+
+/** Whether the fence's answers show that it used an earlier holder or renewal than the Lease had before the dry runs. */
+export function didFenceSeeStaleLease(outcomes: readonly FenceDryRunOutcome[], before: FencedLease): boolean {
+  return outcomes
+    .filter(({ result }) => result === 'refused' || result === 'warned')
+    .some(
+      ({ holds, why }) => holds || isQuotedRenewTimeStale(renewTimeInRejectionMessage(why), before.renewTime),
+    );
+}
+
+/** Whether the fence allowed all writes of non-holders, as it does if its copy of the Lease is missing, free or expired. */
+export function didFenceAllowAllNonHolders(outcomes: readonly FenceDryRunOutcome[]): boolean {
+  const results = outcomes.filter(({ holds, result }) => !holds && result !== 'forbidden');
+  return results.length > 0 && results.every(({ result }) => result === 'passes');
+}

@@ -1,0 +1,42 @@
+/** `lockwarden fence suggest`: prints a LockFence for a lock's holder, based on its writes in an audit log or on its permissions. */
+import { auditFilterForUser } from '../../inspect/audit-logs/audit-filters.ts';
+import { readAuditLogs, unusableLogError } from '../../inspect/audit-logs/audit-log.ts';
+import { describeDamagedAuditEvents } from '../../inspect/past-writes/caveats.ts';
+import { withKubeClient } from '../../inspect/cluster/connect.ts';
+import { suggestFence, type AuditEventReader } from './suggestion.ts';
+import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { printable } from '../../text/print/text.ts';
+import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../cli/lock-name.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import { auditLogSourceWithProgress } from '../output/audit-logs.ts';
+
+export interface FenceSuggestOptions extends LockArgumentOptions {
+  /** The audit log that shows which resources the lock's holder writes: a file, or `-` for standard input. */
+  readonly auditLog?: string;
+}
+
+/** Prints a suggested LockFence that only warns. @throws LockwardenError if no fence is possible for the lock */
+export async function runFenceSuggestCommand(
+  options: FenceSuggestOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const { lock, config } = parseLockAndLoadKubeconfig(options);
+  const readEvents = options.auditLog === undefined ? null : readerOf(options.auditLog, io);
+  return withKubeClient(config, async (client) => {
+    const { fence, notes } = await suggestFence(client, config, lock, readEvents);
+    for (const note of notes) io.stderr.write(`lockwarden: ${printable(note)}\n`);
+    io.stdout.write(formatAsJsonOrYaml(fence, 'yaml'));
+    return 0;
+  });
+}
+
+function readerOf(file: string, io: CommandIo): AuditEventReader {
+  return async (user, onEvent) => {
+    const counts = await readAuditLogs(
+      auditLogSourceWithProgress([file], io),
+      auditFilterForUser(user),
+      onEvent,
+    );
+    if (counts.damaged.count > 0) throw unusableLogError([file], describeDamagedAuditEvents(counts));
+  };
+}

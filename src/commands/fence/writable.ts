@@ -1,0 +1,102 @@
+/** Suggests the resources of a fence without an audit log: the custom resources that the leader's ServiceAccount may write. */
+import type { KubeConfig } from '@kubernetes/client-node';
+import { selfSubjectRulesReviews } from '../../kube-client/resources.ts';
+import { create, getApiGroups } from '../../kube-client/requests.ts';
+import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
+import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
+import { readServedResources, type ServedResource } from '../../features/fences/served.ts';
+import { certificateWritesCaveat } from '../../features/fences/suggest.ts';
+import {
+  suggestFenceForResources,
+  isBuiltInApiGroup,
+  type FenceProposal,
+} from '../../features/fences/suggested-entries.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { joinAsEnglishList } from '../../text/print/words.ts';
+import { isWriteVerb } from '../../inspect/audit-logs/audit-event.ts';
+
+/** The API groups and resources of an RBAC rule that allows writes. */
+type Rule = Readonly<Record<'apiGroups' | 'resources', readonly string[]>>;
+
+/**
+ * Proposes the resources that a fence should cover, from the RBAC permissions of `user`, a ServiceAccount of `namespace`.
+ *
+ * @throws KubeError, or LockwardenError if the ServiceAccount may not be impersonated
+ */
+export async function proposeFenceFromRbacRules(
+  client: KubeClient,
+  config: KubeConfig,
+  user: string,
+  namespace: string,
+): Promise<FenceProposal> {
+  const { rules, isIncomplete } = await readRules(config, user, namespace);
+  const named = rules.flatMap(({ apiGroups }) => apiGroups);
+  const hasWildcard = named.includes('*');
+  const all = hasWildcard ? [...named, ...(await readGroups(client))] : named;
+  const apiGroups = [...new Set(all)].filter((group) => group !== '*' && !isBuiltInApiGroup(group));
+  const served = await readServedResources(client, [{ writes: [{ apiGroups, resources: ['*'] }] }]);
+  const { writes, notes } = suggestFenceForResources(
+    apiGroups.flatMap((apiGroup) =>
+      [...(served.get(apiGroup)?.values() ?? [])]
+        .filter((resource) => isStored(resource) && rules.some((rule) => allows(rule, apiGroup, resource)))
+        .map(({ name }) => ({ apiGroup, resource: name })),
+    ),
+  );
+  const missing = apiGroups.filter((group) => (served.get(group)?.size ?? 0) === 0);
+  const caveats = [
+    `without an audit log, only the permissions that \`${user}\` has in \`${namespace}\` or in the whole cluster are known. Permissions that it has only in other namespaces are left out`,
+    `built-in resources are left out, because permissions do not show whether standbys write them. Add those that only the leader writes, but take care with Secrets and webhook configurations: ${certificateWritesCaveat}`,
+    isIncomplete &&
+      'the API server cannot list all permissions, as with an authorization webhook, so some may be missing',
+    hasWildcard &&
+      'a role allows writes in every API group, so the custom resources of other programs count too. Remove those that the leader does not write, because a fence slows down every write that it covers',
+    missing.length > 0 &&
+      `these API groups are left out, because they are not installed or did not answer: ${joinAsEnglishList(missing)}`,
+  ];
+  return { writes, notes: [...caveats.filter((each) => each !== false), ...notes] };
+}
+
+/**
+ * Reads a ServiceAccount's write permissions with one SelfSubjectRulesReview, sent by impersonation. The roles `edit` and `admin` allow
+ * that, whereas they do not allow reading ClusterRoles.
+ */
+async function readRules(
+  config: KubeConfig,
+  user: string,
+  namespace: string,
+): Promise<{ readonly rules: readonly Rule[]; readonly isIncomplete: boolean }> {
+  const client = createKubeClient(config, { impersonate: { user, groups: [] } });
+  try {
+    const { status } = await create(client, selfSubjectRulesReviews, { spec: { namespace } });
+    const rules = (status?.resourceRules ?? [])
+      .filter(({ verbs }) => (verbs ?? []).some((verb) => verb === '*' || isWriteVerb(verb)))
+      .map(({ apiGroups = [], resources = [] }) => ({ apiGroups, resources }));
+    return { rules, isIncomplete: status?.incomplete === true };
+  } catch (cause) {
+    if (!isKubeErrorOfKind(cause, 'forbidden')) throw cause;
+    const message = `the permissions of \`${user}\` cannot be read: ${cause.message}. With --audit-log, that is not needed`;
+    throw new LockwardenError('PermissionMissing', message, { cause });
+  } finally {
+    client.close();
+  }
+}
+
+async function readGroups(client: KubeClient): Promise<readonly string[]> {
+  const { groups } = await getApiGroups(client);
+  return groups?.map(({ name = '' }) => name) ?? [];
+}
+
+/** Whether an API resource stores objects. Aggregated API servers also serve metrics and reviews, which do not. */
+function isStored({ verbs }: ServedResource): boolean {
+  return verbs.includes('list') && verbs.some(isWriteVerb);
+}
+
+/** Whether an RBAC rule allows writing a resource. A subresource counts too, because many controllers write only the status. */
+function allows({ apiGroups, resources }: Rule, apiGroup: string, served: ServedResource): boolean {
+  const { name, subresources } = served;
+  const names = ['*', name, ...subresources.flatMap((each) => [`${name}/${each}`, `*/${each}`])];
+  return (
+    apiGroups.some((each) => each === '*' || each === apiGroup) &&
+    resources.some((each) => names.includes(each))
+  );
+}

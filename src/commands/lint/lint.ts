@@ -1,0 +1,53 @@
+/** `lockwarden lint`: reports mistakes in policies, with file and line. */
+import { usageError } from '../../runtime/errors.ts';
+import { lintFences } from '../../features/fences/lint.ts';
+import { throwUnlessExportOfNoPolicies } from '../../text/input/looks-like.ts';
+import { lint as lintFiles } from '../../features/lint/lint.ts';
+import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { printable, escapeCiWorkflowCommands } from '../../text/print/text.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { parseFlagChoice } from '../cli/choice.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
+
+export interface LintOptions {
+  /** The policy files or folders to check; `-` is standard input. */
+  readonly files: readonly string[];
+  readonly output: string;
+  /** The namespace in which lockwarden is installed. No policy applies to its locks. */
+  readonly lockwardenNamespace: string;
+}
+
+/**
+ * Checks the policies in files and folders. Resolves to the exit code: 1 if there are errors, else 0, even with warnings.
+ *
+ * @throws LockwardenError `UsageInvalid` if a file cannot be read, or if no file has a policy
+ */
+export async function runLintCommand(options: LintOptions, io: CommandIo = processIo()): Promise<number> {
+  const format = parseFlagChoice('--output', options.output, ['text', 'json']);
+  if (options.files.length === 0)
+    throw usageError('there is nothing to check: name files or folders, or `-` for standard input');
+  const files = await readPolicyFilesAndFolders(options.files, io.stdin);
+  const { policies, findings: inPolicies } = lintFiles(files, options.lockwardenNamespace);
+  const { fences, findings: inFences } = lintFences(files);
+  const findings = [...inPolicies, ...inFences];
+  const errors = findings.filter(({ severity }) => severity === 'error').length;
+  const warnings = findings.filter(({ severity }) => severity === 'warning').length;
+  if (policies + fences + errors === 0) throwUnlessExportOfNoPolicies(files);
+
+  if (format === 'json') {
+    io.stdout.write(
+      formatAsJsonOrYaml({ findings, files: files.length, policies, fences, errors, warnings }, 'json'),
+    );
+  } else {
+    const andFences = fences === 0 ? '' : ` and ${countWithNoun(fences, 'fence')}`;
+    const checked = `${countWithNoun(policies, 'policy', 'policies')}${andFences} in ${countWithNoun(files.length, 'file')}`;
+    io.stdout.write(`${checked}: ${countWithNoun(errors, 'error')}, ${countWithNoun(warnings, 'warning')}\n`);
+    for (const { file, line, column, severity, rule, message, suggestion } of findings) {
+      const title = `${file}:${line}:${column}: ${severity}: ${message} [${rule}]`;
+      for (const line of [title, `  ${suggestion}`])
+        io.stdout.write(`${escapeCiWorkflowCommands(printable(line))}\n`);
+    }
+  }
+  return errors === 0 ? 0 : 1;
+}

@@ -1,0 +1,59 @@
+/** The flags and help of `lockwarden locks`. */
+import { Option } from 'commander';
+import { findingCodes } from '../../inspect/locks/finding-codes.ts';
+import { failOnFlag, type CliCommand } from '../cli/command.ts';
+
+const locksHelp = `
+Examples:
+  lockwarden locks                                      in the context’s namespace
+  lockwarden locks -A -o wide --sort-by age             in all namespaces, the oldest renewal first
+  lockwarden locks -n team -w                           then print each change
+  lockwarden locks -A --fail-on expired,pod-gone        for scripts: exit code 3 if one is found
+  lockwarden locks -A -w --fail-on flapping -o json     JSON lines, until the first finding
+
+Findings:
+  expired          its lease has expired, and nobody has taken it
+  no-election      nobody takes it, and several pods seem to work without it
+  no-candidate     nobody tries to take it, although its last holder’s pod runs
+  shared-identity  several processes renew it under one identity, so all of them lead
+  two-locks        two revisions of its workload hold a lock each, so both lead
+  two-workloads    two workloads want it, so one of them does no work
+  pod-gone         its holder’s pod does not run any more
+  needs-policy     lockwarden will reject its program, unless you apply the policy that is shown
+  stuck-rollout    a new pod does not become ready, and only the leader is ready
+  restarts         its holder restarts again and again
+  flapping         its holder changes often
+  near-miss        its holder kept it, but one gap took most of its lease
+  webhook          its leader loses it if another program’s webhook hangs
+  clock-off        its holder’s clock is off
+  durations        its durations cannot work, or leave it unprotected
+  untimed          it is held without an expiry time
+  unreadable       its record cannot be read
+  own-namespace    another program’s lock in lockwarden’s namespace, whose locks are excluded
+  abandoned        its workload holds another lock instead, or is gone; this is no problem
+  unguarded        it is excluded: lockwarden does not check it
+
+Nothing is stored in the cluster. Ages are by the API server’s clock. Missing permissions are reported on standard error, and
+the rest is shown. The exit code is 0, 3 if --fail-on has found something (\`any\`: everything but abandoned and unguarded),
+1 if no lock can be listed, 2 for wrong usage.`;
+
+export function addLocksCommand(program: CliCommand): void {
+  program
+    .command('locks')
+    .description('List the locks of a cluster with their holders, protection and problems.')
+    .argumentHint('`lockwarden explain LOCK` shows one lock, and `lockwarden locks -n NAME` one namespace')
+    .clusterFlags()
+    .option('-n, --namespace <name>', 'list one namespace; by default the context’s')
+    .option('-A, --all-namespaces', 'list all namespaces', false)
+    .option('-w, --watch', 'then print each lock that changes, until Ctrl-C', false)
+    .addOption(
+      new Option('--sort-by <key>', 'sort order')
+        .choices(['name', 'age', 'lease', 'changes', 'findings'])
+        .default('name'),
+    )
+    .addOption(failOnFlag('findings', ['any', ...findingCodes]))
+    .outputFlag('table', 'wide', 'json', 'yaml', 'name')
+    .lockwardenNamespaceFlag()
+    .addHelpText('after', locksHelp)
+    .runs(async () => (await import('./locks.ts')).runLocksCommand);
+}

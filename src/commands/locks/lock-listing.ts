@@ -1,0 +1,78 @@
+/** Builds the report of `lockwarden locks` from a snapshot of the cluster. Pure. */
+import type { FindingCode } from '../../inspect/locks/finding-codes.ts';
+import { assessCluster, worstProblemAffectingAllLocks } from '../../inspect/cluster/assessment.ts';
+import type { ClusterProblem } from '../../inspect/cluster/causes.ts';
+import type { LockwardenHealth } from '../../inspect/cluster/health.ts';
+import type { UnreadData } from '../../inspect/cluster/limits.ts';
+import {
+  locksWithRejectedCandidatesIn,
+  type LockWithRejectedCandidates,
+} from '../../inspect/cluster/lockouts.ts';
+import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { unreadDataOfSnapshot, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
+import { kubeSystemAddOnPolicyYaml } from './add-on-policy.ts';
+
+export interface LockListing {
+  readonly rows: readonly LockRow[];
+  readonly state: LockwardenHealth['state'];
+  /** The worst problem of the cluster that weakens the protection of all locks, or null. */
+  readonly cause: ClusterProblem | null;
+  readonly lockedOut: readonly LockWithRejectedCandidates[];
+  readonly unmatchedPolicies: readonly UnmatchedPolicy[];
+  /** The namespace whose locks are listed; null means all namespaces. */
+  readonly namespace: string | null;
+  readonly ownNamespace: string;
+  readonly limits: readonly UnreadData[];
+  /**
+   * The kinds of problem that this listing cannot detect, because they show only in a watch of renewals, and no lockwarden replica is known
+   * to be watching them.
+   */
+  readonly needWatch: readonly FindingCode[];
+  /** The risks to elections that the API does not reveal, such as webhooks loaded from files, each as a clause of a sentence. */
+  readonly blindSpots: readonly string[];
+  /** The YAML of a policy that would protect the add-ons in `kube-system`. Null if none needs it, or policies are unreadable. */
+  readonly addOnPolicy: string | null;
+}
+
+/** Names a blind spot of the listing: rejecting a second pod that uses the holder's identity leaves no trace in the lock. */
+const secondPods =
+  'whether a policy rejects a second pod with the holder’s identity; `lockwarden review --cluster` shows rejections';
+
+export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | null): LockListing {
+  const { own, context, findings, ownNamespace } = snapshot;
+  const { store, errors } = context.policies;
+  const { rows, causes } = assessCluster(snapshot);
+  const rejectsSecondPods =
+    own.state === 'Running' &&
+    rows.some((row) => store.effectiveFor(row)?.settings.onePodPerIdentity === true);
+  return {
+    rows,
+    state: own.state,
+    cause: worstProblemAffectingAllLocks(causes),
+    lockedOut: locksWithRejectedCandidatesIn(snapshot, rows, namespace),
+    unmatchedPolicies: unmatchedPoliciesIn(snapshot, rows, namespace),
+    namespace,
+    ownNamespace,
+    limits: unreadDataOfSnapshot(snapshot),
+    // While lockwarden runs, the command needs no watch of its own: replicas watch all renewals, and report problems in Events.
+    needWatch: ['Running', 'Suspended'].includes(own.state) ? [] : unreported(rows),
+    blindSpots: rejectsSecondPods ? [...findings.blindSpots, secondPods] : findings.blindSpots,
+    addOnPolicy:
+      errors.length === 0 ? kubeSystemAddOnPolicyYaml(rows.filter(isAddOnLockWithoutPolicy), store) : null,
+  };
+}
+
+/**
+ * The kinds of problem that the listing may miss, because only a watch of renewals can detect them. A kind is left out if a replica's Event
+ * has reported it for some lock: a user who may not read whether replicas run may still read their Events.
+ */
+function unreported(rows: readonly LockRow[]): readonly FindingCode[] {
+  const reported = new Set(rows.flatMap(({ findings }) => findings.map(({ code }) => code)));
+  return (['shared-identity', 'near-miss'] as const).filter((code) => !reported.has(code));
+}
+
+/** Whether a lock of an add-on in `kube-system` could be protected by a policy, but none covers it. */
+export function isAddOnLockWithoutPolicy(row: LockRow): boolean {
+  return row.enforcement === null && row.hasLease && row.isAddOn === true;
+}

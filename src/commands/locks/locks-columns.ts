@@ -1,0 +1,98 @@
+/** The columns of the table that `lockwarden locks` prints. */
+import type { LockRef } from '../../core/lock.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { isPodGuessedAcrossNamespaces } from '../../inspect/cluster/pods/pod-index.ts';
+import {
+  problemsOfLockRow,
+  findingsToPrintForLock,
+  type LockRow,
+} from '../../inspect/cluster/rows/lock-rows.ts';
+import { protectionStates } from '../../features/protection/protection.ts';
+import { clockOffsetCell, durationCell, emptyCell } from '../../text/print/cells.ts';
+import type { Column } from '../../text/print/table.ts';
+import { colourOfFinding } from '../output/finding-text.ts';
+
+/** One update of `lockwarden locks --watch`: a lock's current table row, or the name of a lock that was deleted. */
+export type ChangedOrDeletedLockRow = LockRow | (LockRef & { readonly deleted: true });
+
+const renewed: Column<LockRow> = ['RENEWED', ageCell];
+const protection: Column<LockRow> = ['PROTECTION', protectionCell];
+const findings: Column<LockRow> = [
+  'FINDINGS',
+  (row) =>
+    findingsToPrintForLock(row)
+      .map(({ code }) => code)
+      .join(',') || emptyCell,
+  // The FINDINGS cell takes the colour of the lock's first problem, which is its most severe.
+  (row) => problemsOfLockRow(row).map(({ code }) => colourOfFinding(code))[0] ?? null,
+];
+
+/** The columns without `-o wide`. HOLDER shows the holder's pod if it is known, which says more than the identity and is shorter. */
+const narrow: readonly Column<LockRow>[] = [['HOLDER', holderCell], renewed, protection, findings];
+
+const wide: readonly Column<LockRow>[] = [
+  ['HOLDER', ({ holder }) => holder ?? emptyCell],
+  ['POD', podCell],
+  renewed,
+  ['LEASE', ({ leaseDurationMs }) => durationCell(leaseDurationMs)],
+  ['CHANGES', ({ transitions }) => (transitions === null ? emptyCell : String(transitions))],
+  ['POLICY', policyCell],
+  protection,
+  ['STATE', ({ lease }) => lease],
+  ['EVIDENCE', ({ evidence }) => evidence ?? emptyCell],
+  ['EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
+  ['CLOCK', ({ clockOffsetMs }) => clockOffsetCell(clockOffsetMs)],
+  ['CLIENT', ({ client }) => client ?? emptyCell],
+  ['IF HOLDER DIES', ({ ifHolderDies }) => ifHolderDies?.action ?? emptyCell],
+  ['FENCES', ({ fences }) => (fences === null || fences.length === 0 ? emptyCell : fences.join(', '))],
+  findings,
+];
+
+export function locksTableColumns(
+  isWide: boolean,
+  allNamespaces: boolean,
+): readonly Column<ChangedOrDeletedLockRow>[] {
+  const ofLock = (isWide ? wide : narrow).map(([title, text, style]): Column<ChangedOrDeletedLockRow> => [
+    title,
+    (row) => ('deleted' in row ? (title === 'PROTECTION' ? '(deleted)' : '') : text(row)),
+    (row) => ('deleted' in row ? null : (style?.(row) ?? null)),
+  ]);
+  const namespace: Column<ChangedOrDeletedLockRow> = ['NAMESPACE', (row) => row.namespace];
+  return [...(allNamespaces ? [namespace] : []), ['LOCK', lockKindSlashName], ...ofLock];
+}
+
+export function lockKindSlashName({ kind, name }: LockRef): string {
+  return `${kind.toLowerCase()}/${name}`;
+}
+
+function holderCell(row: LockRow): string {
+  const { size } = new Set(row.leaseless?.holders.map(({ identity }) => identity));
+  if (size > 1) return `(${size} holders)`;
+  return row.pod === null ? (row.holder ?? emptyCell) : podCell(row);
+}
+
+function protectionCell({ protection, hasLease }: LockRow): string {
+  if (!hasLease && protection !== 'FailingClosed') return 'none: no lease';
+  return protection === null ? 'not known' : protectionStates[protection][0];
+}
+
+function podCell({ pod, namespace }: LockRow): string {
+  if (pod === null) return emptyCell;
+  const name = pod.namespace === namespace ? pod.name : `${pod.namespace}/${pod.name}`;
+  if (isPodGuessedAcrossNamespaces(pod, namespace))
+    return `${name} (${pod.state === 'gone' ? 'a guess, gone' : 'a guess'})`;
+  return { runs: name, gone: `${name} (gone)`, unknown: `${name} (?)` }[pod.state];
+}
+
+function ageCell({ renewedAgoMs, evidence }: LockRow): string {
+  if (renewedAgoMs === null || evidence === null) return emptyCell;
+  const { min, max } = renewedAgoMs;
+  return max === null ? `≥${formatTimeSpan(min)}` : formatTimeSpan((min + max) / 2);
+}
+
+function policyCell({ policies, enforcement, arePoliciesKnown }: LockRow): string {
+  const last = policies.at(-1);
+  if (last === undefined && !arePoliciesKnown) return 'not known';
+  if (last === undefined) return enforcement === null ? emptyCell : 'defaults';
+  return policies.length === 1 ? last : `${last} +${policies.length - 1}`;
+}

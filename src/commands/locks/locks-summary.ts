@@ -1,0 +1,170 @@
+/**
+ * Builds the sentences around the table of `lockwarden locks`: the headline, the reasons why locks are not protected, and what to do next.
+ * It does no I/O.
+ */
+import { describeLock } from '../../core/lock.ts';
+import { describeProtectionGap, protectionGapGroupingKey } from '../../features/protection/gaps.ts';
+import {
+  describeProtectionCounts,
+  emptyProtectionCounts,
+  type ProtectionState,
+} from '../../features/protection/protection.ts';
+import { listAddOnLocksCommand, addOnNamespace, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
+import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
+import { rejectedCandidatesProblem } from '../../inspect/cluster/causes.ts';
+import { isAbandonedLock, problemsOfLockRow, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { isAddOnLockWithoutPolicy, type LockListing } from './lock-listing.ts';
+
+/** Whether a lock is excluded by design, like the Leases of nodes, of the control plane and of lockwarden itself. */
+export function isLockExcludedByDesign(row: LockRow): boolean {
+  return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !isAddOnLockWithoutPolicy(row);
+}
+
+/**
+ * Returns the lines which say that the locks of add-ons in `kube-system` are not protected. The policy that would protect them is long, so
+ * it is printed only if the user lists that namespace. Its YAML is not indented, so that users can copy it.
+ */
+export function excludedAddOnLocksAdvice(
+  rows: readonly LockRow[],
+  policy: string | null,
+  namespace: string | null,
+): readonly string[] {
+  if (policy === null) return [];
+  const locks = countWithNoun(
+    rows.filter(isAddOnLockWithoutPolicy).length,
+    'lock of an add-on is',
+    'locks of add-ons are',
+  );
+  const fact = `${locks} excluded, like all of ${addOnNamespace}.`;
+  if (namespace === null) return [`${fact} \`${listAddOnLocksCommand}\` prints a policy.`];
+  return [fact, kubeSystemWebhookWarning, 'This policy covers no other lock:', '', policy.trimEnd()];
+}
+
+export function locksTableHeadline({ rows, cause, lockedOut, namespace, limits }: LockListing): string {
+  const noLeader = rejectedCandidatesProblem({ lockedOut })?.headline;
+  if (noLeader != null) return noLeader;
+  const locks = `${countWithNoun(rows.length, 'lock')}${namespace === null ? '' : ` of ${namespace}`}`;
+  const ofLocks = (some: readonly LockRow[], one: string, many = one): string | null =>
+    some.length === 0 ? null : `${some.length} of ${locks} ${some.length === 1 ? one : many}.`;
+  const troubled = rows.filter((row) => problemsOfLockRow(row).length > 0);
+  const problems = ofLocks(troubled, 'has a problem', 'have problems');
+  if (cause !== null) return `${cause.headline ?? `${cause.why}.`} ${problems ?? ''}`.trimEnd();
+  const leaseless = rows.filter(({ hasLease }) => !hasLease);
+  const worst =
+    problems ??
+    ofLocks(rows.filter(canBeStolen), 'can be stolen') ??
+    ofLocks(leaseless, 'cannot be protected') ??
+    ofLocks(rows.filter(isAbandonedLock), 'seems to be abandoned', 'seem to be abandoned') ??
+    `No problem was found in ${locks}${limits.length === 0 ? '' : ', but not everything could be checked'}.`;
+  const counts = emptyProtectionCounts();
+  for (const row of rows)
+    if (row.protection !== null && row.hasLease && !isLockExcludedByDesign(row)) counts[row.protection] += 1;
+  const parts = [
+    describeProtectionCounts(counts),
+    leaseless.length === 0 ? '' : `${leaseless.length} without a lease`,
+  ];
+  return `${worst} Against theft: ${parts.filter((part) => part !== '').join(', ') || 'excluded on purpose'}.`;
+}
+
+function canBeStolen(row: LockRow): boolean {
+  const isOpen = ![null, 'Enforcing', 'FailingClosed'].includes(row.protection);
+  return isOpen && row.hasLease && !isLockExcludedByDesign(row);
+}
+
+/** Explains why the table calls locks protected although the headline reports a cluster-wide problem. Empty if the two agree. */
+export function uncertainProtectionNote({ rows, cause }: LockListing): string {
+  return cause !== null && rows.some(({ protection }) => protection === 'Enforcing')
+    ? 'PROTECTION shows what the settings would give. The first line says why that may not hold.'
+    : '';
+}
+
+export function durationlessLocksNote(rows: readonly LockRow[]): string {
+  const leaseless = rows.filter(({ hasLease }) => !hasLease);
+  if (leaseless.length === 0) return '';
+  const programs = [...new Set(leaseless.flatMap((row) => row.leaseless?.program ?? []))].sort();
+  const named = programs.length === 0 ? '' : ` (${programs.join('; ')})`;
+  return `A lock without a lease${named} promises no time, so no setting can protect it.`;
+}
+
+/** Says why thefts pass if a lock's rules only audit or warn. The texts name no rule, so that different locks can share a line. */
+const mildStates: Readonly<Partial<Record<ProtectionState, string>>> = {
+  AuditOnly: 'the rules are audit only, so a theft is recorded and not rejected',
+  WarningOnly: 'the rules only warn, so a theft is not rejected',
+};
+
+/** Explains a lock whose rules only warn or audit. Undefined if thefts pass for another reason, such as an exempt user. */
+function mildRulesOf({ protection, gaps }: LockRow): string | undefined {
+  return protection !== null && gaps?.[0]?.cause === 'MildRule' ? mildStates[protection] : undefined;
+}
+
+export function whyLocksCanBeStolenLines(
+  rows: readonly LockRow[],
+  nameOf: (row: LockRow) => string,
+): readonly string[] {
+  const gaps = rows.flatMap((row) =>
+    (row.gaps ?? [])
+      // Only the easiest way to steal each lock is shown, which is the first in its list. `lockwarden explain` shows all.
+      .slice(0, 1)
+      // Excluded locks and locks without a lease duration are skipped, because other lines of the report cover them.
+      .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
+      .map((gap) => {
+        const mild = mildRulesOf(row);
+        return {
+          row,
+          key: mild ?? protectionGapGroupingKey(gap),
+          why: mild ?? describeProtectionGap(gap).why,
+        };
+      }),
+  );
+  return [...Map.groupBy(gaps, ({ key }) => key).values()].flatMap(([first, ...others]) => {
+    if (first === undefined) return [];
+    const more = others.length === 0 ? '' : ` and ${countWithNoun(others.length, 'other')}`;
+    return [`${nameOf(first.row)}${more} can be stolen: ${first.why}`];
+  });
+}
+
+export function nextStepAdviceForLocks({
+  rows,
+  state,
+  cause,
+  lockedOut,
+  namespace,
+}: Pick<LockListing, 'rows' | 'state' | 'cause' | 'lockedOut' | 'namespace'>): string {
+  const noLeader = rejectedCandidatesProblem({ lockedOut });
+  if (noLeader !== null) return uncapitalised(noLeader.remedy);
+  // A lock without a lease duration or renew time (`untimed`) gets no advice, because no setting can protect it.
+  const problems = rows.flatMap(problemsOfLockRow).filter(({ code }) => code !== 'untimed');
+  const isBroken = state === 'Down' || state === 'Elsewhere';
+  if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
+    return `${diagnoseCommand(namespace)} says why leaders were lost.`;
+  if (!isBroken && problems.length > 0) return 'correct the problems above.';
+  if (cause !== null) return uncapitalised(cause.remedy);
+  const exposed = rows.find(
+    (row) => row.protection !== 'Enforcing' && row.hasLease && row.enforcement !== null,
+  );
+  if (exposed === undefined && rows.some(isAddOnLockWithoutPolicy))
+    return namespace === null
+      ? `\`${listAddOnLocksCommand}\` shows how to protect the add-ons.`
+      : 'to protect the add-ons, give the policy above to `kubectl apply -f -`.';
+  if (exposed === undefined) return stepWithoutProblem(rows, namespace);
+  return exposed.policies.length === 0 && mildRulesOf(exposed) !== undefined
+    ? '`lockwarden review --may-enforce` says whether you can enforce the rules, and how.'
+    : `\`lockwarden explain ${describeLock(exposed)}\` says what would protect it.`;
+}
+
+function stepWithoutProblem(rows: readonly LockRow[], namespace: string | null): string {
+  if (rows.some(isAbandonedLock))
+    return `${diagnoseCommand(namespace)} shows whether a pod fails to take an abandoned lock.`;
+  // A cluster counts as having no locks if it has only the Leases of nodes, the control plane and lockwarden, which every cluster has.
+  const hasNoLock = namespace === null && rows.every(isLockExcludedByDesign);
+  return hasNoLock ? adviceWhenNoLockFound(namespace) : 'nothing needs to be done.';
+}
+
+/** Suggests `lockwarden diagnose`, because a program without the permission to create its lock reports that only in its own log. */
+export function adviceWhenNoLockFound(namespace: string | null): string {
+  return `if you miss a lock, ${diagnoseCommand(namespace)} finds the pods that fail to create one.`;
+}
+
+function diagnoseCommand(namespace: string | null): string {
+  return `\`lockwarden diagnose ${namespace === null ? '-A' : `-n ${namespace}`}\``;
+}

@@ -1,0 +1,239 @@
+/** Prints the output of `lockwarden locks` as a table, JSON, YAML or a list of names. */
+import { describeLock } from '../../core/lock.ts';
+import { releaseCommandLine } from '../../core/message.ts';
+import { addOnNamespace, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
+import { formatAsJsonOrYaml, formatJsonOrYamlStreamItem } from '../../text/print/data.ts';
+import { Table } from '../../text/print/table.ts';
+import {
+  createTextStyler,
+  supportsColour,
+  terminalWidthOrDefault,
+  type TextStyler,
+} from '../../text/print/terminal.ts';
+import { printable } from '../../text/print/text.ts';
+import type { FindingCode } from '../../inspect/locks/finding-codes.ts';
+import { describeUnreadData, unreadDataWarningLines, type UnreadData } from '../../inspect/cluster/limits.ts';
+import {
+  problemsOfLockRow,
+  findingsToPrintForLock,
+  type LockRow,
+} from '../../inspect/cluster/rows/lock-rows.ts';
+import { isCausedByLockwardenOutage } from '../../inspect/cluster/rows/row-findings.ts';
+import { describeUnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
+import type { LockListing } from './lock-listing.ts';
+import type { CommandIo } from '../cli/io.ts';
+import {
+  formatLockFindings,
+  recommendedPolicyYamlLines,
+  formatFindingRemedy,
+  fenceAdviceForSplitBrain,
+  colourOfFinding,
+  excludedLocksSummaryLine,
+} from '../output/finding-text.ts';
+import { joinParagraphs } from '../output/report-text.ts';
+import { locksTableColumns, lockKindSlashName, type ChangedOrDeletedLockRow } from './locks-columns.ts';
+import {
+  excludedAddOnLocksAdvice,
+  uncertainProtectionNote,
+  locksTableHeadline,
+  whyLocksCanBeStolenLines,
+  isLockExcludedByDesign,
+  durationlessLocksNote,
+  nextStepAdviceForLocks,
+  adviceWhenNoLockFound,
+} from './locks-summary.ts';
+
+export interface LocksPrinterOptions {
+  readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'name';
+  readonly sortBy: 'name' | 'age' | 'lease' | 'changes' | 'findings';
+  readonly allNamespaces: boolean;
+  readonly watch: boolean;
+}
+
+/** Ranks locks for each value of `--sort-by`. The lowest rank is printed first, and locks of equal rank stay sorted by name. */
+const ranks: Readonly<Record<LocksPrinterOptions['sortBy'], (row: LockRow) => number>> = {
+  name: () => 0,
+  age: ({ renewedAgoMs }) => -(renewedAgoMs?.min ?? -1),
+  lease: ({ leaseDurationMs }) => leaseDurationMs ?? Number.MAX_VALUE,
+  changes: ({ transitions }) => -(transitions ?? -1),
+  findings: (row) => -problemsOfLockRow(row).length,
+};
+
+/** Prints the list of locks and then, with `--watch`, each changed lock in the same columns. */
+export class LocksPrinter {
+  readonly #options: LocksPrinterOptions;
+  readonly #io: CommandIo;
+  readonly #table: Table<ChangedOrDeletedLockRow>;
+  readonly #paint: TextStyler;
+  readonly #printedLimits = new Set<string>();
+  #printedRows: ReadonlyMap<string, LockRow> = new Map();
+
+  constructor(options: LocksPrinterOptions, io: CommandIo) {
+    const colour = supportsColour(io.stdout, io.env);
+    this.#options = options;
+    this.#io = io;
+    this.#paint = createTextStyler(colour);
+    const isWide = options.output === 'wide';
+    const fit = isWide
+      ? undefined
+      : { width: terminalWidthOrDefault(io.stdout), shorten: ['HOLDER'], omit: ['RENEWED', 'HOLDER'] };
+    this.#table = new Table(locksTableColumns(isWide, options.allNamespaces), { colour, fit });
+  }
+
+  printAll(listing: LockListing): void {
+    const { output, watch } = this.#options;
+    const { stdout, stderr } = this.#io;
+    const { namespace, limits, needWatch, blindSpots, unmatchedPolicies, addOnPolicy: policy } = listing;
+    const { lockedOut } = listing;
+    const locks = this.#sorted(listing.rows);
+    if (!watch && (output === 'json' || output === 'yaml')) {
+      const addOns = policy !== null && { addOns: { policy, caveat: kubeSystemWebhookWarning } };
+      const unmatched = unmatchedPolicies.length > 0 && { unmatchedPolicies };
+      stdout.write(
+        formatAsJsonOrYaml(
+          {
+            locks,
+            limits: limits.map(describeUnreadData),
+            notChecked: needWatch,
+            blindSpots,
+            ...(lockedOut.length > 0 && { lockedOut }),
+            ...addOns,
+            ...unmatched,
+          },
+          output,
+        ),
+      );
+      return;
+    }
+    const isTable = output === 'table' || output === 'wide';
+    const isText = isTable && locks.length > 0;
+    const shown = { ...listing, rows: locks.map((row) => withoutOutage(row, listing)) };
+    if (isText) stdout.write(this.#report(shown));
+    else this.printChanges(locks);
+    this.#printedRows = byLock(locks);
+    // An empty table can hide a problem: a lock that no candidate is able to take has no row if it was deleted or never created.
+    const hasOnlyLockouts = isTable && !isText && lockedOut.length > 0;
+    if (hasOnlyLockouts) stdout.write(`${printable(locksTableHeadline(listing))}\n`);
+    else if (locks.length === 0)
+      stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
+    if (isTable && !isText) for (const line of unmatchedLines(listing)) stdout.write(`${line}\n`);
+    this.printLimits(limits);
+    // The advice on what to do next is printed last, so that on a terminal it follows the warnings about unread data.
+    if ((isText || hasOnlyLockouts) && !watch)
+      stdout.write(`Next: ${printable(nextStepAdviceForLocks(shown))}\n`);
+    // Without locks, the advice goes to standard error, because scripts take empty output for an empty list, as with kubectl.
+    else if (isTable && !watch) stderr.write(`Next: ${adviceWhenNoLockFound(namespace)}\n`);
+  }
+
+  printChanges(rows: readonly LockRow[]): void {
+    const current = byLock(rows);
+    const changed = rows.filter((row) => hasChanged(row, this.#printedRows.get(describeLock(row))));
+    const deleted = [...this.#printedRows.values()]
+      .filter((row) => !current.has(describeLock(row)))
+      .map(({ kind, namespace, name }): ChangedOrDeletedLockRow => ({
+        kind,
+        namespace,
+        name,
+        deleted: true,
+      }));
+    for (const change of [...this.#sorted(changed), ...deleted]) this.#io.stdout.write(this.#format(change));
+    this.#printedRows = current;
+  }
+
+  /** Warns on standard error about data that could not be read from the cluster. Each warning is printed only once. */
+  printLimits(limits: readonly UnreadData[]): void {
+    const unprinted = limits.filter((each) => !this.#printedLimits.has(describeUnreadData(each)));
+    for (const line of unreadDataWarningLines(unprinted))
+      this.#io.stderr.write(`lockwarden: ${printable(line)}\n`);
+    for (const each of unprinted) this.#printedLimits.add(describeUnreadData(each));
+  }
+
+  #sorted(rows: readonly LockRow[]): readonly LockRow[] {
+    const rank = ranks[this.#options.sortBy];
+    return rows.toSorted((a, b) => rank(a) - rank(b));
+  }
+
+  /** Formats a changed or deleted lock for `--watch`. In a table, its row is followed by a sentence about each new problem. */
+  #format(change: ChangedOrDeletedLockRow): string {
+    const { output } = this.#options;
+    if (output === 'json' || output === 'yaml') return formatJsonOrYamlStreamItem(change, output);
+    if (output === 'name') return `${lockKindSlashName(change)}\n`;
+    const known = codesOf(this.#printedRows.get(describeLock(change)));
+    const sentences = ('deleted' in change ? [] : findingsToPrintForLock(change))
+      .filter(({ code }) => !known.includes(code))
+      .flatMap((each) => [
+        `  ${this.#paint(colourOfFinding(each.code), each.code)}: ${each.message}`,
+        ...formatFindingRemedy(each),
+        ...recommendedPolicyYamlLines([each]),
+      ]);
+    return `${this.#table.print([change])}${sentences.map((line) => `${line}\n`).join('')}`;
+  }
+
+  #report(listing: LockListing): string {
+    const { rows, state, namespace, needWatch, blindSpots, addOnPolicy } = listing;
+    const { output, allNamespaces, watch } = this.#options;
+    const nameOf = allNamespaces ? describeLock : lockKindSlashName;
+    const isQuiet = (row: LockRow): boolean =>
+      isLockExcludedByDesign(row) && findingsToPrintForLock(row).length === 0;
+    // The locks that lockwarden does not check are summed up in one line, unless the user lists kube-system and so wants to see them.
+    const isFolded =
+      output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
+    const named = rows.map((row) => ({ name: nameOf(row), findings: findingsToPrintForLock(row) }));
+    // `lockwarden release` is suggested if a holder's pod is gone: candidates must wait until the lease expires, but a person need not.
+    const releasable = rows
+      .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
+      .map((row) => `${nameOf(row)}: if its holder is dead, ${releaseCommandLine(row)}`);
+    const gaps = state === 'Running' ? whyLocksCanBeStolenLines(rows, nameOf) : [];
+    const notes = [
+      uncertainProtectionNote(listing),
+      ...unmatchedLines(listing),
+      durationlessLocksNote(rows),
+      isFolded ? excludedLocksSummaryLine(rows.filter(isQuiet)) : '',
+      ...(state === 'Running' ? fenceAdviceForSplitBrain(rows.flatMap(findingsToPrintForLock)) : []),
+      watch || needWatch.length === 0 ? '' : `Not checked without --watch: ${needWatch.join(', ')}.`,
+      ...blindSpots.map((each) => `Not checked: ${each}.`),
+    ];
+    return joinParagraphs([
+      printable(locksTableHeadline(listing)),
+      this.#table.print(isFolded ? rows.filter((row) => !isQuiet(row)) : rows),
+      [...formatLockFindings(named, this.#paint), ...releasable, ...gaps].join('\n'),
+      state === 'Running' ? excludedAddOnLocksAdvice(rows, addOnPolicy, namespace).join('\n') : '',
+      notes.filter((note) => note !== '').join('\n'),
+    ]);
+  }
+}
+
+function unmatchedLines({ unmatchedPolicies }: LockListing): readonly string[] {
+  return unmatchedPolicies.map((each) => printable(describeUnmatchedPolicy(each)));
+}
+
+function withoutOutage(row: LockRow, { state, ownNamespace }: LockListing): LockRow {
+  if (state !== 'Down') return row;
+  return {
+    ...row,
+    findings: row.findings.filter(({ code }) => !isCausedByLockwardenOutage(code, row, ownNamespace)),
+  };
+}
+
+function byLock(rows: readonly LockRow[]): ReadonlyMap<string, LockRow> {
+  return new Map(rows.map((row) => [describeLock(row), row]));
+}
+
+/** Whether a lock has changed enough for `--watch` to print it again. Renewals do not count, nor an expiry too recent to be a problem. */
+function hasChanged(row: LockRow, before: LockRow | undefined): boolean {
+  const keys = [
+    'holder',
+    'pod',
+    'leaseDurationMs',
+    'transitions',
+    'policies',
+    'enforcement',
+    'protection',
+  ] as const;
+  const summaryOf = (each: LockRow): string => JSON.stringify([keys.map((key) => each[key]), codesOf(each)]);
+  return before === undefined || summaryOf(row) !== summaryOf(before);
+}
+
+function codesOf(row: LockRow | undefined): readonly FindingCode[] {
+  return row?.findings.map(({ code }) => code) ?? [];
+}

@@ -1,0 +1,101 @@
+/** `lockwarden locks`: lists a cluster's locks with their holders, policies and problems. Read-only. */
+import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { findingCodes, findingNeedsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
+import type { ObservedLockWrite } from '../../inspect/locks/seen-write.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { locksWithRejectedCandidatesIn } from '../../inspect/cluster/lockouts.ts';
+import { readClusterSnapshot } from '../../inspect/cluster/read-cluster.ts';
+import { lockRowsOf } from '../../inspect/cluster/rows/lock-rows.ts';
+import { unreadDataOfSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { WatchedCluster } from '../../inspect/cluster/watched-cluster.ts';
+import { lockListingOf, type LockListing } from './lock-listing.ts';
+import { parseFlagChoiceList } from '../cli/choice.ts';
+import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
+import { LocksPrinter, type LocksPrinterOptions } from './locks-table.ts';
+
+export interface LocksCommandOptions extends LocksPrinterOptions, KubeconfigFlags {
+  /** The namespace whose locks are listed. The default is the namespace of the kubeconfig's context, or else `default`. */
+  readonly namespace?: string;
+  /** `--fail-on`: the problems that make the command exit with code 3, such as `expired,pod-gone`, or `any`. */
+  readonly failOn?: string;
+  /** The namespace in which lockwarden is installed. Its locks are excluded. */
+  readonly lockwardenNamespace: string;
+}
+
+/** LIMIT: `--watch` looks for changed locks at this interval, which is short enough to feel immediate. */
+const tickMs = 1_000;
+/** LIMIT: `--watch` reads lockwarden's own health at this interval, the duration of the Lease that shows that lockwarden is up. */
+const objectsEveryMs = 10_000;
+
+/**
+ * Prints the cluster's locks. Resolves to the exit code: 3 if a lock has a problem named in `--fail-on`, else 0.
+ *
+ * @throws KubeError if no kind of lock can be listed
+ */
+export async function runLocksCommand(
+  options: LocksCommandOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const any = findingCodes.filter(findingNeedsAttention);
+  const failOn = parseFlagChoiceList('--fail-on', options.failOn, ['any', ...findingCodes], any);
+  const ownNamespace = parseNamespace(options.lockwardenNamespace);
+  const config = kubeconfigOf(options);
+  const namespace = options.allNamespaces
+    ? null
+    : parseNamespace(options.namespace ?? contextNamespace(config));
+  return withKubeClient(config, async (client) => {
+    const scope = { client, clock: io.clock, namespace, ownNamespace };
+    const read = await readClusterSnapshot(scope);
+    const listing = lockListingOf(read.snapshot, namespace);
+    const printer = new LocksPrinter(options, io);
+    printer.printAll(listing);
+    if (hasFinding(listing, failOn)) return exitCodeForFindings;
+    if (!options.watch) return 0;
+    const wrote = (seen: ObservedLockWrite): void => read.loader.locks.wrote(seen);
+    return follow(
+      new WatchedCluster(scope, read, { objectsEveryMs, wrote }),
+      printer,
+      { failOn, namespace },
+      io,
+    );
+  });
+}
+
+/** Implements `--watch`: prints each lock that changes, until Ctrl-C (exit code 0) or a problem named in `--fail-on` (exit code 3). */
+async function follow(
+  cluster: WatchedCluster,
+  printer: LocksPrinter,
+  { failOn, namespace }: { readonly failOn: readonly FindingCode[]; readonly namespace: string | null },
+  io: CommandIo,
+): Promise<number> {
+  const timer = new AbortController();
+  const interrupted = io.interrupted().then(() => 'interrupted');
+  try {
+    for (;;) {
+      const event = await Promise.race([io.sleep(tickMs, timer.signal), interrupted, cluster.failed]);
+      if (event === 'interrupted') return 0;
+      const snapshot = await cluster.next();
+      const rows = lockRowsOf(snapshot);
+      const lockedOut = locksWithRejectedCandidatesIn(snapshot, rows, namespace);
+      printer.printLimits(unreadDataOfSnapshot(snapshot));
+      printer.printChanges(rows);
+      if (hasFinding({ rows, lockedOut }, failOn)) return exitCodeForFindings;
+    }
+  } finally {
+    timer.abort();
+    await cluster.stop();
+  }
+}
+
+/**
+ * Whether any lock has one of the problems named in `--fail-on`. A lock that no candidate is able to take may have no object, and so no
+ * table row; it counts as the problem `expired`.
+ */
+function hasFinding(
+  { rows, lockedOut }: Pick<LockListing, 'rows' | 'lockedOut'>,
+  codes: readonly FindingCode[],
+): boolean {
+  if (lockedOut.length > 0 && codes.includes('expired')) return true;
+  return rows.some(({ findings }) => findings.some(({ code }) => codes.includes(code)));
+}

@@ -1,0 +1,49 @@
+/** Prints progress and warnings to standard error while a command reads audit logs. */
+import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
+import type { AuditLogReadStatistics } from '../../inspect/audit-logs/audit-reader.ts';
+import {
+  caveatsOfAuditLog,
+  describeUncheckedWrites,
+  managedClusterAuditLogAdvice,
+} from '../../inspect/past-writes/caveats.ts';
+import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
+import { printable } from '../../text/print/text.ts';
+import type { CommandIo } from '../cli/io.ts';
+import { ProgressLine } from '../cli/progress.ts';
+
+export function auditLogSourceWithProgress(
+  files: readonly string[],
+  { stdin, stderr }: CommandIo,
+): AuditLogSource {
+  return { files, stdin, progress: new ProgressLine(stderr, 'looking at locks') };
+}
+
+/**
+ * Prepares audit log files for reading, with an early warning if the log records Leases only at the audit level Metadata, which is too
+ * little to check their writes. Only a user at a terminal gets the warning, because the final report says the same.
+ */
+export function auditLogSourceWarningIfMetadataOnly(files: readonly string[], io: CommandIo): AuditLogSource {
+  const note = `so far, the log has Leases without their objects, which cannot be checked. ${managedClusterAuditLogAdvice}`;
+  const onMetadataOnly = (): void => {
+    if (io.stderr.isTTY === true) io.stderr.write(`\nlockwarden: ${note}\n`);
+  };
+  return { ...auditLogSourceWithProgress(files, io), onMetadataOnly };
+}
+
+/**
+ * Prints to standard error how many writes in the audit log could not be checked, and why. The other caveats about the log are added unless
+ * the output is a table, which already contains them.
+ */
+export function printUncheckedWritesAndCaveats(
+  read: AuditLogReadStatistics,
+  history: PastWriteChecker,
+  format: string,
+  { stderr }: CommandIo,
+): void {
+  const isTable = format === 'table' || format === 'wide';
+  for (const line of [
+    describeUncheckedWrites(read, history),
+    ...(isTable ? [] : caveatsOfAuditLog(read, history)),
+  ])
+    if (line !== null) stderr.write(`lockwarden: ${printable(line)}\n`);
+}

@@ -1,0 +1,105 @@
+/**
+ * Formats the problems that were found with locks as human-readable text, without any I/O. Locks with the same message share a line, and
+ * the advice for each kind of problem is given once.
+ */
+import { findingCodes, findingNeedsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
+import type { LockFinding } from '../../inspect/locks/lock-findings.ts';
+import { parseLockRef } from '../../core/lock.ts';
+import { releaseCommandLine } from '../../core/message.ts';
+import { printable } from '../../text/print/text.ts';
+import type { LockProblem } from '../../inspect/cluster/rows/lock-rows.ts';
+import type { TextStyler, TerminalTextStyle } from '../../text/print/terminal.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+
+/** LIMIT: a line about a problem names at most this many locks, whose names still fit on a screen. More locks are only counted. */
+const namedMax = 3;
+
+/** The kinds of problem with which a pod may act as leader without holding the lock, although nobody has stolen the lock. */
+const splitBrainCodes: readonly string[] = [
+  'no-election',
+  'shared-identity',
+  'two-locks',
+  'flapping',
+] satisfies FindingCode[];
+
+/** Recommends a fence if one of the problems means that a pod may act as leader without holding its lock. */
+export function fenceAdviceForSplitBrain(findings: readonly { readonly code: string }[]): readonly string[] {
+  return findings.some(({ code }) => splitBrainCodes.includes(code))
+    ? [
+        '“Protected” means against theft. It does not stop a pod that works without holding the lock: a fence does (docs/fences.md).',
+      ]
+    : [];
+}
+
+export interface LockNameWithFindings {
+  readonly name: string;
+  readonly findings: readonly LockFinding[];
+}
+
+/** Returns the lines that describe the problems of the given locks and how to fix them, the most severe problem first. */
+export function formatLockFindings(
+  locks: readonly LockNameWithFindings[],
+  paint: TextStyler,
+): readonly string[] {
+  const all = locks.flatMap(({ name, findings }) => findings.map((finding) => ({ name, ...finding })));
+  return findingCodes.flatMap((code) => {
+    const found = all.filter((each) => each.code === code);
+    const lines = [...Map.groupBy(found, ({ message }) => message)].map(([message, group]) => {
+      const painted = paint(colourOfFinding(code), code);
+      return group.length <= namedMax
+        ? `${group.map(({ name }) => name).join(', ')} ${painted}: ${message}`
+        : `${painted} on each of ${countWithNoun(group.length, 'lock')}: ${message}`;
+    });
+    return [...lines, ...formatFindingRemedy(found[0]), ...recommendedPolicyYamlLines(found)];
+  });
+}
+
+/** Describes the first few locks with each kind of problem and counts the rest, for reports without a table of locks. */
+export function formatFirstFindingsPerCode(
+  problems: readonly LockProblem[],
+  paint: TextStyler,
+): readonly string[] {
+  const shown = [...Map.groupBy(problems, ({ code }) => code).values()].flatMap((all) =>
+    all.slice(0, namedMax),
+  );
+  const named = shown.map((finding) => ({ name: printable(finding.lock), findings: [finding] }));
+  const expired = new Set(problems.filter(({ code }) => code === 'expired').map(({ lock }) => lock));
+  const releasable = shown
+    .filter(({ code, lock }) => code === 'pod-gone' && lock.startsWith('lease/') && !expired.has(lock))
+    .map(({ lock }) =>
+      printable(`${lock}: if its holder is dead, ${releaseCommandLine(parseLockRef(lock))}`),
+    );
+  const left = problems.length - shown.length;
+  return [
+    ...formatLockFindings(named, paint),
+    ...releasable,
+    ...(left === 0 ? [] : [`${left} more are left out: -o json`]),
+  ];
+}
+
+export function formatFindingRemedy(finding: LockFinding | undefined): readonly string[] {
+  return finding?.remedy === undefined ? [] : [`  To change: ${finding.remedy}`];
+}
+
+/** Returns the policies that would fix the given problems of locks. The YAML is not indented, so that users can copy it. */
+export function recommendedPolicyYamlLines(findings: readonly LockFinding[]): readonly string[] {
+  const policies = findings.flatMap(({ policy }) => policy ?? []);
+  return policies.length === 0 ? [] : ['', policies.join('---\n')];
+}
+
+/** A lock's problem is red if nobody leads or several pods do, grey if it is harmless, and else yellow. */
+export function colourOfFinding(code: FindingCode): TerminalTextStyle {
+  if (!findingNeedsAttention(code)) return 'gray';
+  return ['expired', 'no-election', 'no-candidate', 'shared-identity', 'two-locks', 'pod-gone'].includes(code)
+    ? 'red'
+    : 'yellow';
+}
+
+/** Returns one line that counts the excluded locks, such as node Leases, by namespace. Empty if there are none. */
+export function excludedLocksSummaryLine(locks: readonly { readonly namespace: string }[]): string {
+  if (locks.length === 0) return '';
+  const groups = [...Map.groupBy(locks, ({ namespace }) => namespace)];
+  const places = groups.slice(0, namedMax + 1).map(([namespace, { length }]) => `${length} in ${namespace}`);
+  const more = groups.length > places.length ? ', and more' : '';
+  return `Excluded on purpose (-o wide lists them): ${places.join(', ')}${more}.`;
+}

@@ -1,0 +1,151 @@
+/**
+ * Formats incidents, the occasions on which a leader lost its lock, as human-readable text. Incidents with a common cause share a
+ * paragraph. It does no I/O.
+ */
+import { describeLeaderlessTime, type LockLossIncident } from '../../features/diagnosis/incident.ts';
+import { describePartlyNamedLock } from '../../features/diagnosis/lock-names.ts';
+import { slowFailoverWarning } from '../../features/diagnosis/remedy/durations.ts';
+import { isPlaceholderLogTimestamp } from '../../features/diagnosis/timing.ts';
+import { createTextStyler, type TerminalTextStyle } from '../../text/print/terminal.ts';
+import { printable } from '../../text/print/text.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
+
+/** LIMIT: a paragraph lists at most this many losses of leadership, which is enough to see a pattern. `-o json` has all. */
+const linesMax = 8;
+/** LIMIT: nobody reads more paragraphs about lost leaders than this. If there would be more, all losses with one cause share one. */
+const paragraphsMax = 25;
+
+/**
+ * Formats losses of leadership as one paragraph for each common cause: first the failures, ordered by their latest occurrence, then the
+ * voluntary handovers. The losses listed in `stepped` are printed with step-by-step advice.
+ */
+export function formatLockLossesByCause(
+  incidents: readonly LockLossIncident[],
+  colour: boolean,
+  stepped: readonly LockLossIncident[] = [],
+): readonly string[] {
+  const grouped = (keyOf: (each: LockLossIncident) => string): LockLossIncident[][] => [
+    ...Map.groupBy(incidents, (each) => `${each.cause} ${keyOf(each)}`).values(),
+  ];
+  const orderOf = (group: readonly LockLossIncident[]): string => {
+    const { cause, time = '', ledAgain } = group.at(-1) ?? {};
+    // Losses in the same second are ordered by when the lock had a leader again, because a thief may lose the stolen lock at once.
+    return `${Number(cause === 'Released')} ${time.slice(0, 'YYYY-MM-DDThh:mm:ss'.length)} ${ledAgain ?? 'later'}`;
+  };
+  const all = grouped(({ group }) => group);
+  const groups = all.length <= paragraphsMax ? all : grouped(() => '');
+  return groups
+    .sort((a, b) => (orderOf(a) < orderOf(b) ? -1 : 1))
+    .map((group) => paragraphOf(group, colour, new Set(stepped)));
+}
+
+/** Formats the time at which a leader lost its lock. Null if that loss comes from a log without timestamps. */
+export function formatTimeOfLockLoss(time: string): string | null {
+  const ms = Date.parse(time);
+  return isPlaceholderLogTimestamp(ms) ? null : formatRfc3339Seconds(ms);
+}
+
+function adviceLine({ cause, advice, remedy }: LockLossIncident): string {
+  // The text in `advice` ends with `remedy.summary`, which is cut off here because it is printed on a line of its own.
+  const ofCause = advice.slice(0, advice.length - (remedy?.summary?.length ?? 0)).trimEnd();
+  return `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${ofCause}`;
+}
+
+function summaryLines(remedy: LockLossIncident['remedy'], price = ''): readonly string[] {
+  if (remedy?.summary == null) return [];
+  return [
+    remedy.durations === null ? `Remedy: ${remedy.summary}` : `To survive it: ${remedy.summary}${price}`,
+  ];
+}
+
+/** Returns the advice for a group of lost leaders: step by step for those in `stepped`, or, if there are none, one line for the latest. */
+function remedyLines(
+  group: readonly LockLossIncident[],
+  stepped: ReadonlySet<LockLossIncident>,
+): readonly string[] {
+  const shown = group.filter((each) => stepped.has(each));
+  if (shown.length === 0) return summaryLines(group.at(-1)?.remedy ?? null, ` ${slowFailoverWarning}`);
+  const hasOneLock = group.every(({ lock }) => lock === group[0]?.lock);
+  return shown.flatMap(({ lock, remedy }) => [
+    ...(hasOneLock ? [] : [`For ${describePartlyNamedLock(lock)}:`]),
+    ...summaryLines(remedy),
+    // A shell command in the advice is printed on lines of its own, so that users can copy it.
+    ...(remedy?.steps ?? []).flatMap(({ text, command }, index) => [
+      `${index + 1}. ${text}`,
+      ...(command?.split('\n') ?? []).map((line) => `     ${line}`),
+    ]),
+  ]);
+}
+
+function paragraphOf(
+  group: readonly LockLossIncident[],
+  colour: boolean,
+  stepped: ReadonlySet<LockLossIncident>,
+): string {
+  const last = group.at(-1);
+  if (last === undefined) return '';
+  const { cause } = last;
+  const style: TerminalTextStyle =
+    cause === 'Released' ? 'green' : group.some(({ ongoing }) => ongoing) ? 'red' : 'yellow';
+  const count =
+    group.length === 1 ? '' : ` (${group.length} ${cause === 'Released' ? 'handovers' : 'incidents'})`;
+  const locks = new Set(group.map(({ lock }) => lock));
+  const isOneGroup = group.every((each) => each.group === last.group);
+  const subject = isOneGroup ? last.group : locks.size === 1 ? last.lock : `${locks.size} locks`;
+  const lineOf = (each: LockLossIncident): string => {
+    const parts = [
+      each.lock === subject ? null : describePartlyNamedLock(each.lock),
+      describeLeaderlessTime(each),
+    ];
+    return `${formatTimeOfLockLoss(each.time) ?? ''}  ${parts.filter((part) => part !== null).join(': ')}`.trim();
+  };
+  const since = formatTimeOfLockLoss(group[0]?.time ?? last.time);
+  const details =
+    cause === 'Released'
+      ? []
+      : [
+          ...(group.length === 1 ? [] : ['The last one:']),
+          ...last.evidence.map((each) => `- ${each}`),
+          adviceLine(last),
+          ...remedyLines(group, stepped),
+        ];
+  const lines = [
+    ...(group.length > linesMax
+      ? [
+          `${group.length - linesMax} earlier ones${since === null ? '' : ` since ${since}`} are left out: -o json`,
+        ]
+      : []),
+    ...group
+      .slice(-linesMax)
+      .map(lineOf)
+      .filter((line) => line !== ''),
+    ...details,
+  ];
+  const title = `${createTextStyler(colour)(style, cause)}: ${printable(subject === last.lock ? describePartlyNamedLock(subject) : subject)}${count}`;
+  return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
+}
+
+/** Returns the section about lost leaders for the reports of `preflight` and `replay`. Empty if no leader was lost. */
+export function lostLeadersReportSection(
+  incidents: readonly LockLossIncident[] = [],
+  colour = false,
+): readonly string[] {
+  if (incidents.length === 0) return [];
+  const paragraphs = formatLockLossesByCause(incidents, colour);
+  const more =
+    paragraphs.length > linesMax
+      ? ` The latest ${linesMax} causes follow; \`lockwarden diagnose\` shows all.`
+      : '';
+  return [`Leaders were lost: ${describeLockLossCounts(incidents)}.${more}`, ...paragraphs.slice(-linesMax)];
+}
+
+export function describeLockLossCounts(incidents: readonly LockLossIncident[]): string {
+  const faults = incidents.filter(({ cause }) => cause !== 'Released');
+  const handovers = incidents.length - faults.length;
+  const locks = new Set(faults.map(({ lock }) => lock)).size;
+  const found =
+    faults.length === 0
+      ? 'No incident'
+      : `${countWithNoun(faults.length, 'incident')} on ${countWithNoun(locks, 'lock')}`;
+  return handovers === 0 ? found : `${found}, and ${countWithNoun(handovers, 'orderly handover')}`;
+}

@@ -1,0 +1,13 @@
+import type { JsonObject } from '../../core/locks/json.ts';
+import { formatAsJsonOrYaml, formatAsYaml } from '../../text/print/data.ts';
+
+/** Functions that format a list of Kubernetes objects as YAML or JSON, ready for `kubectl apply -f -`. */
+export const manifestFormatters: Readonly<
+  Record<'yaml' | 'json', (objects: readonly JsonObject[]) => string>
+> = {
+  yaml: (objects) =>
+    objects
+      .map((object) => formatAsYaml(object, { lineWidth: 110, aliasDuplicateObjects: false }))
+      .join('---\n'),
+  json: (items) => formatAsJsonOrYaml({ apiVersion: 'v1', kind: 'List', items }, 'json'),
+};

@@ -1,0 +1,132 @@
+/** Formats logged rejections of writes to locks as a table, JSON, YAML or CSV, without any I/O. */
+import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
+import { formatJsonOrYamlStreamItem } from '../../text/print/data.ts';
+import { formatRfc3339Seconds } from '../../text/print/words.ts';
+import { durationCell, emptyCell } from '../../text/print/cells.ts';
+import { Table, type Column, type TableOptions } from '../../text/print/table.ts';
+import type { LoggedViolation } from '../../inspect/logs/entry.ts';
+import { describeOutcome, outcomeColors, describeWriter } from '../../inspect/logs/rejections.ts';
+import { printable } from '../../text/print/text.ts';
+import { createTextStyler, type TerminalTextStyle } from '../../text/print/terminal.ts';
+
+export type RejectionOutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'csv';
+
+export interface TableLayout {
+  readonly colour: boolean;
+  /** The number of terminal columns that the table must fit into. Null for `-o wide`, which prints all columns in full. */
+  readonly width: number | null;
+}
+
+type SizedColumn = readonly [title: string, cell: (rejection: LoggedViolation) => string, width: number];
+
+/** The default columns of the table of rejections. Each number is the column's fixed width with `--follow`. */
+const table: readonly SizedColumn[] = [
+  ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs), 20],
+  ['LOCK', ({ record }) => lockNameInLogRecord(record), 22],
+  ['HOLDER', ({ record }) => record.holder ?? emptyCell, 24],
+  ['WOULD-BE HOLDER', ({ record }) => record.wouldBeHolder ?? emptyCell, 24],
+  ['WHO', ({ record }) => describeWriter(record), 16],
+  ['REASON', ({ record }) => record.reason, 19],
+  ['OUTCOME', describeOutcome, 8],
+  ['COUNT', ({ record }) => String(record.count), 5],
+];
+
+const wide: readonly SizedColumn[] = [
+  ...table,
+  ['LAST', ({ lastMs }) => formatRfc3339Seconds(lastMs), 20],
+  ['RULE', ({ record }) => record.rule, 4],
+  ['POLICY', ({ record }) => record.policy, 24],
+  ['EVIDENCE', ({ record }) => record.evidence, 8],
+  ['ELAPSED', ({ record }) => durationRangeCell(record.elapsedMinMs, record.elapsedMaxMs), 16],
+  ['REMAINING', ({ record }) => durationRangeCell(record.remainingMinMs, record.remainingMaxMs), 16],
+  ['REPLICA', ({ record }) => record.instance || emptyCell, 24],
+  ['UID', ({ record }) => record.reviewUid || emptyCell, 36],
+];
+
+/** On a narrow terminal, the table of rejections omits both holder columns, because the pod that sent the write matters most. */
+const narrow = table.filter(([title]) => !title.endsWith('HOLDER'));
+
+export function rejectionsCsv(rejections: readonly LoggedViolation[]): string {
+  return csvHeader + rejections.map(csvRow).join('');
+}
+
+/** Formats rejections as a table that fits the terminal, without the text around it and without a final newline. */
+export function rejectionTable(rows: readonly LoggedViolation[], { colour, width }: TableLayout): string {
+  const print = (columns: readonly SizedColumn[], options: TableOptions): string => {
+    const styled = columns.map(([title, cell]): Column<LoggedViolation> =>
+      cell === describeOutcome ? [title, cell, colourOfRejectionOutcome] : [title, cell],
+    );
+    return new Table(styled, options).print(rows).trimEnd();
+  };
+  if (width === null) return print(wide, { colour, textMax: Infinity });
+  const fits = (columns: readonly SizedColumn[]): boolean =>
+    print(columns, {})
+      .split('\n')
+      .every((line) => line.length <= width);
+  const columns = [table, table.filter(([title]) => title !== 'HOLDER'), narrow].find(fits) ?? tight(rows);
+  return print(columns, { colour, fit: { width, shorten: ['LOCK', 'WHO'] } });
+}
+
+/** Returns the most compact columns for rejections, to leave room for the lock and the writer. The report has the full date elsewhere. */
+function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
+  const days = new Set(rows.map(({ atMs }) => formatRfc3339Seconds(atMs).slice(0, 'YYYY-MM-DD'.length)));
+  const from = (days.size === 1 ? 'YYYY-MM-DDT' : 'YYYY-').length;
+  const time: SizedColumn = ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs).slice(from), 0];
+  const hasRepeats = rows.some(({ record }) => record.count > 1);
+  return [time, ...narrow.filter(([title]) => title !== 'TIME' && (hasRepeats || title !== 'COUNT'))];
+}
+
+/** Formats rejections for `--follow`. The columns have fixed widths, because the header is printed before any row is known. */
+export function rejectionPrinterForFollow(
+  format: RejectionOutputFormat,
+  colour: boolean,
+): { header: string; row: (rejection: LoggedViolation) => string } {
+  if (format === 'csv') return { header: csvHeader, row: csvRow };
+  if (format === 'json' || format === 'yaml')
+    return { header: '', row: ({ record }) => formatJsonOrYamlStreamItem(record, format) };
+  const paint = createTextStyler(colour);
+  const columns = format === 'wide' ? wide : narrow;
+  const titles = columns.map(([title, , width]) => title.padEnd(width));
+  const row = (rejection: LoggedViolation): string => {
+    const cells = columns.map(([, cell, width]) => {
+      const text = printable(cell(rejection)).padEnd(width);
+      return cell === describeOutcome ? paint(colourOfRejectionOutcome(rejection), text) : text;
+    });
+    return `${cells.join('  ').trimEnd()}\n`;
+  };
+  return { header: `${paint('bold', titles.join('  ').trimEnd())}\n`, row };
+}
+
+export function colourOfRejectionOutcome({ record }: Pick<LoggedViolation, 'record'>): TerminalTextStyle {
+  return outcomeColors[record.enforcement];
+}
+
+/** Formats the bounds of a duration for a table cell, such as `1s..2s`, or `>=1s` if there is no upper bound. */
+export function durationRangeCell(min: number | null, max: number | null): string {
+  if (min === null) return emptyCell;
+  const [from, to] = [durationCell(min), durationCell(max)];
+  if (max === null) return `>=${from}`;
+  return from === to ? from : `${from}..${to}`;
+}
+
+const csvHeader =
+  'firstSeen,lastSeen,count,enforcement,lockKind,namespace,name,lockUid,operation,transition,holder,' +
+  'wouldBeHolder,requester,pod,podUid,rule,reason,alsoViolated,policy,detail,evidence,elapsedMinMs,' +
+  'elapsedMaxMs,leaseDurationMs,remainingMinMs,remainingMaxMs,dryRun,instance,reviewUid\r\n';
+const csvKeys = csvHeader.trimEnd().split(',');
+
+function csvRow({ record }: Pick<LoggedViolation, 'record'>): string {
+  return `${csvKeys.map((key) => csvCell(record[key])).join(',')}\r\n`;
+}
+
+/**
+ * Formats one CSV cell, and quotes it if it is text. Text that a spreadsheet would run as a formula, such as `=…`, gets a leading
+ * apostrophe.
+ * SOURCE: https://owasp.org/www-community/attacks/CSV_Injection
+ */
+function csvCell(value: unknown): string {
+  const text = Array.isArray(value) ? value.join(' ') : value;
+  if (typeof text !== 'string') return text === null ? '' : JSON.stringify(text);
+  const safe = /^[\s'"]*[=+\-@|%＝＋－＠]/.test(text) ? `'${text}` : text;
+  return `"${safe.replaceAll('"', '""')}"`;
+}

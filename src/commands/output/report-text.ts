@@ -1,0 +1,30 @@
+/** Text formatting that the reports of `replay`, `preflight` and other commands share. */
+import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
+
+export function joinParagraphs(texts: readonly string[]): string {
+  return texts.flatMap((text) => (text === '' ? [] : `${text.trimEnd()}\n`)).join('\n');
+}
+
+export function caveatsParagraph(caveats: readonly string[]): string {
+  return caveats.length === 0
+    ? ''
+    : ['Bear in mind:', ...caveats.map((caveat) => `  * ${caveat}.`)].join('\n');
+}
+
+interface LogExtent {
+  readonly lines: number;
+  readonly from: number | string | null;
+  readonly to: number | string | null;
+}
+
+export function describeLogSizeAndPeriod(name: string, { lines, from, to }: LogExtent): string {
+  const period =
+    from === null || to === null
+      ? ''
+      : `, from ${formatReportTimeToSeconds(from)} to ${formatReportTimeToSeconds(to)}`;
+  return `Seen in ${countWithNoun(lines, 'line')} of ${name}${period}`;
+}
+
+export function formatReportTimeToSeconds(time: number | string): string {
+  return formatRfc3339Seconds(new Date(time).getTime());
+}

@@ -1,0 +1,149 @@
+/** Builds the part of the `lockwarden preflight` report that is about one lock, without any I/O. */
+import { isSecondPodWithIdentityViolation } from '../../features/diagnosis/shared-identity.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { formatDurationInSeconds } from '../../core/message.ts';
+import type { Settings } from '../../core/settings.ts';
+import type { Interval } from '../../core/time.ts';
+import { describeWhyLockIsExcluded } from '../../policy/built-in.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import type { DetectedElectionClient } from '../../inspect/locks/client-form.ts';
+import {
+  apacheCamelTakeoverExplanation,
+  wouldRejectApacheCamelTakeover,
+} from '../../inspect/locks/exception.ts';
+import type { PastWriteCheckerOptions } from '../../inspect/past-writes/past-write-checker.ts';
+import { electionRiskFindings, type LockFinding } from '../../inspect/locks/lock-findings.ts';
+import type { LockHistory } from '../../inspect/locks/lock-history.ts';
+import { printableTruncatedName } from '../../webhook/judge/lock-view.ts';
+import {
+  holderClockSkewWarning,
+  leaseTooShortWarning,
+  leaseTooLongWarning,
+  renewalAfterExpiryWarning,
+  unreadableLockWarning,
+  missingLeaseTimingWarning,
+} from '../../inspect/locks/remarks.ts';
+import type { ViolationCounts } from '../../inspect/locks/verdicts.ts';
+
+/** The results of `lockwarden preflight` for one lock. Durations are in milliseconds, and values that were not observed are null. */
+export interface PreflightLockReport extends LockRef, Readonly<Omit<ViolationCounts, 'add'>> {
+  readonly exists: boolean;
+  readonly holder: string | null;
+  /** Whether lockwarden would check the writes to this lock. If it would not, `unguardedWhy` gives the reason. */
+  readonly guarded: boolean;
+  readonly unguardedWhy: string | null;
+  readonly policies: readonly string[];
+  readonly client: DetectedElectionClient | null;
+  readonly agents: readonly string[];
+  readonly leaseDurationMs: number | null;
+  readonly writes: number;
+  readonly renewals: number;
+  readonly renewedEveryMs: number | null;
+  readonly longestGapMs: number | null;
+  readonly holderChanges: number;
+  readonly deletions: number;
+  /** How many times the watch or the audit log has missed writes to this lock, or may have. */
+  readonly unseen: number;
+  /** The bounds of the holder's clock minus the API server's clock. Positive means that the holder's clock is ahead. */
+  readonly clockOffsetMs: Interval | null;
+  /** Whether the holder's clock is so far behind that its next takeover would be rejected, because the new lease would look expired. */
+  readonly nextTakeoverDenied: boolean;
+  /** Whether the lock belongs to Apache Camel, which takes locks early by design, and would be rejected without a policy. */
+  readonly needsPolicy: boolean;
+  readonly remarks: readonly string[];
+  /** Risks to the lock's election with or without lockwarden, such as dangerously late renewals. */
+  readonly findings: readonly LockFinding[];
+}
+
+export function buildPreflightLockReport(
+  history: LockHistory,
+  { store, ownNamespace }: PastWriteCheckerOptions,
+): PreflightLockReport {
+  const { lock, record, renewals, verdicts } = history;
+  const effective = store.effectiveFor(lock);
+  const needsPolicy =
+    effective !== null &&
+    wouldRejectApacheCamelTakeover(lock, history.lastHeld?.object, effective.settings, null);
+  return {
+    ...lock,
+    exists: history.last !== null,
+    holder: record?.holder == null ? null : printableTruncatedName(record.holder),
+    guarded: effective !== null,
+    unguardedWhy: effective === null ? describeWhyLockIsExcluded(lock, ownNamespace) : null,
+    policies: effective?.policies.map(describePolicy) ?? [],
+    client: history.client(),
+    agents: [...history.agents].map(printableTruncatedName),
+    leaseDurationMs: leaseMsOf(history),
+    writes: history.writes,
+    renewals: renewals.count,
+    renewedEveryMs: renewals.everyMs,
+    longestGapMs: renewals.longestMs,
+    holderChanges: history.holderChanges,
+    deletions: history.deletions,
+    unseen: history.unseen,
+    clockOffsetMs: history.clockOffset(),
+    nextTakeoverDenied: effective !== null && isNextTakeoverDenied(history, effective.settings),
+    unjudged: verdicts.unjudged,
+    denied: verdicts.denied,
+    deniedByDefaults: verdicts.deniedByDefaults,
+    deniedByStrict: verdicts.deniedByStrict,
+    calls: verdicts.calls,
+    offences: verdicts.offences.map((offence) => ({
+      ...offence,
+      by: offence.by.map(printableTruncatedName),
+    })),
+    needsPolicy,
+    remarks: effective === null ? [] : remarksAbout(history, effective.settings, needsPolicy),
+    findings: electionRiskFindings(history, ownNamespace),
+  };
+}
+
+function leaseMsOf({ lastHeld }: LockHistory): number | null {
+  return lastHeld?.record.leaseDurationMs ?? null;
+}
+
+/**
+ * Whether the holder's clock is so far behind that a new lease of that client would already look expired, so that lockwarden rejects it as
+ * `StaleRenewTime`. That rule does not apply to renewals, so the problem shows only when the client next takes a lock.
+ */
+function isNextTakeoverDenied(history: LockHistory, { enforcement, toleranceMs }: Settings): boolean {
+  const offset = history.clockOffset();
+  const leaseMs = leaseMsOf(history);
+  if (enforcement.StaleRenewTime !== 'Deny' || offset === null || leaseMs === null) return false;
+  return -offset.max >= leaseMs + toleranceMs;
+}
+
+function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boolean): readonly string[] {
+  const record = history.lastHeld?.record ?? null;
+  const { asked, renewals } = history.verdicts.calls;
+  const client = history.client();
+  const clock = holderClockSkewWarning(history);
+  return [
+    unreadableLockWarning(history),
+    missingLeaseTimingWarning(record),
+    leaseTooShortWarning(record, settings.toleranceMs),
+    leaseTooLongWarning(history.lock, record),
+    renewalAfterExpiryWarning(history.renewals, leaseMsOf(history)),
+    clock && withConsequence(clock, history, settings),
+    asked > 0 &&
+      `${asked} of the first ${renewals} renewals would be sent to lockwarden, because they are not plain`,
+    history.verdicts.offences.some(isSecondPodWithIdentityViolation) &&
+      'its policy rejects a second pod with the holder’s identity: that is wanted, and does not count as a denial',
+    needsPolicy && `${apacheCamelTakeoverExplanation}: it would be denied without the policy below`,
+    client?.name === 'Istio' &&
+      settings.enforcement.PrematureTakeover === 'Deny' &&
+      `${client.name} takes live locks by rules of its own: it would be denied unless a policy exempts it, as policies/deliberate-stealers does`,
+  ].filter((remark) => typeof remark === 'string');
+}
+
+function withConsequence(clock: string, history: LockHistory, settings: Settings): string {
+  if (isNextTakeoverDenied(history, settings)) {
+    const lease = formatDurationInSeconds(leaseMsOf(history) ?? 0);
+    return `${clock}, and its lease is only ${lease}: its renewals pass, but its next takeover of a lock would be denied (S1 StaleRenewTime) until that lock has been expired for another ${lease}; set the clock, or the time zone if the client writes local time`;
+  }
+  if (history.client()?.judgesBy !== 'the recorded time') return `${clock}: lockwarden does not go by it`;
+  const compared = `${clock}, and its candidates compare the recorded time with theirs`;
+  return (history.clockOffset()?.min ?? 0) > 0
+    ? `${compared}: they wait longer than they need to`
+    : `${compared}: they will take a live lock, and be denied; set the clock`;
+}

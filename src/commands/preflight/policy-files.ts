@@ -1,0 +1,36 @@
+/** `lockwarden preflight -o policies`: writes the recommended policies into a folder, together with tests for them. */
+import { existsSync } from 'node:fs';
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { usageError } from '../../runtime/errors.ts';
+import type { PreflightReport } from './preflight-report.ts';
+import { recommendedPolicyFileName, recommendedPolicies } from './policies.ts';
+
+const folder = 'lockwarden-policies';
+
+/**
+ * Throws if the output folder for the recommended policies exists, because it may contain the user's edits. `preflight` also calls this
+ * before it watches the cluster, so that it fails early.
+ * @throws LockwardenError
+ */
+export function throwIfOutputFolderExists(): void {
+  if (!existsSync(folder)) return;
+  throw usageError(`the folder \`${folder}\` exists: delete or rename it, or go to another folder`);
+}
+
+/** Resolves to a message that tells the user how to review and apply the policy files that were written. */
+export async function writeRecommendedPolicyFiles(report: PreflightReport): Promise<string> {
+  throwIfOutputFolderExists();
+  const { policies, suite } = recommendedPolicies(report);
+  await mkdir(folder);
+  await writeFile(join(folder, recommendedPolicyFileName), policies);
+  await writeFile(join(folder, 'suite.locktest.yaml'), suite);
+  return `${report.conclusion.sentence}
+
+The recommended policies are in ${folder}. They let every rejected writer pass, also a thief.
+So go through them one writer at a time, and keep only those whose writes were right. Then test and apply them:
+
+  lockwarden test ${folder}
+  kubectl apply -f ${join(folder, recommendedPolicyFileName)}
+`;
+}

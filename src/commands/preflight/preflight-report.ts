@@ -1,0 +1,190 @@
+/** Builds the data of the `lockwarden preflight` report: the results for each lock, and how to install lockwarden. It does no I/O. */
+import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
+import type { Settings } from '../../core/settings.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
+import { buildPreflightLockReport, type PreflightLockReport } from './lock-report.ts';
+import { compareLocksByName } from '../../inspect/locks/lock-store.ts';
+import { suggestExceptionPoliciesYaml, suggestStrictPoliciesYaml } from './suggested-policies.ts';
+import { countWarnings } from '../../inspect/locks/verdicts.ts';
+
+/** Where `preflight` got its writes. `from` and `to` are the log's first and last write in Unix milliseconds, or null if it has none. */
+export type PreflightDataSource =
+  | {
+      readonly kind: 'watch';
+      readonly server: string;
+      readonly namespace: string | null;
+      readonly watchedMs: number;
+      readonly kinds: readonly string[];
+    }
+  | {
+      readonly kind: 'audit-log';
+      readonly name: string;
+      readonly namespace: string | null;
+      readonly lines: number;
+      readonly from: number | null;
+      readonly to: number | null;
+    };
+
+/** The overall result of `preflight`. `denied` counts the writes that would be rejected, and `deniedLocks` the locks they went to. */
+interface Conclusion {
+  /** How to install lockwarden: with the kustomize component that only records violations, or unchanged, so that thefts are rejected. */
+  readonly startWith: 'audit-only' | 'defaults';
+  /** `verdict` says what `preflight` has found, and `advice` says how to install lockwarden. `sentence` joins the two. */
+  readonly verdict: string;
+  readonly advice: string;
+  readonly sentence: string;
+  readonly denied: number;
+  readonly deniedLocks: number;
+  readonly warned: number;
+  /** How many changes of holder were seen on locks that lockwarden would check. With none, the takeover rules were never tested. */
+  readonly holderChanges: number;
+}
+
+export interface PreflightReport {
+  readonly source: PreflightDataSource;
+  readonly conclusion: Conclusion;
+  /** Warnings about missing or skipped input, which limits what the report proves. */
+  readonly limits: readonly string[];
+  readonly policies: readonly string[];
+  readonly locks: readonly PreflightLockReport[];
+  /** The occasions in the audit log on which a leader lost its lock, each with its cause. */
+  readonly incidents?: readonly LockLossIncident[];
+  /** The YAML of policies that make exceptions for the clients which would be rejected. Empty if none is needed. */
+  readonly suggestedPolicies: string;
+  /** The YAML of optional policies that turn on the rule profile `Strict` for the locks whose clients would pass it. */
+  readonly strictPolicies: string;
+}
+
+const requesterUnknown =
+  'policies ask who writes (`candidates`, `conditions`, `exempt`, `deletion: Deny`), which a watch does not show, so those fields were not tried: an audit log shows it';
+
+const auditOnly = 'Install it audit-only first (docs/install.md)';
+
+type Finding = Pick<Conclusion, 'verdict' | 'advice'>;
+
+/** `caveats` are warnings for the preflight report about what the watch or the audit log did not show. */
+export function preflightReport(
+  history: PastWriteChecker,
+  source: PreflightDataSource,
+  caveats: readonly string[],
+): PreflightReport {
+  const { store, ownNamespace } = history.options;
+  const locks = [...history.locks.all()]
+    .filter(({ lock }) => lock.namespace !== ownNamespace)
+    .map((each) => buildPreflightLockReport(each, history.options))
+    .sort(deniedFirst);
+  const needsRequester = locks.some((lock) => dependsOnRequester(store.effectiveFor(lock)?.settings));
+  const policies = [...store.policies].filter(({ inForce }) => inForce !== null);
+  return {
+    source,
+    conclusion: conclusionOf(locks, source),
+    limits: source.kind === 'watch' && needsRequester ? [...caveats, requesterUnknown] : caveats,
+    policies: policies.map(({ ref }) => describePolicy(ref)),
+    locks,
+    suggestedPolicies: suggestExceptionPoliciesYaml(locks),
+    strictPolicies: suggestStrictPoliciesYaml(locks),
+  };
+}
+
+function dependsOnRequester(settings: Settings | undefined): boolean {
+  if (settings === undefined) return false;
+  const { candidates, conditions, deletion, exempt } = settings;
+  const { usernames, holder, holderCondition } = candidates;
+  const limitsCandidates = usernames !== null || holder !== 'Any' || holderCondition !== null;
+  const exempts = exempt.usernames.length + exempt.groups.length > 0;
+  return limitsCandidates || exempts || conditions.length > 0 || deletion === 'Deny';
+}
+
+function deniedFirst(a: PreflightLockReport, b: PreflightLockReport): number {
+  const rank = ({ guarded, denied }: PreflightLockReport): number => (denied > 0 ? 0 : guarded ? 1 : 2);
+  return rank(a) - rank(b) || compareLocksByName(a, b);
+}
+
+function conclusionOf(locks: readonly PreflightLockReport[], source: PreflightDataSource): Conclusion {
+  const guarded = locks.filter((lock) => lock.guarded);
+  const holderChanges = total(guarded, 'holderChanges');
+  const changes = countWithNoun(holderChanges, 'change of holder', 'changes of holder');
+  const caution = guarded.length === 0 ? nothingJudged(locks.length, source) : whyAuditOnly(guarded, source);
+  const { verdict, advice } = caution ?? {
+    verdict: `lockwarden would deny nothing that was seen, ${changes} among it.`,
+    advice: 'Install it with the defaults (docs/install.md).',
+  };
+  return {
+    startWith: caution === null ? 'defaults' : 'audit-only',
+    verdict,
+    advice,
+    sentence: `${verdict} ${advice}`,
+    denied: total(guarded, 'denied'),
+    deniedLocks: guarded.filter((lock) => lock.denied > 0).length,
+    warned: countWarnings(guarded.flatMap(({ offences }) => offences)),
+    holderChanges,
+  };
+}
+
+function nothingJudged(lockCount: number, source: PreflightDataSource): Finding {
+  const place = source.namespace === null ? 'in the cluster' : `in the namespace ${source.namespace}`;
+  if (lockCount > 0)
+    return {
+      verdict: `Nothing that was seen ${place} would be checked: those namespaces are excluded unless a policy gives their names.`,
+      advice: `${auditOnly}.`,
+    };
+  if (source.kind === 'audit-log')
+    return {
+      verdict: `Nothing was seen: the audit log holds no write to a lock ${place}.`,
+      advice: 'Give a log of a time in which elections ran, or watch the cluster.',
+    };
+  if (source.kinds.length === 0)
+    return {
+      verdict: 'Nothing was seen: it was over before the API server had listed any locks.',
+      advice: 'Look for longer.',
+    };
+  return {
+    verdict: `Nothing was seen: there are no locks ${place}, neither Leases nor ConfigMaps or Endpoints with a leader’s annotation.`,
+    advice: 'Look where elections run: `lockwarden locks -A` shows that.',
+  };
+}
+
+/** Returns why lockwarden should first be installed in audit-only mode. Null if the observed writes show that the defaults fit. */
+function whyAuditOnly(locks: readonly PreflightLockReport[], source: PreflightDataSource): Finding | null {
+  const denied = locks.filter((lock) => lock.denied > 0);
+  if (denied.length > 0)
+    return {
+      verdict: `lockwarden would have denied ${describeDenials(denied)} on ${countWithNoun(denied.length, 'lock')}.`,
+      advice: `${auditOnly}. Repair or exempt those clients, then enforce.`,
+    };
+
+  const start = 'lockwarden would deny nothing that was seen, but';
+  const unexempted = locks.filter((lock) => lock.needsPolicy).length;
+  if (unexempted > 0)
+    return {
+      verdict: `${start} ${countWithNoun(unexempted, 'lock belongs', 'locks belong')} to a program that takes live locks by design, and would be denied when it does.`,
+      advice: `${auditOnly}. Apply the suggested policies, then enforce.`,
+    };
+
+  const slowClocks = locks.filter((lock) => lock.nextTakeoverDenied).length;
+  if (slowClocks > 0)
+    return {
+      verdict: `${start} ${countWithNoun(slowClocks, 'lock is held by a client whose clock is', 'locks are held by clients whose clocks are')} behind by more than the lease, and whose next takeover would be denied (S1 StaleRenewTime).`,
+      advice: `${auditOnly}. Set the clock, then enforce.`,
+    };
+
+  if (total(locks, 'holderChanges') > 0) return null;
+  const more =
+    source.kind === 'watch' ? 'look for longer (--for 1h)' : 'give a log of a time in which leaders changed';
+  return { verdict: `${start} no lock changed hands.`, advice: `${auditOnly}, or ${more}.` };
+}
+
+function describeDenials(locks: readonly PreflightLockReport[]): string {
+  const denials = locks.flatMap(({ offences }) => offences).filter((each) => each.enforcement === 'Deny');
+  const reasons = [...new Set(denials.map(({ reason }) => reason))].join(', ');
+  const count = total(locks, 'denied');
+  return reasons === 'PrematureTakeover'
+    ? countWithNoun(count, 'takeover')
+    : `${countWithNoun(count, 'write')} (${reasons})`;
+}
+
+function total(locks: readonly PreflightLockReport[], key: 'denied' | 'holderChanges'): number {
+  return locks.reduce((sum, lock) => sum + lock[key], 0);
+}

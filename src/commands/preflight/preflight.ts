@@ -1,0 +1,127 @@
+/**
+ * `lockwarden preflight`: checks the writes to a cluster's locks before lockwarden is installed, from a watch or an
+ * audit log. It reports which policy to start with and whose writes would be rejected. It writes nothing to the
+ * cluster.
+ */
+import { createKubeClient } from '../../kube-client/client.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { parseDurationToMs } from '../../policy/duration.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
+import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
+import type { PastWriteCheckerOptions } from '../../inspect/past-writes/past-write-checker.ts';
+import type { PreflightReport } from './preflight-report.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { unreadDataWarningLines } from '../../inspect/cluster/limits.ts';
+import { runPreflightOnAuditLogs } from './read-logs.ts';
+import { runPreflightByWatchingLocks } from './watch-cluster.ts';
+import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
+import { ProgressLine } from '../cli/progress.ts';
+import { printUncheckedWritesAndCaveats, auditLogSourceWarningIfMetadataOnly } from '../output/audit-logs.ts';
+import { throwIfOutputFolderExists, writeRecommendedPolicyFiles } from './policy-files.ts';
+import { renderPreflightReport } from './table.ts';
+
+export interface PreflightOptions extends KubeconfigFlags {
+  /** The only namespace whose locks are checked. By default, all namespaces are checked. */
+  readonly namespace?: string;
+  readonly allNamespaces?: boolean;
+  /** `--for`: how long to watch the cluster's locks, as a duration such as `1m`. */
+  readonly for: string;
+  /** The audit logs to check instead of watching a cluster; `-` is standard input. */
+  readonly auditLog?: string | readonly string[];
+  readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'policies';
+  /** The namespace in which lockwarden is or will be installed. Its locks are excluded. */
+  readonly lockwardenNamespace: string;
+}
+
+type Namespaces = Pick<PastWriteCheckerOptions, 'namespace' | 'ownNamespace'>;
+
+/**
+ * Prints the preflight report. Resolves to the exit code: 0 if lockwarden would reject none of the observed writes, else 3.
+ *
+ * @throws LockwardenError for an audit log that cannot be used; KubeError if the cluster cannot be watched
+ */
+export async function runPreflightCommand(
+  options: PreflightOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const { output, auditLog } = options;
+  if (output === 'policies') throwIfOutputFolderExists();
+  const namespace =
+    options.allNamespaces === true || options.namespace === undefined
+      ? null
+      : parseNamespace(options.namespace);
+  const scope = { namespace, ownNamespace: parseNamespace(options.lockwardenNamespace) };
+  const report = await (auditLog === undefined
+    ? fromCluster(options, scope, io)
+    : fromLogs([auditLog].flat(), output, scope, io));
+  if (output === 'policies') io.stdout.write(await writeRecommendedPolicyFiles(report));
+  else if (isData(output)) io.stdout.write(formatAsJsonOrYaml(report, output));
+  else {
+    const layout = {
+      wide: output === 'wide',
+      colour: supportsColour(io.stdout, io.env),
+      width: terminalWidthOrDefault(io.stdout),
+    };
+    io.stdout.write(renderPreflightReport(report, layout));
+  }
+  return report.conclusion.denied === 0 ? 0 : exitCodeForFindings;
+}
+
+function isData(output: PreflightOptions['output']): output is DataFormat {
+  return output === 'json' || output === 'yaml';
+}
+
+async function fromCluster(
+  options: PreflightOptions,
+  scope: Namespaces,
+  io: CommandIo,
+): Promise<PreflightReport> {
+  const forMs = watchTimeOf(options.for);
+  const client = createKubeClient(kubeconfigOf(options));
+  const timer = new AbortController();
+  const startMs = io.clock.monotonicMs();
+  const elapsedMs = (): number => Math.round(io.clock.monotonicMs() - startMs);
+  const progress = new ProgressLine(io.stderr, 'looking at locks');
+  try {
+    const { report, limits } = await runPreflightByWatchingLocks(
+      { ...scope, client, clock: io.clock },
+      ({ locks, counts }) => {
+        progress.begin(() => {
+          return `${formatTimeSpan(elapsedMs())} of ${formatTimeSpan(forMs)}, ${locks.size} locks, ${counts.writes} writes; Ctrl-C ends it early`;
+        });
+        return Promise.race([io.sleep(forMs, timer.signal), io.interrupted()]);
+      },
+    );
+    return isData(options.output) ? report : { ...report, limits: unreadDataWarningLines(limits) };
+  } finally {
+    timer.abort();
+    progress.end();
+    client.close();
+  }
+}
+
+async function fromLogs(
+  files: readonly string[],
+  output: string,
+  scope: Namespaces,
+  io: CommandIo,
+): Promise<PreflightReport> {
+  const { report, read, history } = await runPreflightOnAuditLogs(
+    auditLogSourceWarningIfMetadataOnly(files, io),
+    scope,
+  );
+  printUncheckedWritesAndCaveats(read, history, output, io);
+  return report;
+}
+
+/** LIMIT: `--for` must fit into a Node.js timer. To observe longer, install lockwarden with `enforcement: Audit` and read its log. */
+const forMsMax = 21 * 24 * 3_600_000;
+
+function watchTimeOf(text: string): number {
+  const ms = parseDurationToMs(text);
+  if (ms !== null && ms > 0 && ms <= forMsMax) return ms;
+  const advice = 'give a duration such as 30s, 5m or 24h, of 504h at most';
+  throw usageError(`--for does not take \`${text}\`: ${advice}`);
+}

@@ -1,0 +1,55 @@
+/** Checks the lock writes in audit logs against the built-in defaults, to tell `preflight` which would be rejected. */
+import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
+import type { AuditLogReadStatistics } from '../../inspect/audit-logs/audit-reader.ts';
+import { caveatsOfAuditLog } from '../../inspect/past-writes/caveats.ts';
+import {
+  PastWriteChecker,
+  type PastWriteCheckerOptions,
+} from '../../inspect/past-writes/past-write-checker.ts';
+import {
+  checkAndDiagnoseAuditLogs,
+  throwIfAuditLogIsInconclusive,
+} from '../../inspect/past-writes/check-logs.ts';
+import { preflightReport, type PreflightReport } from './preflight-report.ts';
+import { displayNameOfInputFile } from '../../text/input/files.ts';
+import { PolicyStore } from '../../policy/store.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+
+const caveatOfLogs =
+  'other webhooks, stuck rollouts and missing candidates were not checked, because an audit log does not show them';
+const caveatOfPolicies = 'no policies were read from a cluster, so the built-in defaults apply';
+
+/** @throws LockwardenError for an audit log that cannot be used */
+export async function runPreflightOnAuditLogs(
+  source: AuditLogSource,
+  scope: Pick<PastWriteCheckerOptions, 'namespace' | 'ownNamespace'>,
+): Promise<{
+  readonly report: PreflightReport;
+  readonly read: AuditLogReadStatistics;
+  readonly history: PastWriteChecker;
+}> {
+  const { files } = source;
+  const history = new PastWriteChecker({ ...scope, store: new PolicyStore(scope.ownNamespace) });
+  const { read, incidents } = await checkAndDiagnoseAuditLogs(source, history);
+  // An audit log without any lock write to check is an error, unless it has such writes in other namespaces than the requested one. The
+  // report's conclusion explains that case.
+  if (history.counts.writes > 0 || history.counts.elsewhere === 0)
+    throwIfAuditLogIsInconclusive(files, read, history);
+  const report = preflightReport(
+    history,
+    {
+      kind: 'audit-log',
+      name: files.map(displayNameOfInputFile).join(', '),
+      namespace: scope.namespace,
+      lines: read.lines,
+      ...history.span,
+    },
+    [caveatOfPolicies, caveatOfLogs, ...caveatsOfDryRuns(history), ...caveatsOfAuditLog(read, history)],
+  );
+  return { report: { ...report, incidents }, read, history };
+}
+
+function caveatsOfDryRuns({ counts: { dryRuns } }: PastWriteChecker): readonly string[] {
+  const some = countWithNoun(dryRuns, 'checked write was a dry run', 'checked writes were dry runs');
+  return dryRuns === 0 ? [] : [`${some}, which count like others here: \`lockwarden replay\` marks them`];
+}

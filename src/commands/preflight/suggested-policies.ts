@@ -1,0 +1,160 @@
+/**
+ * Builds the initial policies that `lockwarden preflight` suggests: exceptions for locks whose clients would have been rejected, and the
+ * stricter rule profile `Strict` for locks whose clients behave like client-go. Each policy has a comment with its reason, and passes
+ * `lockwarden lint`.
+ */
+import { hasRecordInAnnotation } from '../../core/lock.ts';
+import { enforcementSeverity } from '../../core/reasons.ts';
+import type { ClusterLockPolicySpec } from '../../policy/api.ts';
+import { isSecondPodWithIdentityViolation } from '../../features/diagnosis/shared-identity.ts';
+import {
+  apacheCamelTakeoverExplanation,
+  describeExceptionRisks,
+  settingsToAllowRejectedWriters,
+  auditOnlyTakeoverSettings,
+  policyAppliesToEveryWriterNote,
+  formatPolicyAsYaml,
+} from '../../inspect/locks/exception.ts';
+import type { PreflightLockReport } from './lock-report.ts';
+import type { RuleViolations } from '../../inspect/locks/verdicts.ts';
+
+interface Proposal {
+  readonly comments: readonly string[];
+  readonly settings: ClusterLockPolicySpec;
+}
+
+/** LIMIT: a suggested policy lists at most this many lock names, the most that the policy API allows. */
+const namesMax = 64;
+/**
+ * LIMIT: a suggested policy lets takeovers come at most this long before the lease expires (the `tolerance`). A client that is even earlier
+ * has a bug, not bad luck. The policy API itself allows 10 s.
+ */
+const toleranceMaxMs = 3_000;
+/** LIMIT: a suggested `tolerance` for early takeovers is at most this share of the lease, so that most of the lease stays protected. */
+const toleranceShareMax = 0.25;
+const toleranceStepMs = 500;
+
+const strictProfile: Proposal = {
+  comments: ['These locks always changed hands as client-go does it, so the profile Strict fits.'],
+  settings: { profile: 'Strict' },
+};
+
+export function suggestExceptionPoliciesYaml(locks: readonly PreflightLockReport[]): string {
+  const denied = locks.filter((lock) => lock.guarded && (lock.denied > 0 || lock.needsPolicy));
+  return policiesFor(denied, 'preflight', exceptionFor);
+}
+
+export function suggestStrictPoliciesYaml(locks: readonly PreflightLockReport[]): string {
+  // A Lease beside a ConfigMap or Endpoints lock of the same name (client-go's MultiLock) copies its `leaseTransitions` from that lock. The
+  // profile `Strict` is not suggested for it, because it would reject every takeover once the two counts differ.
+  const nameOf = ({ namespace, name }: PreflightLockReport): string => `${namespace}/${name}`;
+  const older = new Set(locks.filter(({ kind }) => hasRecordInAnnotation(kind)).map(nameOf));
+  const suitable = locks.filter((lock) => suitsStrict(lock) && !older.has(nameOf(lock)));
+  return policiesFor(suitable, 'preflight-strict', () => strictProfile);
+}
+
+function exceptionFor(lock: PreflightLockReport): Proposal {
+  const denials = lock.offences.filter(
+    (each) => each.enforcement === 'Deny' && !isSecondPodWithIdentityViolation(each),
+  );
+  if (lock.needsPolicy && denials.length === 0)
+    return {
+      comments: [
+        `${apacheCamelTakeoverExplanation}.`,
+        ...describeExceptionRisks(auditOnlyTakeoverSettings),
+        policyAppliesToEveryWriterNote,
+      ],
+      settings: auditOnlyTakeoverSettings,
+    };
+  // No `tolerance` for early takeovers is suggested for Apache Camel, because its next takeover may come even earlier.
+  const toleranceMs = lock.needsPolicy ? null : toleranceFor(lock, denials);
+  if (toleranceMs !== null) {
+    const tolerance = `${toleranceMs / 1_000}s`;
+    const why = `Their clients take over less than ${tolerance} early. This much tolerance lets them pass.`;
+    return { comments: [why], settings: { tolerance } };
+  }
+  const reasons = [...new Set(denials.map(({ reason }) => reason))].sort();
+  const rejected = `Writes to these locks would have been rejected: ${reasons.join(', ')}.`;
+  if (denials.every(({ users }) => users !== null)) {
+    const writers = denials.flatMap(({ users, reason }) =>
+      (users ?? []).map((user) => ({ user, reasons: [reason] })),
+    );
+    const settings = settingsToAllowRejectedWriters(writers);
+    return { comments: [rejected, ...describeExceptionRisks(settings)], settings };
+  }
+  const comments = [
+    rejected,
+    'The writers are not known, so these rules are only recorded, whoever breaks them.',
+  ];
+  return { comments, settings: { rules: reasons.map((reason) => ({ reason, enforcement: 'Audit' })) } };
+}
+
+/**
+ * Returns the `tolerance`, the time before a lease's expiry in which takeovers pass, that would have allowed all rejected writes to a lock.
+ * Null if it would be too long, or if writes were rejected for other reasons.
+ */
+function toleranceFor(
+  { leaseDurationMs }: PreflightLockReport,
+  denials: readonly RuleViolations[],
+): number | null {
+  let earlyMs = 0;
+  for (const denial of denials) {
+    if (denial.reason !== 'PrematureTakeover' || denial.earlyMs === null) return null;
+    earlyMs = Math.max(earlyMs, denial.earlyMs);
+  }
+  const neededMs = Math.ceil(earlyMs / toleranceStepMs) * toleranceStepMs;
+  const mostMs = Math.min(toleranceMaxMs, (leaseDurationMs ?? 0) * toleranceShareMax);
+  return denials.length > 0 && neededMs <= mostMs ? neededMs : null;
+}
+
+/** Whether the profile `Strict` is safe for a lock: its client writes like client-go, and its holder has changed without a warning. */
+function suitsStrict(lock: PreflightLockReport): boolean {
+  const { kind, client, offences } = lock;
+  const isClientGo = client?.name === 'client-go' || client?.name === 'controller-runtime';
+  const isClean = lock.denied === 0 && lock.deniedByStrict === 0;
+  const isQuiet = offences.every(({ enforcement }) => enforcementSeverity[enforcement] === 0);
+  const isDefault = lock.guarded && lock.policies.length === 0;
+  return kind === 'Lease' && isClientGo && isClean && isQuiet && isDefault && lock.holderChanges > 0;
+}
+
+/** Locks of one namespace and kind that need the same settings share a suggested policy, up to the most names that it may list. */
+function policiesFor(
+  locks: readonly PreflightLockReport[],
+  prefix: string,
+  propose: (lock: PreflightLockReport) => Proposal,
+): string {
+  const groups = Map.groupBy(locks, (lock) =>
+    JSON.stringify([lock.namespace, lock.kind, needsLockPolicy(lock), propose(lock)]),
+  );
+  const documents = new Map<string, string>();
+  for (const group of groups.values()) {
+    for (const [index, first] of group.entries()) {
+      if (index % namesMax !== 0) continue;
+      const lockNames = group.slice(index, index + namesMax).map(({ name }) => name);
+      let name = `${prefix}-${first.namespace}`;
+      for (let suffix = 2; documents.has(name); suffix += 1) name = `${prefix}-${first.namespace}-${suffix}`;
+      documents.set(name, documentOf(name, first, lockNames.sort(), propose(first)));
+    }
+  }
+  return [...documents.values()].join('---\n');
+}
+
+/** If a LockPolicy already covers a lock, it would override a ClusterLockPolicy, so the suggested policy must be a LockPolicy too. */
+function needsLockPolicy({ policies }: PreflightLockReport): boolean {
+  return policies.some((policy) => policy.startsWith('lockpolicy/'));
+}
+
+function documentOf(
+  name: string,
+  first: PreflightLockReport,
+  names: string[],
+  { comments, settings }: Proposal,
+): string {
+  const { kind, namespace } = first;
+  const isLocal = needsLockPolicy(first);
+  return formatPolicyAsYaml({
+    ref: { kind: isLocal ? 'LockPolicy' : 'ClusterLockPolicy', namespace, name },
+    spec: { match: { kinds: [kind], namespaces: isLocal ? undefined : [namespace], names }, ...settings },
+    comments,
+  });
+}

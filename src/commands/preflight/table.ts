@@ -1,0 +1,160 @@
+/** Formats the report of `lockwarden preflight` as human-readable text, without any I/O. */
+import { describeLock } from '../../core/lock.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import {
+  tableCellLengthMax,
+  clockOffsetCell,
+  durationCell,
+  shortenHolderIdentity,
+  emptyCell,
+} from '../../text/print/cells.ts';
+import { Table, type Column } from '../../text/print/table.ts';
+import { createTextStyler, type TextStyler } from '../../text/print/terminal.ts';
+import { printable } from '../../text/print/text.ts';
+import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
+import type { PreflightLockReport } from './lock-report.ts';
+import type { PreflightReport } from './preflight-report.ts';
+import { countWarnings, type RuleViolations } from '../../inspect/locks/verdicts.ts';
+import { shortUsername } from '../../inspect/logs/rejections.ts';
+import type { PreflightWatchReport } from './watch-cluster.ts';
+import { formatLockFindings, excludedLocksSummaryLine } from '../output/finding-text.ts';
+import { lostLeadersReportSection } from '../output/incident-text.ts';
+import {
+  caveatsParagraph,
+  joinParagraphs,
+  describeLogSizeAndPeriod,
+  formatReportTimeToSeconds,
+} from '../output/report-text.ts';
+
+export interface PreflightTableLayout {
+  /** `-o wide`: whether the table has more columns, and also lists the excluded locks. */
+  readonly wide: boolean;
+  readonly colour: boolean;
+  readonly width: number;
+}
+
+export function renderPreflightReport(report: Report, { wide, colour, width }: PreflightTableLayout): string {
+  const paint = createTextStyler(colour);
+  const { locks, limits: caveats, suggestedPolicies, strictPolicies } = report;
+  const isShown = (lock: PreflightLockReport): boolean => wide || lock.guarded || lock.findings.length > 0;
+  const table = wide
+    ? new Table([...columnsWith((holder) => holder), ...wideColumns])
+    : new Table(columnsWith(shortenHolderIdentity), {
+        fit: { width, shorten: ['HOLDER'], omit: ['CHANGES', 'LEASE', 'CLIENT', 'HOLDER'] },
+      });
+  const risks = locks.map((lock) => ({ name: describeLock(lock), findings: lock.findings }));
+  return joinParagraphs([
+    summary(report, paint),
+    table.print(locks.filter(isShown)),
+    locks.flatMap((lock) => (lock.guarded ? offenceLines(lock, paint) : [])).join('\n'),
+    formatLockFindings(risks, paint).join('\n'),
+    excludedLocksSummaryLine(locks.filter((lock) => !isShown(lock))),
+    ...lostLeadersReportSection(report.incidents, colour),
+    seenLine(report),
+    caveatsParagraph(caveats),
+    suggestedPolicies && exemptions(suggestedPolicies, wide),
+    strictPolicies && strictSuggestion(strictPolicies, wide),
+    nextStep(report),
+  ]);
+}
+
+type Report = PreflightReport & Partial<Pick<PreflightWatchReport, 'isInstalled'>>;
+
+function nextStep({ isInstalled, locks, conclusion: { advice } }: Report): string {
+  if (isInstalled === true)
+    return 'Next: lockwarden is already installed, so `lockwarden review --cluster` shows what it has checked.';
+  const hasPolicies = locks.some(({ guarded }) => guarded);
+  const policies = hasPolicies ? '`-o policies` writes the recommended policies and their tests.\n' : '';
+  return `${policies}Next${isInstalled === null ? ', unless lockwarden is installed already' : ''}: ${uncapitalised(advice)}`;
+}
+
+function seenLine({ source, policies }: PreflightReport): string {
+  const own = `${countWithNoun(policies.length, 'policy', 'policies')} of the cluster`;
+  const judgedBy = policies.length === 0 ? 'the built-in defaults' : own;
+  const scope = source.namespace === null ? 'all namespaces' : `the namespace ${source.namespace}`;
+  const seen =
+    source.kind === 'watch'
+      ? `Seen in ${formatTimeSpan(source.watchedMs)} of ${scope} at ${source.server}`
+      : describeLogSizeAndPeriod(`${printable(source.name, tableCellLengthMax)} for ${scope}`, source);
+  return `${seen}; checked against ${judgedBy}.`;
+}
+
+function summary({ conclusion, locks }: PreflightReport, paint: TextStyler): string {
+  const style = conclusion.denied > 0 ? 'red' : conclusion.startWith === 'defaults' ? 'green' : 'yellow';
+  const atRisk = locks.filter(({ findings }) => findings.length > 0).length;
+  const risk = `${countWithNoun(atRisk, 'election is', 'elections are')} at risk, with or without lockwarden.`;
+  const verdicts = [paint(style, conclusion.verdict), ...(atRisk === 0 ? [] : [paint('yellow', risk)])];
+  return verdicts.join(' ');
+}
+
+const columnsWith = (cellOf: typeof shortenHolderIdentity): readonly Column<PreflightLockReport>[] => [
+  ['LOCK', describeLock],
+  ['HOLDER', ({ holder, exists }) => (exists ? cellOf(holder ?? 'nobody') : 'gone')],
+  ['CLIENT', ({ client }) => (client?.by === 'form' ? `${client.name} form` : (client?.name ?? emptyCell))],
+  ['LEASE', ({ leaseDurationMs }) => durationCell(leaseDurationMs)],
+  ['CHANGES', ({ holderChanges }) => String(holderChanges)],
+  ['VERDICT', verdict],
+];
+
+const wideColumns: readonly Column<PreflightLockReport>[] = [
+  ['RENEWED EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
+  ['CLOCK', ({ clockOffsetMs }) => clockOffsetCell(clockOffsetMs)],
+  ['WRITES', ({ writes }) => String(writes)],
+  ['LONGEST GAP', ({ longestGapMs }) => durationCell(longestGapMs)],
+  ['CALLS', ({ calls }) => (calls.renewals === 0 ? emptyCell : `${calls.asked}/${calls.renewals}`)],
+  ['DELETED', ({ deletions }) => String(deletions)],
+  ['UNSEEN', ({ unseen }) => String(unseen)],
+  ['POLICIES', ({ policies }) => (policies.length === 0 ? emptyCell : policies.join(','))],
+  ['AGENTS', ({ agents }) => (agents.length === 0 ? emptyCell : agents.join(','))],
+];
+
+function verdict({
+  guarded,
+  denied,
+  nextTakeoverDenied,
+  needsPolicy,
+  offences,
+  findings,
+}: PreflightLockReport): string {
+  const risks = findings.map(({ code }) => code).join(',');
+  if (!guarded) return risks || 'not checked';
+  if (denied > 0) return `${denied} would be denied`;
+  if (nextTakeoverDenied) return 'next takeover denied';
+  if (needsPolicy) return 'needs a policy';
+  const warnings = countWarnings(offences);
+  return warnings === 0 ? risks || 'fine' : `${warnings} with a warning`;
+}
+
+function offenceLines(lock: PreflightLockReport, paint: TextStyler): readonly string[] {
+  const lines = [
+    ...lock.offences
+      .filter(({ enforcement }) => enforcement !== 'Audit')
+      .map((each) => offenceLine(each, paint)),
+    ...lock.remarks.map((remark) => `  ${paint('yellow', 'note')} ${printable(remark)}`),
+  ];
+  return lines.length === 0 ? [] : [paint('bold', describeLock(lock)), ...lines];
+}
+
+function offenceLine(offence: RuleViolations, paint: TextStyler): string {
+  const { enforcement, count, by, message, lastAt, onlyIfPodRan } = offence;
+  const what = enforcement === 'Deny' ? paint('red', 'denied') : paint('yellow', 'warned');
+  const last = formatReportTimeToSeconds(lastAt);
+  const times = count === 1 ? `once, at ${last}` : `${count} times, last at ${last}`;
+  const condition = onlyIfPodRan === 0 ? '' : '; only if the holder’s pod still ran then';
+  return `  ${what} ${times}, by ${by.map(shortUsername).join(', ')}${condition}${count === 1 ? '' : '. The first'}:\n    ${printable(message)}`;
+}
+
+function suggestion(title: string, yaml: string): string {
+  return `${title}, to be read before they are applied:\n\n${yaml}`;
+}
+
+/** Policies that exempt the rejected writers are printed only with `-o wide`, because one of those writers may really be a thief. */
+function exemptions(yaml: string, wide: boolean): string {
+  if (wide) return suggestion('Policies that let every such writer pass, also a thief', yaml);
+  return 'Look at one writer at a time, and let it pass only if its write was right (-o wide shows the policies).';
+}
+
+function strictSuggestion(yaml: string, wide: boolean): string {
+  if (wide) return suggestion('Policies for locks that the profile Strict fits', yaml);
+  return 'Some locks of client-go could be held to the profile Strict (-o wide shows the policies).';
+}

@@ -1,0 +1,104 @@
+/** Watches a cluster's locks, so that `lockwarden preflight` can say which writes would be rejected. It writes nothing. */
+import { describeLock } from '../../core/lock.ts';
+import { monotonicMs } from '../../core/time.ts';
+import { mayBeElectionLock } from '../../features/diagnosis/elections.ts';
+import { renewalIntervalsPerAnalysis } from '../../features/diagnosis/renewal-series.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { caveatsOfPastWriteChecker } from '../../inspect/past-writes/caveats.ts';
+import { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
+import { electionRiskFindings } from '../../inspect/locks/lock-findings.ts';
+import { preflightReport, type PreflightReport } from './preflight-report.ts';
+import { describeUnreadData, type UnreadData } from '../../inspect/cluster/limits.ts';
+import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
+import { LockStoreWatches } from '../../inspect/cluster/lock-watches.ts';
+import {
+  policiesUnreadMessage,
+  readPoliciesCollectingErrors,
+  throwIfPolicyReadFailed,
+} from '../../inspect/cluster/policies.ts';
+import { nullOnKubeError, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
+import { diagnoseLocksWithoutLogs } from '../../inspect/cluster/rows/brief-diagnosis.ts';
+import { readElectionRisks } from '../../inspect/cluster/rows/hazards.ts';
+import { readIsWebhookRegistered } from '../../inspect/cluster/rows/read-findings.ts';
+
+const caveatOfWatch =
+  'a watch shows what was stored: not who wrote it, nor what was rejected, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';
+
+export interface PreflightWatchReport extends PreflightReport {
+  /** Whether lockwarden's webhook is registered already; null if that could not be read. */
+  readonly isInstalled: boolean | null;
+}
+
+/**
+ * Watches a cluster's locks, and builds the preflight report. The callback `watching` is called at the start, with the collector of the
+ * watched writes, and the watch ends when the callback's promise resolves.
+ *
+ * @throws KubeError if the cluster cannot be watched
+ */
+export async function runPreflightByWatchingLocks(
+  scope: ClientAndNamespaces,
+  watching: (history: PastWriteChecker) => Promise<unknown>,
+): Promise<{ readonly report: PreflightWatchReport; readonly limits: readonly UnreadData[] }> {
+  const { client, clock, namespace, ownNamespace } = scope;
+  const startMs = clock.monotonicMs();
+  const before = await BestEffortClusterReader.begin(scope);
+  const policies = throwIfPolicyReadFailed(await readPoliciesCollectingErrors(before));
+  const history = new PastWriteChecker({ namespace, ownNamespace, store: policies.store });
+  const loader = new LockLoader(before, history.locks);
+  const watches = new LockStoreWatches(scope, history);
+  try {
+    await Promise.race([watches.failed, watching(history)]);
+    for (const kind of watches.currentAt(monotonicMs(Infinity))) loader.seenAt[kind] = clock.monotonicMs();
+  } finally {
+    await watches.stop();
+  }
+  const watchedMs = Math.round(clock.monotonicMs() - startMs);
+
+  // Start a new pass of reads after the watch. If that fails, reuse the earlier reader, so that one error does not lose a long watch's
+  // report.
+  const reading = (await nullOnKubeError(BestEffortClusterReader.begin(scope))) ?? before;
+  for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOfPastWriteChecker(history)])
+    reading.note(sentence);
+  for (const error of policies.errors) reading.note(policiesUnreadMessage, error);
+  // It does no harm if the replicas' records of holders cannot be read, because the holders' identities name most pods.
+  await nullOnKubeError(loader.addFacts(reading));
+  await loader.findPods(reading);
+  const { incidents, abandoned, evidence } = await diagnoseLocksWithoutLogs(reading, loader, watchedMs);
+  const { hazards } = await readElectionRisks(reading, loader, policies, evidence);
+  for (const sentence of tooShort(history)) reading.note(sentence);
+  const limits = [...reading.takeLimits(), ...watches.limits];
+
+  const source = {
+    kind: 'watch',
+    server: client.server,
+    namespace,
+    watchedMs,
+    kinds: watches.kinds,
+  } as const;
+  const report = preflightReport(history, source, limits.map(describeUnreadData));
+  const locks = report.locks.map((lock) => {
+    const seen = history.locks.get(lock);
+    // Drop the Events about dangerously late renewals, because they may be from before the period that the report covers.
+    const found = { ...hazards.get(describeLock(lock)), 'near-miss': undefined };
+    if (abandoned.has(describeLock(lock))) return { ...lock, findings: [] };
+    return seen === null ? lock : { ...lock, findings: electionRiskFindings(seen, ownNamespace, found) };
+  });
+  return {
+    report: { ...report, locks, incidents, isInstalled: await readIsWebhookRegistered(reading) },
+    limits,
+  };
+}
+
+function tooShort({ locks, options }: PastWriteChecker): readonly string[] {
+  const { length } = [...locks.all()].filter(
+    ({ lock, record, renewals }) =>
+      record?.holder != null &&
+      renewals.count <= renewalIntervalsPerAnalysis &&
+      mayBeElectionLock(lock, options.ownNamespace),
+  );
+  if (length === 0) return [];
+  return [
+    `${countWithNoun(length, 'lock was', 'locks were')} not renewed often enough to show a shared identity: watch for longer`,
+  ];
+}

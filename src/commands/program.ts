@@ -1,0 +1,123 @@
+/**
+ * Assembles lockwarden's subcommands into one program. Each subcommand declares its flags and help in its own folder. The flags for the
+ * cluster and for the server can also be set by environment variables.
+ */
+import { Help } from 'commander';
+import { addCertsCommands } from './certs/flags.ts';
+import { CliCommand } from './cli/command.ts';
+import { addCompletionCommands } from './completion/command.ts';
+import { addDiagnoseCommand } from './diagnose/flags.ts';
+import { addExplainCommand } from './explain/flags.ts';
+import { addFenceCommands } from './fence/flags.ts';
+import { addLocksCommand } from './locks/flags.ts';
+import { addLintCommand, addTestCommand, addRenderCommand } from './test/flags.ts';
+import { addPreflightCommand } from './preflight/flags.ts';
+import { addReleaseCommand } from './release/flags.ts';
+import { addReplayCommand } from './replay/flags.ts';
+import { addReviewCommands } from './review/flags.ts';
+import { addServeAndStartCommands } from './serve/flags.ts';
+import { addStatusCommand } from './status/flags.ts';
+import { addSuspendAndResumeCommands } from './suspend/flags.ts';
+import { addUiCommand } from './ui/flags.ts';
+
+/** The subcommands as `--help` lists them: in this order, under these headings, each with a one-line description. */
+const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  'Start here:': {
+    diagnose: 'Say why leaders lost their locks',
+    locks: 'List the locks, their holders and their problems',
+    status: 'Say whether the cluster is protected',
+    review: 'Show which writes were rejected, and why',
+    suspend: 'Stop all rejections in an emergency',
+  },
+  'Operate:': {
+    resume: 'End a suspension',
+    explain: 'Show how one lock is protected, and by which policy',
+    release: 'Free a lock by hand',
+    ui: 'Show locks and rejections on a live page',
+    certs: 'Show or rotate the certificates',
+  },
+  'Check before you enforce:': {
+    preflight: 'Say who would be rejected, and recommend policies',
+    replay: 'Try policies that you have written on an audit log',
+  },
+  'Write policies and fences:': {
+    lint: 'Find mistakes in policies',
+    test: 'Run policy tests, offline or in a cluster',
+    render: 'Print the stand-in for GitOps',
+    fence: 'Print, suggest or prove fences against late writes',
+  },
+  'Run lockwarden:': {
+    start: 'Try it on an API server of its own',
+    serve: 'Run a replica',
+  },
+  'Other:': {
+    completion: 'Print the script for shell completion',
+    version: 'Print the version of this command',
+  },
+};
+
+const examples = `
+Examples:
+  lockwarden diagnose -A                  why leaders lost their locks; needs no installation
+  lockwarden --context prod locks -A      every lock; needs no installation
+  lockwarden status                       whether the cluster is protected
+  lockwarden review --cluster --since 1d  the rejections of the last day
+  lockwarden suspend --reason INC-42      stop all rejections until \`lockwarden resume\`
+
+As with kubectl, -n, -A, --context and --kubeconfig may come before the command.
+
+Both -o text and -o table give a command’s usual output.
+
+Run \`lockwarden COMMAND --help\` for its flags and examples.`;
+
+/** Builds the `lockwarden` command with all its subcommands, whose code is loaded only after the arguments are parsed. */
+export function buildCommandTree(version: string): CliCommand {
+  const program = new CliCommand('lockwarden')
+    .description(
+      'Makes the Kubernetes API server reject takeovers that break leader-election lease semantics.',
+    )
+    .version(version)
+    // Flags are tied to the command that they follow, here and in `review`. Otherwise `review` would consume those of `review show`.
+    .enablePositionalOptions()
+    .exitOverride()
+    .addHelpText('after', examples);
+  addServeAndStartCommands(program);
+  addStatusCommand(program);
+  addSuspendAndResumeCommands(program);
+  addPreflightCommand(program);
+  addReplayCommand(program);
+  addLocksCommand(program);
+  addDiagnoseCommand(program);
+  addUiCommand(program);
+  addExplainCommand(program);
+  addReleaseCommand(program);
+  addLintCommand(program);
+  addTestCommand(program);
+  addRenderCommand(program);
+  addFenceCommands(program);
+  addReviewCommands(program);
+  addCertsCommands(program);
+  addCompletionCommands(program);
+  program
+    .command('version')
+    .description('Print the version of this command; `lockwarden status` shows those of the replicas.')
+    .action(() => void process.stdout.write(`${version}\n`));
+  groupByTask(program);
+  return program;
+}
+
+function groupByTask(program: CliCommand): void {
+  const named = new Map(program.commands.map((each) => [each.name(), each]));
+  const listed = Object.entries(tasks).flatMap(([heading, summaries]) =>
+    Object.entries(summaries).flatMap(
+      ([name, summary]) => named.get(name)?.helpGroup(heading).summary(summary) ?? [],
+    ),
+  );
+  // The help lists the subcommands in the order of the table `tasks`, and not in commander's default order of declaration.
+  program.configureHelp({
+    visibleCommands: (command) => [...new Set([...listed, ...new Help().visibleCommands(command)])],
+    groupItems: (_declared, visible, groupOf) => Map.groupBy(visible, groupOf),
+    subcommandTerm: (command) => command.name(),
+  });
+  program.commandsGroup('Other:').helpCommand(true);
+}

@@ -1,0 +1,32 @@
+/** The flags and help of `lockwarden release`. */
+import { Option } from 'commander';
+import type { CliCommand } from '../cli/command.ts';
+
+const releaseHelp = `
+Examples:
+  lockwarden release lease/my-operator -n team --reason 'its node is off'
+  lockwarden release lease/my-operator -n team --reason 'it hangs' --force
+  lockwarden release cm/legacy-lock -n team --reason 'left over' --dry-run
+
+A holder that renewed within its lease keeps the lock, unless its process is known to have ended, or --force is given: then there may be two leaders
+until the old one notices. It works while lockwarden is down, too. The exit code is 0 if the lock was released or is free, 3 if it is still held,
+1 if it could not be read or written, 2 for wrong usage or a lock that does not exist.`;
+
+export function addReleaseCommand(program: CliCommand): void {
+  program
+    .command('release')
+    .description('Release a lock by hand, unless its holder may still be at work.')
+    .lockArguments()
+    .clusterFlags()
+    .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')
+    .requiredOption('--reason <text>', 'the reason, which is logged with your user name')
+    .option('--force', 'release it even if its holder may still be running', false)
+    .option('--dry-run', 'have the API server and lockwarden check the write, and store nothing', false)
+    // `--dry-run=server` is a separate flag. If `--dry-run` took an optional value, `--dry-run lease/NAME` would consume the lock.
+    .addOption(new Option('--dry-run=server', 'the same, as kubectl spells it').implies({ dryRun: true }))
+    .addOption(new Option('--dry-run=none', 'no dry run, as kubectl spells it'))
+    .outputFlag('text', 'json', 'yaml')
+    .lockwardenNamespaceFlag()
+    .addHelpText('after', releaseHelp)
+    .runs(async () => (await import('./release.ts')).runReleaseCommand);
+}

@@ -1,0 +1,179 @@
+/**
+ * Implements `lockwarden release`: frees a lock by hand, or ends the reservation of a deleted lock's name for its last holder. Without
+ * --force, it does neither while the holder may still be working.
+ */
+import { isKubeErrorOfKind, KubeError } from '../../kube-client/errors.ts';
+import type { LockObject } from '../../kube-client/lock-resources.ts';
+import type { ObjectResponse } from '../../kube-client/requests.ts';
+import { forcedReleaseUserGroup } from '../../core/identity.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { fetchLockWithHolder, type FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
+import {
+  holderStatusOf,
+  whyConcurrentWriteStopsRelease,
+  whyForceIsNeeded,
+  type HolderStatus,
+} from './holding.ts';
+import { pollForNextHolder } from './next-holder.ts';
+import {
+  writeLockReleasedEvent,
+  writeReleasedLock,
+  type ReleaseRequest,
+  type LockToRelease,
+} from './write.ts';
+
+/** The result of `lockwarden release`. `Free`: nobody held the lock. `Held`: it was not changed, for the reason in `why`. */
+export interface ReleaseOutcome {
+  readonly outcome: 'Released' | 'Free' | 'Held';
+  readonly why: string | null;
+  /** The holder at the last read of the lock, before the command released it or gave up. Null if there was none. */
+  readonly was: HolderStatus | null;
+  /** Set after a release: whether the previous holder may still be running, and could acquire the lock again. */
+  readonly mayComeBack?: boolean;
+  /** The holder that took the lock within seconds of the release, or null. Checked only if the previous holder may still run. */
+  readonly nextHolder?: string | null;
+}
+
+/** A message for the user during a release. A `warning` comes from the API server, and a `note` from the command itself. */
+export interface ReleaseMessageForUser {
+  readonly kind: 'warning' | 'note';
+  readonly text: string;
+}
+
+type Notify = (notice: ReleaseMessageForUser) => void;
+
+/**
+ * LIMIT: a release is tried at most this many times after conflicts. A leader renews every two seconds and an attempt takes far less, so
+ * renewals cannot cause five conflicts in a row.
+ */
+const attemptsMax = 5;
+
+/**
+ * Releases a lock. It overwrites only the resourceVersion whose holder it has checked; after a conflict, it reads and checks the lock
+ * again.
+ *
+ * @throws KubeError, or LockwardenError if there is no such lock
+ */
+export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<ReleaseOutcome> {
+  let previous: HolderStatus | 'nobody' | null = null;
+  for (let attempt = 1; ; attempt += 1) {
+    const found = await fetchLockWithHolder(task.scope, task.lock);
+    const holding = holderStatusOf(found);
+    try {
+      if (holding === null) return await freeName(task, found, notify);
+      const change = previous === null ? null : whyConcurrentWriteStopsRelease(previous, holding, task.force);
+      const obstacle = change ?? (task.force ? null : whyForceIsNeeded(holding));
+      if (obstacle !== null) return { outcome: 'Held', why: obstacle, was: holding };
+      return await store(task, found, holding, notify);
+    } catch (error) {
+      if (!isRace(error) || attempt === attemptsMax) throw error;
+      notify({ kind: 'note', text: 'somebody has written the lock meanwhile; looking again' });
+    }
+    previous = holding ?? 'nobody';
+  }
+}
+
+/**
+ * Handles the release of a lock that nobody holds. If somebody other than the holder has deleted or released it, lockwarden may still
+ * reserve the lock for that holder, and --force ends the reservation.
+ */
+async function freeName(
+  task: ReleaseRequest,
+  found: FetchedLockWithHolder,
+  notify: Notify,
+): Promise<ReleaseOutcome> {
+  const { state, tombstone } = found;
+  if (state?.reading.kind === 'unreadable' || !(await isNameKept(task, found, notify))) {
+    requireLock(found, task.lock);
+    return { outcome: 'Free', why: null, was: null };
+  }
+  const was = tombstone && holderStatusOf({ ...found, state: tombstone.state });
+  if (task.force) return store(task, found, was, notify);
+  return { outcome: 'Held', why: 'lockwarden keeps it for its last holder, which may be at work', was };
+}
+
+/**
+ * Whether lockwarden still reserves a deleted or released lock for its last holder. A dry-run write shows that exactly, and needs no
+ * permission to read lockwarden's ConfigMaps.
+ */
+async function isNameKept(
+  task: ReleaseRequest,
+  found: FetchedLockWithHolder,
+  notify: Notify,
+): Promise<boolean> {
+  try {
+    const { warnings } = await writeReleasedLock({ ...task, dryRun: true }, shownLock(found, null));
+    return warnings.some(isAboutKeptName);
+  } catch (error) {
+    if (!(error instanceof KubeError) || isRace(error)) throw error;
+    const { message } = error;
+    if (isRejection(error) && isAboutKeptName(message)) return true;
+    // A lock whose name is invalid, or whose namespace does not exist, cannot be reserved for a former holder.
+    if (isKubeErrorOfKind(error, 'not-found') || isKubeErrorOfKind(error, 'invalid')) return false;
+    if (found.tombstone !== null) throw error;
+    notify({
+      kind: 'note',
+      text: `whether lockwarden keeps this name for a former holder is not known: ${message}`,
+    });
+    return false;
+  }
+}
+
+function requireLock({ state }: FetchedLockWithHolder, lock: LockRef): void {
+  const name = `\`${describeLock(lock)}\``;
+  if (state === null) throw usageError(`${name} does not exist: check the name, and -n`);
+  const { reading } = state;
+  if (reading.kind === 'record') return;
+  if (reading.kind === 'none') throw usageError(`${name} is not a lock: it has no election record`);
+  throw usageError(`${name} has an unreadable record (${reading.why}): correct it, or delete the object`);
+}
+
+/**
+ * Writes the released lock, and records an Event. If the old holder may still run, it then watches briefly who acquires the lock. A
+ * rejection by lockwarden gives the outcome `Held`.
+ */
+async function store(
+  task: ReleaseRequest,
+  found: FetchedLockWithHolder,
+  was: HolderStatus | null,
+  notify: Notify,
+): Promise<ReleaseOutcome> {
+  const shown = shownLock(found, was);
+  let answer: ObjectResponse<LockObject>;
+  try {
+    answer = await writeReleasedLock(task, shown);
+  } catch (error) {
+    if (!isRejection(error)) throw error;
+    const advice = `; --force needs the permission to impersonate your own user and the group \`${forcedReleaseUserGroup}\``;
+    return { outcome: 'Held', why: `${error.message}${task.force ? advice : ''}`, was };
+  }
+  for (const text of answer.warnings) notify({ kind: 'warning', text });
+  const mayComeBack = answer.warnings.some(isAboutKeptName) || was === null || whyForceIsNeeded(was) !== null;
+  const released = { outcome: 'Released', why: null, was, mayComeBack } as const;
+  if (task.dryRun) return released;
+  // A failure to record the Event is only reported as a note, because the lock is already released.
+  await writeLockReleasedEvent(task, { ...shown, object: shown.object ?? answer.object }).catch(
+    (error: unknown) => {
+      if (!(error instanceof KubeError)) throw error;
+      notify({ kind: 'note', text: `no Event was recorded: ${error.message}` });
+    },
+  );
+  return mayComeBack ? { ...released, nextHolder: await pollForNextHolder(task) } : released;
+}
+
+function shownLock({ object, now }: FetchedLockWithHolder, holding: HolderStatus | null): LockToRelease {
+  return { object, holder: holding?.holder ?? null, atMs: Math.round(now.min) };
+}
+
+function isRace(error: unknown): boolean {
+  return isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists');
+}
+
+function isRejection(error: unknown): error is KubeError {
+  return isKubeErrorOfKind(error, 'forbidden') && error.message.includes('[lockwarden ');
+}
+
+function isAboutKeptName(message: string): boolean {
+  return /\[lockwarden \w+ PrematureRecreation, /.test(message);
+}

@@ -1,0 +1,96 @@
+/** Describes a lock's holder for `lockwarden release`, and decides whether the lock may be freed without --force. Pure. */
+import type { PodRef } from '../../core/facts.ts';
+import { expiryOf } from '../../core/expiry.ts';
+import { quoteUntrustedText, formatDurationInSeconds } from '../../core/message.ts';
+import type { HolderProcessState } from '../../core/process.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import { leaseStateAndAgeOf, type LockDisplayState } from '../../webhook/judge/lock-view.ts';
+import { printable } from '../../text/print/text.ts';
+import type { FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
+
+/** The holder of a lock that is about to be released. Unknown or absent values are null. */
+export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedAgoMs' | 'leaseDurationMs'> {
+  readonly holder: string;
+  /** The pod that lockwarden saw acquire the lock; null if it is not known. */
+  readonly pod: PodRef | null;
+  readonly process: HolderProcessState;
+  /** Why the holder's pod is not known, if the user may not read the ConfigMaps in which replicas record such pods. */
+  readonly caveat: string | null;
+  /** The lock's renew time as an unparsed string, for detecting a renewal between two reads. */
+  readonly renewTime: string | null;
+}
+
+/** The holder of a lock and the state of its process. Null if nobody holds the lock. */
+export function holderStatusOf({
+  state,
+  holderPod,
+  holderProcess,
+  now,
+  caveat,
+}: FetchedLockWithHolder): HolderStatus | null {
+  const record = lockRecordOf(state);
+  if (record?.holder == null) return null;
+  return {
+    holder: record.holder,
+    pod: holderPod,
+    process: holderProcess,
+    caveat,
+    ...leaseStateAndAgeOf(expiryOf(state, null, now, 0)),
+    leaseDurationMs: record.leaseDurationMs,
+    renewTime: record.renewTime?.raw ?? null,
+  };
+}
+
+/** Why releasing the lock needs `--force`, or null if it does not. */
+export function whyForceIsNeeded({ lease, process }: HolderStatus): string | null {
+  if (process === 'ended' || lease === 'expired') return null;
+  if (lease === 'live') return 'its holder has renewed it within its lease, and may be at work';
+  return 'nothing proves that its holder is dead';
+}
+
+/**
+ * Why the release must stop after somebody else has written the lock in the meantime, or null if it can go on. A new holder always stops
+ * it. A renewal stops it only without --force, because a user who forces a release expects renewals.
+ */
+export function whyConcurrentWriteStopsRelease(
+  shown: HolderStatus | 'nobody',
+  present: HolderStatus,
+  force: boolean,
+): string | null {
+  if (shown === 'nobody' || present.holder !== shown.holder)
+    return `${quoteUntrustedText(present.holder)} has taken it meanwhile`;
+  return force || present.renewTime === shown.renewTime ? null : 'its holder has renewed it meanwhile';
+}
+
+const processes: Readonly<Record<HolderProcessState, string>> = {
+  running: 'is not known to have ended',
+  ended: 'has ended',
+  abandoned: 'may still run: its pod was deleted before the kubelet reported its end',
+  outlived: 'has ended, but another one has renewed the lock since',
+  unknown: 'is not known',
+};
+
+/** Formats the holder, its process and its last renewal for display. */
+export function describeHolderStatus(holding: HolderStatus): string {
+  const { holder, pod, process, caveat, renewedAgoMs, leaseDurationMs } = holding;
+  const whyUnknown = printable(caveat ?? 'lockwarden has not seen which pod took the lock');
+  const where = pod === null ? whyUnknown : `pod ${pod.namespace}/${pod.name}`;
+  const lease =
+    leaseDurationMs === null
+      ? 'its lease has no duration'
+      : `its lease is ${formatDurationInSeconds(leaseDurationMs)}`;
+  return [
+    `  holder   ${quoteUntrustedText(holder)}`,
+    `  process  ${processes[process]} (${where})`,
+    `  renewed  ${describeAge(renewedAgoMs)}; ${lease}`,
+    '',
+  ].join('\n');
+}
+
+function describeAge(age: HolderStatus['renewedAgoMs']): string {
+  if (age === null) return 'never, according to the lock';
+  return age.max === null
+    ? `at least ${formatTimeSpan(age.min)} ago`
+    : `${formatTimeSpan((age.min + age.max) / 2)} ago`;
+}

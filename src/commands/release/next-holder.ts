@@ -1,0 +1,26 @@
+/** Finds out who acquires a lock after `lockwarden release`. An old leader that hangs but still renews is often the first. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { KubeError } from '../../kube-client/errors.ts';
+import { lockApiLocation } from '../../kube-client/lock-resources.ts';
+import { get } from '../../kube-client/requests.ts';
+import { storedRecordOf } from '../../core/locks/lock-object.ts';
+import type { ReleaseRequest } from './write.ts';
+
+/** LIMIT: a released lock is polled for longer than the two seconds between the renewals of a client-go leader. */
+const reads = 12;
+const pauseMs = 250;
+
+/** The first new holder after a release. Null if there is none, or if a read fails: the release has succeeded all the same. */
+export async function pollForNextHolder({ scope, lock }: ReleaseRequest): Promise<string | null> {
+  try {
+    for (let read = 0; read < reads; read += 1) {
+      await sleep(pauseMs);
+      const object = await get(scope.client, lockApiLocation(lock));
+      const holder = (object && storedRecordOf(lock.kind, object))?.holder ?? '';
+      if (holder !== '') return holder;
+    }
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+  }
+  return null;
+}

@@ -1,0 +1,100 @@
+/** `lockwarden release`: frees a lock by hand, and shows who held it. */
+import { readOwnUserInfo } from '../../kube-client/own-user.ts';
+import { describeLock } from '../../core/lock.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { withKubeClient } from '../../inspect/cluster/connect.ts';
+import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { printable } from '../../text/print/text.ts';
+import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
+import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../cli/lock-name.ts';
+import { freeLock, type ReleaseMessageForUser, type ReleaseOutcome } from './free-lock.ts';
+import { describeHolderStatus, type HolderStatus } from './holding.ts';
+import type { ReleaseRequest } from './write.ts';
+
+export interface ReleaseOptions extends LockArgumentOptions {
+  readonly reason: string;
+  readonly force: boolean;
+  readonly dryRun: boolean;
+  readonly output: 'text' | 'json' | 'yaml';
+  readonly lockwardenNamespace: string;
+}
+
+/** LIMIT: each warning or note that is printed during a release is cut to this many characters. */
+const warningMax = 2_048;
+
+/**
+ * Releases the lock that the user has named. Resolves to the exit code: 0, or 3 if the lock is still held.
+ *
+ * @throws KubeError if an API request fails; LockwardenError if there is no such lock
+ */
+export async function runReleaseCommand(
+  options: ReleaseOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const { output, force, dryRun, lockwardenNamespace: ownNamespace } = options;
+  const reason = options.reason.trim();
+  if (reason === '') throw usageError('--reason is empty: say why the lock is freed');
+  const { lock, config } = parseLockAndLoadKubeconfig(options);
+  return withKubeClient(config, async (client) => {
+    const scope = { client, clock: io.clock, namespace: lock.namespace, ownNamespace };
+    const task = { scope, config, lock, user: await readOwnUserInfo(client), reason, force, dryRun };
+    const result = await freeLock(task, (notice) => io.stderr.write(describeNotice(notice)));
+    const data = { lock, ...result, user: task.user.name, reason, force, dryRun };
+    io.stdout.write(output === 'text' ? describeOutcome(result, task) : formatAsJsonOrYaml(data, output));
+    return result.outcome === 'Held' ? exitCodeForFindings : 0;
+  });
+}
+
+function describeNotice({ kind, text }: ReleaseMessageForUser): string {
+  return `${kind === 'warning' ? 'Warning' : 'lockwarden'}: ${printable(text, warningMax)}\n`;
+}
+
+function describeOutcome(result: ReleaseOutcome, task: ReleaseRequest): string {
+  const holding = result.was === null || result.outcome === 'Free' ? '' : describeHolderStatus(result.was);
+  return `${printable(firstLine(result, task))}\n${holding}${nextStep(result, task)}\n`;
+}
+
+function firstLine(result: ReleaseOutcome, { lock, user, dryRun }: ReleaseRequest): string {
+  const { outcome, why, nextHolder = null } = result;
+  const name = describeLock(lock);
+  if (why !== null) return `${name} was not freed: ${why}`;
+  if (outcome === 'Free') return `${name} is free already: nobody holds it.`;
+  if (isTakenBack(result)) return `${name} was released, but the same holder has taken it back.`;
+  const taken = nextHolder === null ? '' : `, and ${quoteUntrustedText(nextHolder)} has taken it`;
+  return `${name} ${dryRun ? 'would be' : 'was'} freed by ${user.name}${taken}.`;
+}
+
+function isTakenBack({ was, nextHolder }: ReleaseOutcome): boolean {
+  return was !== null && nextHolder === was.holder;
+}
+
+/** Returns advice on how to stop the holder of a released lock, because a holder that keeps running competes for the lock again. */
+function howToStop(holding: HolderStatus | null): string {
+  const pod = holding?.pod ?? null;
+  if (pod === null) return 'stop its process';
+  if (holding?.process === 'abandoned') return 'make sure that the node of its deleted pod is off';
+  return printable(`delete its pod: \`kubectl delete pod ${pod.name} -n ${pod.namespace}\``);
+}
+
+function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseRequest): string {
+  const { outcome, was, mayComeBack = false, nextHolder = null } = result;
+  if (outcome === 'Held')
+    return force
+      ? `Next: \`lockwarden explain ${describeLock(lock)}\` shows its holder and its rules.`
+      : 'Next: stop its holder. Or use --force, and accept two leaders until the old one notices.';
+  const stop = howToStop(was);
+  if (isTakenBack(result))
+    return `Next: it still runs, so another release would not help. To end its term, ${stop}.`;
+  if (nextHolder !== null)
+    return `Next: the old holder may work until it notices its loss. To end that, ${stop}.`;
+  const risk = mayComeBack
+    ? `If the old holder still runs, it may take the lock back. To prevent that, ${stop}.\n`
+    : '';
+  if (outcome === 'Released' && dryRun)
+    return `${risk}Next: nothing was stored, so run this again without --dry-run.`;
+  // `nextHolder` is null if a watch after the release saw nobody take the lock, and undefined if the lock was not watched.
+  if (result.nextHolder === null)
+    return `${risk}Next: nobody was seen to take it within three seconds, so check that a candidate runs. \`lockwarden locks -n ${lock.namespace} -w\` shows who takes it.`;
+  return `${risk}Next: any candidate may take it. \`lockwarden locks -n ${lock.namespace} -w\` shows who does.`;
+}

@@ -1,0 +1,104 @@
+/** Makes the writes of `lockwarden release`: the lock without a holder, as client-go would leave it, and an Event. */
+import { randomBytes } from 'node:crypto';
+import type { KubeConfig } from '@kubernetes/client-node';
+import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import {
+  eventName,
+  buildEventObject,
+  eventCollectionFor,
+  type EventContent,
+} from '../../kube-client/event.ts';
+import { lockApiLocation, type LockObject } from '../../kube-client/lock-resources.ts';
+import type { AuthenticatedUser } from '../../kube-client/own-user.ts';
+import { create, sendObjectRequest, type ObjectResponse } from '../../kube-client/requests.ts';
+import { forcedReleaseUserGroup } from '../../core/identity.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { releaseCommandFieldManager, releaseReasonAnnotation } from '../../core/locks/write.ts';
+import { apiVersionOf, newLock, releasedLock } from '../../core/locks/lock-object.ts';
+import { mergePatch } from '../../core/locks/merge-patch.ts';
+import { printable } from '../../text/print/text.ts';
+import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+
+export interface ReleaseRequest {
+  readonly scope: ClientAndNamespaces;
+  readonly config: KubeConfig;
+  readonly lock: LockRef;
+  readonly user: AuthenticatedUser;
+  readonly reason: string;
+  readonly force: boolean;
+  readonly dryRun: boolean;
+}
+
+/** The version of the lock that the command has checked and is about to overwrite. `atMs` is the API server's time. */
+export interface LockToRelease {
+  /** The lock's object as it was read. Null if the lock was deleted. */
+  readonly object: LockObject | null;
+  /** The identity of the lock's present holder, or of its last one. Null if it is not known. */
+  readonly holder: string | null;
+  readonly atMs: number;
+}
+
+/** LIMIT: Kubernetes allows 1,024 bytes in the note of an Event. */
+const noteMax = 1_000;
+
+/**
+ * Writes the lock without a holder. With `--force`, it impersonates the same user plus the group that may release any lock. If RBAC denies
+ * that, it retries as the plain user, which is enough while lockwarden is down or knows nothing about the holder.
+ *
+ * @throws KubeError, of the kind `conflict` or `already-exists` if somebody has written the lock since it was read
+ */
+export async function writeReleasedLock(
+  release: ReleaseRequest,
+  shown: LockToRelease,
+): Promise<ObjectResponse<LockObject>> {
+  const { scope, config, lock, user, force, dryRun } = release;
+  const query = { fieldManager: releaseCommandFieldManager, ...(dryRun && { dryRun: 'All' }) };
+  const method = shown.object === null ? 'POST' : 'PUT';
+  const body = released(release, shown);
+  const writeWith = (client: KubeClient) =>
+    sendObjectRequest(client, lockApiLocation(lock), { method, query, body });
+  if (!force) return writeWith(scope.client);
+  // Do not impersonate the group `system:authenticated`: the API server adds it by itself, and few users may impersonate it.
+  const groups = [...user.groups.filter((group) => group !== 'system:authenticated'), forcedReleaseUserGroup];
+  const releaser = createKubeClient(config, { impersonate: { user: user.name, groups } });
+  try {
+    return await writeWith(releaser);
+  } catch (error) {
+    if (!(error instanceof KubeError) || error.missing?.verb !== 'impersonate') throw error;
+    return await writeWith(scope.client);
+  } finally {
+    releaser.close();
+  }
+}
+
+/**
+ * Builds the lock object without a holder. The holder is empty instead of null, because the .NET client would treat the Lease as missing
+ * and never acquire it again. The resourceVersion is kept, so a concurrent write causes a conflict.
+ */
+function released({ lock, reason }: ReleaseRequest, { object, atMs }: LockToRelease): LockObject {
+  const metadata = { annotations: { [releaseReasonAnnotation]: reason } };
+  return mergePatch(releasedLock(lock.kind, object ?? newLock(lock, null, atMs), atMs), { metadata });
+}
+
+/** Records an Event on the lock that says who released it by hand, and why. @throws KubeError */
+export async function writeLockReleasedEvent(
+  release: ReleaseRequest,
+  { object, holder, atMs }: LockToRelease,
+): Promise<void> {
+  const { scope, lock, user, reason } = release;
+  const was = holder === null ? '' : ` (it was held by ${holder})`;
+  const event: EventContent = {
+    regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid: object?.metadata?.uid ?? '' },
+    type: 'Normal',
+    reason: 'LockReleased',
+    action: 'Release',
+    note: printable(`${user.name} freed it by hand: ${reason}${was}`, noteMax),
+  };
+  const name = eventName(event, randomBytes(8).toString('hex'));
+  const body = buildEventObject(
+    { content: event, name, count: 1, firstMs: atMs, lastMs: atMs },
+    releaseCommandFieldManager,
+  );
+  await create(scope.client, eventCollectionFor(event), body);
+}

@@ -1,0 +1,69 @@
+/** `lockwarden render`: prints the stand-in's ValidatingAdmissionPolicies, for users who apply them with GitOps. */
+import { LockwardenError, usageError } from '../../runtime/errors.ts';
+import { throwUnlessExportOfNoPolicies } from '../../text/input/looks-like.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { loadPoliciesFromFiles } from '../../features/lint/lint.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { standInObjects } from '../../features/stand-in/policies.ts';
+import { standInScopeFromPolicies } from '../../features/stand-in/scope-of-policies.ts';
+import { printable } from '../../text/print/text.ts';
+import { parseFlagChoice } from '../cli/choice.ts';
+import { readPolicies } from '../../inspect/cluster/policies.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import { manifestFormatters } from '../output/object-printers.ts';
+import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
+
+export interface RenderCommandOptions extends KubeconfigFlags {
+  /** The policy files or folders for the stand-in; `-` is standard input. If empty, the policies are read from the cluster. */
+  readonly files: readonly string[];
+  /** The namespace in which lockwarden is installed. */
+  readonly namespace: string;
+  /** The name of lockwarden's ServiceAccount, which renews the Lease that tells the stand-in that lockwarden is up. */
+  readonly serviceAccount: string;
+  readonly output: string;
+}
+
+/** Prints the stand-in's admission policies and bindings. @throws LockwardenError or KubeError for invalid or unreadable policies */
+export async function runRenderCommand(
+  options: RenderCommandOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const { namespace: ownNamespace, serviceAccount } = options;
+  const print = manifestFormatters[parseFlagChoice('--output', options.output, ['yaml', 'json'])];
+  const store = await (options.files.length > 0 ? storeOfFiles(options, io) : storeOfCluster(options));
+  const username = `system:serviceaccount:${ownNamespace}:${serviceAccount}`;
+  const objects = standInObjects({
+    scope: standInScopeFromPolicies(store, ownNamespace),
+    ownNamespace,
+    username,
+  });
+  io.stdout.write(print(objects));
+  return 0;
+}
+
+async function storeOfFiles({ files, namespace }: RenderCommandOptions, io: CommandIo): Promise<PolicyStore> {
+  const read = await readPolicyFilesAndFolders(files, io.stdin);
+  const { store, byLabels, errors } = loadPoliciesFromFiles(read, namespace);
+  const [first] = errors;
+  if (first !== undefined) {
+    const { file, line, message, suggestion } = first;
+    throw usageError(`${file}:${line}: ${message}: ${suggestion}; \`lockwarden lint\` lists all errors`);
+  }
+  if ([...store.policies].length === 0) throwUnlessExportOfNoPolicies(read);
+  for (const ref of byLabels) {
+    const warning = 'selects namespaces by labels: it applies only to the Namespaces in these files';
+    io.stderr.write(`lockwarden: ${printable(describePolicy(ref))} ${warning}\n`);
+  }
+  return store;
+}
+
+async function storeOfCluster(options: RenderCommandOptions): Promise<PolicyStore> {
+  const { store, caveats } = await withKubeClient(kubeconfigOf(options), (client) =>
+    readPolicies(client, null, options.namespace),
+  );
+  // The command fails if some policies could not be read, because the printed admission policies (the stand-in) would ignore them.
+  const [first] = caveats;
+  if (first !== undefined) throw new LockwardenError('PermissionMissing', first);
+  return store;
+}

@@ -1,0 +1,62 @@
+/** Builds the data of the `lockwarden replay` report: which writes in an audit log would have been rejected. It does no I/O. */
+import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import type { AuditLogReadStatistics } from '../../inspect/audit-logs/audit-reader.ts';
+import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
+import { caveatsOfAuditLog } from '../../inspect/past-writes/caveats.ts';
+import type { PastViolationRecord } from '../../inspect/past-writes/past-records.ts';
+
+export interface ReplayReport {
+  readonly source: {
+    readonly files: readonly string[];
+    readonly lines: number;
+    /** The times of the audit log's first and last write to a lock, in RFC 3339. Null if the log has no such write. */
+    readonly from: string | null;
+    readonly to: string | null;
+  };
+  /** The names of the policies against which the audit log was replayed. Empty if only the built-in defaults applied. */
+  readonly policies: readonly string[];
+  /** The number of writes that were checked against the policies. `wouldBe` says how many would be rejected, warned about or audited. */
+  readonly judged: number;
+  readonly wouldBe: { readonly refused: number; readonly warned: number; readonly recorded: number };
+  readonly dryRuns: number;
+  /** The number of writes by former leaders that a fence has rejected, warned about or audited, according to the audit log. */
+  readonly fenced: number;
+  readonly notJudged: PastWriteChecker['notJudged'] &
+    AuditLogReadStatistics['failed'] & { readonly withoutObjects: number };
+  /** The number of audit log lines and events that were skipped, by reason. */
+  readonly left: AuditLogReadStatistics['skipped'];
+  /** Warnings about missing or skipped input, which limits what the report proves. */
+  readonly limits: readonly string[];
+  /** The number of violation records that were too many to keep. The report's totals still include their writes. */
+  readonly droppedRecords: number;
+  readonly records: readonly PastViolationRecord[];
+  /** The occasions in the audit log on which a leader lost its lock, each with its cause. */
+  readonly incidents?: readonly LockLossIncident[];
+}
+
+export function replayReport(
+  history: PastWriteChecker,
+  files: readonly string[],
+  read: AuditLogReadStatistics,
+): ReplayReport {
+  const { options, counts, notJudged, records, span } = history;
+  const withoutObjects = [...read.withoutObjects.values()].reduce((sum, count) => sum + count, 0);
+  return {
+    source: { files, lines: read.lines, from: instantOf(span.from), to: instantOf(span.to) },
+    policies: [...options.store.policies].map(({ ref }) => describePolicy(ref)),
+    judged: counts.judged,
+    wouldBe: { refused: records.writes.Deny, warned: records.writes.Warn, recorded: records.writes.Audit },
+    dryRuns: counts.dryRuns,
+    fenced: read.fenced,
+    notJudged: { ...notJudged, withoutObjects, ...read.failed },
+    left: read.skipped,
+    limits: caveatsOfAuditLog(read, history),
+    droppedRecords: records.dropped.records,
+    records: records.list(),
+  };
+}
+
+function instantOf(ms: number | null): string | null {
+  return ms === null ? null : new Date(ms).toISOString();
+}

@@ -1,0 +1,132 @@
+/** Formats the report of `lockwarden replay` as a table, JSON, YAML or CSV, without any I/O. */
+import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
+import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { Table, type Column } from '../../text/print/table.ts';
+import { excludedLocksAdvice, uncheckedWriteReasonTexts } from '../../inspect/past-writes/caveats.ts';
+import type { ReplayReport } from './replay-report.ts';
+import type { PastViolationRecord } from '../../inspect/past-writes/past-records.ts';
+import { lostLeadersReportSection } from '../output/incident-text.ts';
+import type { LoggedViolation } from '../../inspect/logs/entry.ts';
+import { describeWriter } from '../../inspect/logs/rejections.ts';
+import { violationLogMessageByEnforcement } from '../../webhook/log/record.ts';
+import { printable } from '../../text/print/text.ts';
+import { tableCellLengthMax, emptyCell } from '../../text/print/cells.ts';
+import {
+  durationRangeCell,
+  colourOfRejectionOutcome,
+  rejectionsCsv,
+  type RejectionOutputFormat,
+} from '../output/rejection-table.ts';
+import { createTextStyler } from '../../text/print/terminal.ts';
+import {
+  caveatsParagraph,
+  joinParagraphs,
+  describeLogSizeAndPeriod,
+  formatReportTimeToSeconds,
+} from '../output/report-text.ts';
+
+type NotJudged = ReplayReport['notJudged'];
+
+export function renderReplayReport(
+  report: ReplayReport,
+  format: RejectionOutputFormat,
+  { colour, width }: { readonly colour: boolean; readonly width: number },
+): string {
+  const { records, fenced, notJudged, limits: caveats } = report;
+  if (format === 'json' || format === 'yaml') return formatAsJsonOrYaml(report, format);
+  if (format === 'csv') return rejectionsCsv(records.map(rejectionOf));
+  const fit = { width, shorten: ['WHO'], omit: ['FIRST', 'LAST', 'WHO'] };
+  const table =
+    format === 'wide'
+      ? new Table([...columns, ...wideColumns], { colour })
+      : new Table(columns, { colour, fit });
+  return joinParagraphs([
+    summary(report, colour),
+    table.print(records),
+    fenced === 0 ? '' : `Fences met ${countWithNoun(fenced, 'late write')} of old leaders.`,
+    ...lostLeadersReportSection(report.incidents, colour),
+    seenLine(report),
+    notJudgedParagraph(notJudged),
+    caveatsParagraph(caveats),
+    nextStep(report),
+  ]);
+}
+
+/** Formats a rule violation from the replay as a line of lockwarden's JSON log, so that `lockwarden review` can read it. */
+export function formatViolationAsLogLine(record: PastViolationRecord): string {
+  const level = record.enforcement === 'Deny' ? 'warn' : 'info';
+  const msg = violationLogMessageByEnforcement[record.enforcement];
+  return `${JSON.stringify({ level, time: record.lastSeen, ...record, agent: undefined, manager: undefined, msg })}\n`;
+}
+
+function rejectionOf(record: PastViolationRecord): LoggedViolation {
+  const [atMs, lastMs] = [Date.parse(record.firstSeen), Date.parse(record.lastSeen)];
+  return { kind: 'rejection', atMs, lastMs, record };
+}
+
+function summary({ judged, wouldBe, dryRuns }: ReplayReport, colour: boolean): string {
+  const { refused, warned, recorded } = wouldBe;
+  const style = refused > 0 ? 'red' : warned + recorded > 0 || judged === 0 ? 'yellow' : 'green';
+  const dry = dryRuns === 0 ? '' : `; ${countWithNoun(dryRuns, 'was a dry run', 'were dry runs')}`;
+  const sentence =
+    judged === 0
+      ? 'No write to a lock could be checked, so this log does not show what would be rejected.'
+      : `${countWithNoun(judged, 'write to a lock', 'writes to locks')} checked: ${refused} would have been rejected, ${warned} warned about, ${recorded} recorded${dry}.`;
+  return createTextStyler(colour)(style, sentence);
+}
+
+function seenLine({ source, policies }: ReplayReport): string {
+  const by =
+    policies.length === 0 ? 'the built-in defaults' : countWithNoun(policies.length, 'policy', 'policies');
+  const [first = '', ...others] = source.files.map((file) => printable(file, tableCellLengthMax));
+  const files = others.length === 0 ? first : countWithNoun(source.files.length, 'file', 'files');
+  return `${describeLogSizeAndPeriod(files, source)}; checked against ${by}.`;
+}
+
+function nextStep({ judged, notJudged, wouldBe: { refused, warned, recorded } }: ReplayReport): string {
+  if (judged === 0 && notJudged.unguarded > 0) return `Next: ${excludedLocksAdvice}.`;
+  if (judged === 0)
+    return 'Next: give a log of a longer time, or watch the cluster with `lockwarden preflight`.';
+  if (refused + warned + recorded === 0)
+    return 'Next: takeovers are rare, so check that the log covers a rollout before you enforce.';
+  const details = 'Next: add `--records | lockwarden review` to see the details.';
+  return refused === 0 ? details : `${details} Repair these clients, or exempt them with a policy.`;
+}
+
+function notJudgedParagraph(counts: NotJudged): string {
+  const lines = (Object.keys(uncheckedWriteReasonTexts) as (keyof NotJudged)[])
+    .filter((reason) => counts[reason] > 0)
+    .map((reason) => `  ${counts[reason]} ${uncheckedWriteReasonTexts[reason]}`);
+  return lines.length === 0 ? '' : ['Not checked:', ...lines].join('\n');
+}
+
+const outcomes = { Deny: 'rejected', Warn: 'warned about', Audit: 'recorded' };
+
+const columns: readonly Column<PastViolationRecord>[] = [
+  ['LOCK', (record) => lockNameInLogRecord(record)],
+  ['REASON', (record) => record.reason],
+  [
+    'WOULD BE',
+    ({ enforcement, dryRun }) => `${outcomes[enforcement]}${dryRun ? ' (dry run)' : ''}`,
+    (each) => colourOfRejectionOutcome(rejectionOf(each)),
+  ],
+  ['WHO', (record) => describeWriter(record)],
+  ['COUNT', (record) => String(record.count)],
+  ['FIRST', (record) => formatReportTimeToSeconds(record.firstSeen)],
+  ['LAST', (record) => formatReportTimeToSeconds(record.lastSeen)],
+];
+
+const wideColumns: readonly Column<PastViolationRecord>[] = [
+  ['RULE', (record) => record.rule],
+  ['POLICY', (record) => record.policy],
+  ['HOLDER', (record) => record.holder ?? emptyCell],
+  ['WOULD-BE HOLDER', (record) => record.wouldBeHolder ?? emptyCell],
+  ['REQUESTER', (record) => record.requester || emptyCell],
+  ['MANAGER', ({ manager }) => manager || emptyCell],
+  ['AGENT', ({ agent }) => agent || emptyCell],
+  ['EVIDENCE', (record) => record.evidence],
+  ['ELAPSED', (record) => durationRangeCell(record.elapsedMinMs, record.elapsedMaxMs)],
+  ['REMAINING', (record) => durationRangeCell(record.remainingMinMs, record.remainingMaxMs)],
+  ['UID', (record) => record.reviewUid || emptyCell],
+];

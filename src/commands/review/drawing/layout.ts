@@ -1,0 +1,114 @@
+/** The layout that a lock's terminal and HTML timelines share: a row (lane) for each holder, the time axis, and captions. */
+import { formatTimeSpan as duration } from '../../../core/span.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
+import type { LoggedViolation } from '../../../inspect/logs/entry.ts';
+import { countWrites, isReplayed } from '../../../inspect/logs/rejections.ts';
+import { totalLengthOfPeriodsMs, type TimePeriod } from '../../../features/summary/coverage.ts';
+import type { TimelineSpan, LockTimeline } from '../../../inspect/logs/timeline.ts';
+
+interface Lane {
+  readonly label: string;
+  readonly kind: TimelineSpan['kind'];
+  readonly spans: readonly TimelineSpan[];
+}
+
+/** LIMIT: at most this many holders get their own row in a timeline, because more are unreadable. The rest share one row. */
+const lanesMax = 12;
+
+/**
+ * Groups a timeline into rows (lanes): one for each of the holders that held the lock longest, in order of first appearance. Three more
+ * rows show all other holders, the times without a holder, and the times with an unknown holder.
+ */
+export function timelineLanesByHolder(timeline: LockTimeline): readonly Lane[] {
+  const { held = [], free = [], unknown = [] } = Object.groupBy(timeline.spans, ({ kind }) => kind);
+  const holders = [...Map.groupBy(held, holderLabelOfTimelineSpan)].map(([label, spans]): Lane => ({
+    label,
+    kind: 'held',
+    spans,
+  }));
+  const longest = holders
+    .toSorted((a, b) => totalLengthOfPeriodsMs(b.spans) - totalLengthOfPeriodsMs(a.spans))
+    .slice(0, lanesMax);
+  const others = holders.filter((lane) => !longest.includes(lane));
+  const lanes: Lane[] = [
+    ...holders.filter((lane) => longest.includes(lane)),
+    { label: `${others.length} others`, kind: 'held', spans: others.flatMap(({ spans }) => spans) },
+    { label: 'nobody', kind: 'free', spans: free },
+    { label: 'not known', kind: 'unknown', spans: unknown },
+  ];
+  return lanes.filter(({ spans }) => spans.length > 0);
+}
+
+/** Returns 0 for a time at the start of the timeline's period, and 1 for a time at its end. */
+export function positionOnTimeAxis({ fromMs, toMs }: TimePeriod, atMs: number): number {
+  return Math.max(0, Math.min(1, (atMs - fromMs) / (toMs - fromMs)));
+}
+
+export function rejectionsInDrawnPeriod({
+  rejections,
+  fromMs,
+  toMs,
+}: LockTimeline): readonly LoggedViolation[] {
+  return rejections.filter(({ atMs, lastMs }) => lastMs >= fromMs && atMs <= toMs);
+}
+
+const [second, minute, hour, day] = [1_000, 60_000, 3_600_000, 86_400_000];
+const tickSteps = [
+  ...[1, 2, 5, 10, 15, 30].map((each) => each * second),
+  ...[1, 2, 5, 10, 15, 30].map((each) => each * minute),
+  ...[1, 2, 3, 6, 12].map((each) => each * hour),
+  ...[1, 2, 7, 14, 30, 90].map((each) => each * day),
+];
+
+/** Yields the ticks of a timeline's axis with their labels: round times in UTC, at most about `countMax` of them. */
+export function* timeAxisTicks(
+  { fromMs, toMs }: TimePeriod,
+  countMax: number,
+): Iterable<[atMs: number, label: string]> {
+  const stepMinMs = (toMs - fromMs) / countMax;
+  const stepMs = tickSteps.find((each) => each >= stepMinMs) ?? Math.ceil(stepMinMs / day) * day;
+  for (let atMs = Math.ceil(fromMs / stepMs) * stepMs; atMs <= toMs; atMs += stepMs) {
+    const time = new Date(atMs).toISOString();
+    yield [atMs, stepMs >= day ? time.slice(5, 10) : time.slice(11, stepMs >= minute ? 16 : 19)];
+  }
+}
+
+/** Formats the start, end and length of a period in a timeline. `-` means unknown, because the period reaches the timeline's edge. */
+export function formatTimelineSpanTimes(
+  span: TimelineSpan,
+  timeline: LockTimeline,
+): Record<'from' | 'to' | 'length', string> {
+  const { kind, fromMs, toMs, isFromKnown, isToKnown } = span;
+  const hasStart = isFromKnown || fromMs > timeline.fromMs;
+  const hasEnd = isToKnown || toMs < timeline.toMs;
+  const end = timeline.isLive && toMs === timeline.toMs ? 'now' : formatRfc3339Seconds(toMs);
+  return {
+    from: hasStart ? `${isFromKnown || kind === 'unknown' ? '' : '<='}${formatRfc3339Seconds(fromMs)}` : '-',
+    to: hasEnd ? `${isToKnown || kind === 'unknown' ? '' : '>='}${end}` : '-',
+    length: hasStart && hasEnd ? duration(toMs - fromMs) : '-',
+  };
+}
+
+export function holderLabelOfTimelineSpan({ kind, holder, cause }: TimelineSpan): string {
+  if (cause !== undefined) return `(nobody: not renewed, ${cause})`;
+  return kind === 'unknown' ? '(not known)' : (holder ?? '(nobody)');
+}
+
+export function timelineSummaryOf({ spans, rejections, fromMs, toMs }: LockTimeline): string {
+  const { held = [], free = [], unknown = [] } = Object.groupBy(spans, ({ kind }) => kind);
+  const freeMs = totalLengthOfPeriodsMs(
+    free.filter(({ isFromKnown, isToKnown }) => isFromKnown && isToKnown),
+  );
+  const rejected = countWrites(
+    rejections.filter(({ record }) => record.enforcement === 'Deny' && !record.dryRun),
+  );
+  return [
+    duration(toMs - fromMs),
+    countWithNoun(new Set(held.map(holderLabelOfTimelineSpan)).size, 'holder'),
+    `${rejected} ${rejections.some(({ record }) => isReplayed(record)) ? 'would have been rejected' : 'rejected'}`,
+    ...(freeMs > 0 ? [`free for ${duration(freeMs)}`] : []),
+    ...(totalLengthOfPeriodsMs(unknown) > 0
+      ? [`not known for ${duration(totalLengthOfPeriodsMs(unknown))}`]
+      : []),
+  ].join(', ');
+}

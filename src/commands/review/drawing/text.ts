@@ -1,0 +1,144 @@
+/** Draws the timeline of a lock's holders and rejected writes as text for a terminal. */
+import { enforcementActions } from '../../../core/reasons.ts';
+import { lockNameInLogRecord } from '../../../features/diagnosis/checked-writes.ts';
+import { shortenHolderIdentity } from '../../../text/print/cells.ts';
+import { Table, truncateMiddle } from '../../../text/print/table.ts';
+import {
+  createTextStyler,
+  supportsColour,
+  terminalWidthOrInfinity,
+  type TextStyler,
+} from '../../../text/print/terminal.ts';
+import { printable } from '../../../text/print/text.ts';
+import { formatRfc3339Seconds } from '../../../text/print/words.ts';
+import { describeReportTimeCoverage, type ReportTimeCoverage } from '../../../features/summary/coverage.ts';
+import { formatLockLossesByCause } from '../../output/incident-text.ts';
+import type { ReviewCommandIo } from '../../cli/review-io.ts';
+import { lockDisplayName } from '../../../inspect/logs/entry.ts';
+import { outcomeLabels, outcomeColors, shortUsername } from '../../../inspect/logs/rejections.ts';
+import type { TimelineSpan, LockTimeline } from '../../../inspect/logs/timeline.ts';
+import { rejectionTable } from '../../output/rejection-table.ts';
+import {
+  holderLabelOfTimelineSpan,
+  timelineLanesByHolder,
+  positionOnTimeAxis,
+  timelineSummaryOf,
+  timeAxisTicks,
+  formatTimelineSpanTimes,
+  rejectionsInDrawnPeriod,
+} from './layout.ts';
+
+const unicode = {
+  held: '█',
+  free: '─',
+  unknown: '░',
+  line: '─',
+  tick: '┬',
+  Deny: '✗',
+  Warn: '!',
+  Audit: '·',
+};
+const ascii = { held: '#', free: '-', unknown: '?', line: '-', tick: '+', Deny: 'x', Warn: '!', Audit: '.' };
+const laneStyles = { held: 'green', free: 'gray', unknown: 'yellow' } as const;
+
+/** LIMIT: the text timeline stays within these widths, because a narrower one is unreadable and a wider one is no clearer. */
+const [widthMin, widthMax] = [50, 200];
+const [labelMin, labelMax] = [10, 28];
+/** LIMIT: the tables below the timeline have at most this many rows, which fill a screen or two. `-o json` has all rows. */
+const listMax = 40;
+
+export function renderTimelineForTerminal(
+  timeline: LockTimeline,
+  coverage: ReportTimeCoverage,
+  { stdout, env }: ReviewCommandIo,
+): string {
+  const width = Math.max(widthMin, Math.min(widthMax, stdout.columns ?? 100));
+  const paint = createTextStyler(supportsColour(stdout, env));
+  // SOURCE: POSIX says that the first of LC_ALL, LC_CTYPE and LANG that is set and not empty determines the character encoding.
+  const isUtf8 = /utf-?8/i.test([env['LC_ALL'], env['LC_CTYPE'], env['LANG']].find(Boolean) ?? '');
+  const text = [
+    paint('bold', `${lockDisplayName(timeline.lock)}: ${timelineSummaryOf(timeline)}`),
+    `\nDrawn: ${formatRfc3339Seconds(timeline.fromMs)} to ${formatRfc3339Seconds(timeline.toMs)} (UTC)`,
+    ...chart(timeline, { width, isUtf8, isPiped: terminalWidthOrInfinity(stdout) === Infinity }, paint),
+    `\n${[tables(timeline, terminalWidthOrInfinity(stdout)), ...formatLockLossesByCause(timeline.incidents, supportsColour(stdout, env))].join('\n\n')}\n`,
+    ...describeReportTimeCoverage(coverage),
+    `This is drawn from logs alone. For what the cluster has kept besides: lockwarden diagnose ${printable(lockNameInLogRecord(timeline.lock))}\n`,
+  ].join('\n');
+  return isUtf8 ? text : text.replaceAll('…', '...').replaceAll('’', "'");
+}
+
+interface Canvas {
+  readonly width: number;
+  readonly isUtf8: boolean;
+  /** Whether the output is a pipe or a file, in which long holder names are not cut, even if they make the timeline wider. */
+  readonly isPiped: boolean;
+}
+
+/** Yields the text timeline: a row for each holder and for each outcome of rule violations, and two lines for the time axis. */
+function* chart(
+  timeline: LockTimeline,
+  { width, isUtf8, isPiped }: Canvas,
+  paint: TextStyler,
+): Iterable<string> {
+  const glyphs = isUtf8 ? unicode : ascii;
+  const lanes = timelineLanesByHolder(timeline).map((lane) => ({
+    ...lane,
+    label: truncateMiddle(printable(shortenHolderIdentity(lane.label)), isPiped ? Infinity : labelMax),
+  }));
+  const labelWidth = Math.max(labelMin, ...lanes.map(({ label }) => label.length)) + 2;
+  const cells = width - Math.min(labelWidth, labelMax + 2) - 1;
+  const cellAt = (ms: number): number =>
+    Math.min(cells - 1, Math.floor(positionOnTimeAxis(timeline, ms) * cells));
+  const line = (label: string, content: string): string => (label.padEnd(labelWidth) + content).trimEnd();
+
+  for (const { label, kind, spans } of lanes) {
+    const row = Array<string>(cells).fill(' ');
+    // Every period fills at least one character of the row, so that even a very short term is visible.
+    for (const { fromMs, toMs } of spans)
+      row.fill(glyphs[kind], cellAt(fromMs), cellAt(Math.max(fromMs, toMs - 1)) + 1);
+    yield line(isUtf8 ? label : label.replaceAll(/[^ -~]/g, '?'), paint(laneStyles[kind], row.join('')));
+  }
+
+  for (const enforcement of enforcementActions) {
+    const row = Array<string>(cells).fill(' ');
+    for (const { record, atMs, lastMs } of rejectionsInDrawnPeriod(timeline))
+      if (record.enforcement === enforcement) row[cellAt(atMs)] = row[cellAt(lastMs)] = glyphs[enforcement];
+    const marks = row.join('').trimEnd();
+    if (marks !== '') yield line(outcomeLabels[enforcement], paint(outcomeColors[enforcement], marks));
+  }
+
+  const axis = Array<string>(cells).fill(glyphs.line);
+  let labels = '';
+  for (const [atMs, label] of timeAxisTicks(timeline, Math.max(2, Math.floor(cells / 12)))) {
+    const cell = cellAt(atMs);
+    axis[cell] = glyphs.tick;
+    if (cell >= labels.length && cell + label.length <= cells) labels = `${labels.padEnd(cell)}${label} `;
+  }
+  yield line('', axis.join(''));
+  yield line('', labels);
+}
+
+function tables(timeline: LockTimeline, width: number): string {
+  const { spans, rejections } = timeline;
+  const nameOf = width === Infinity ? String : shortenHolderIdentity;
+  const holders = new Table<TimelineSpan>(
+    [
+      ['FROM', (span) => formatTimelineSpanTimes(span, timeline).from],
+      ['TO', (span) => formatTimelineSpanTimes(span, timeline).to],
+      ['FOR', (span) => formatTimelineSpanTimes(span, timeline).length],
+      [
+        'HOLDER',
+        (span) =>
+          span.cause === undefined ? nameOf(holderLabelOfTimelineSpan(span)) : `(lost: ${span.cause})`,
+      ],
+      ['WRITTEN BY', (span) => span.pod ?? shortUsername(span.requester ?? '-')],
+    ],
+    { fit: { width, shorten: ['HOLDER', 'WRITTEN BY'] } },
+  );
+  const parts = [holders.print(spans.slice(-listMax)).trimEnd()];
+  if (spans.length > listMax)
+    parts.push(`${spans.length - listMax} earlier ones are left out: --since, -o json`);
+  if (rejections.length > 0)
+    parts.push('', rejectionTable(rejections.slice(-listMax), { colour: false, width }));
+  return parts.join('\n');
+}

@@ -1,0 +1,193 @@
+/**
+ * Predicts which logged writes lockwarden would reject if the cluster changed from audit-only to enforcing, and which exception policy
+ * would let them pass. Pure.
+ */
+import { asStringList } from '../../core/locks/json.ts';
+import { lockKinds, type LockRef } from '../../core/lock.ts';
+import { compatibleEnforcementProfile, type ViolationReason } from '../../core/reasons.ts';
+import type { Settings } from '../../core/settings.ts';
+import {
+  exceptionPolicyForLock,
+  exceptionPolicyRefForLock,
+  settingsToAllowRejectedWriters,
+  isKnownViolationReason,
+  type ExceptionPolicy,
+  type PolicyExceptionSettings,
+  type RejectedWriter,
+} from '../../inspect/locks/exception.ts';
+import { parsePolicy, type Policy } from '../../policy/policy.ts';
+import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
+import { resolveEffectivePolicy } from '../../policy/resolve.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { LoggedViolation } from '../../inspect/logs/entry.ts';
+
+type Violation = LoggedViolation['record'];
+
+export interface RejectionPredictor {
+  /** The rules by which a logged write would be rejected under enforcement. Empty if the write would pass. */
+  rejectionsOf(record: Violation): readonly string[];
+  /** Builds a policy that lets `records`, which are rejected writes to one lock, pass. Null if no new policy can do that. */
+  exceptionFor(records: readonly Violation[]): ExceptionPolicy | null;
+}
+
+/**
+ * Predicts rejections from the log records alone, for use when the cluster's policies were not read. A write that was rejected would be
+ * rejected again, and a write that passed is checked against the default profile.
+ */
+export const logBasedRejectionPredictor: RejectionPredictor = {
+  rejectionsOf(record) {
+    const rejected = provenReasons(record).filter(
+      (reason) => compatibleEnforcementProfile[reason] === 'Deny',
+    );
+    return record.enforcement === 'Deny' ? [...new Set([record.reason, ...rejected])] : rejected;
+  },
+
+  exceptionFor(records) {
+    const [lock, policy] = [lockOf(records[0]), records.at(-1)?.policy ?? ''];
+    const writers = writersOf(records, (record) => logBasedRejectionPredictor.rejectionsOf(record));
+    if (lock === null || writers === null) return null;
+    const settings = settingsToAllowRejectedWriters(writers);
+    // Suggest a LockPolicy only where it is likely to work, and otherwise a ClusterLockPolicy. A floor may cancel a LockPolicy's
+    // exemptions, but any LockPolicy may override the rules of a ClusterLockPolicy.
+    const isLocal =
+      !policy.includes('/') ||
+      policy === describePolicy(exceptionPolicyRefForLock('LockPolicy', lock)) ||
+      (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
+    const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
+    const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
+    // A log record names only the policy that set the violated rule, so warn that an unknown policy may override the suggested exception
+    // policy.
+    const rival = isLocal ? 'A floor' : 'A LockPolicy';
+    const caveat = policy.includes('/')
+      ? [`${rival} may override this policy. With --cluster, review checks that it works.`]
+      : [];
+    return { ...exception, comments: [...exception.comments, doubt, ...caveat] };
+  },
+};
+
+/** Predicts rejections from the present policies, without the audit-only settings of the cluster or of whole namespaces. */
+export class PolicyBasedRejectionPredictor implements RejectionPredictor {
+  readonly #store: PolicyStore;
+  readonly #ownNamespace: string;
+  readonly #added: readonly Policy[];
+
+  /** @param added policies that do not exist yet, but that the user would apply to start enforcing */
+  constructor(store: PolicyStore, ownNamespace: string, added: readonly ExceptionPolicy[] = []) {
+    this.#store = store;
+    this.#ownNamespace = ownNamespace;
+    this.#added = added.flatMap((each) => policyOf(each) ?? []);
+  }
+
+  rejectionsOf(record: Violation): readonly string[] {
+    const lock = lockOf(record);
+    // Predict the rejection from the log record alone, without the policies, if the record's lock name is invalid, or a newer lockwarden
+    // has logged a rule that this version does not know.
+    if (lock === null || !isKnownViolationReason(record.reason))
+      return logBasedRejectionPredictor.rejectionsOf(record);
+    return rejectionsBy(this.#settingsOf(lock), record);
+  }
+
+  exceptionFor(records: readonly Violation[]): ExceptionPolicy | null {
+    const lock = lockOf(records[0]);
+    const writers = writersOf(records, (record) => this.rejectionsOf(record));
+    if (lock === null || writers === null) return null;
+    // Try a LockPolicy before a ClusterLockPolicy, because a tenant can apply it without an administrator.
+    const candidates = (['LockPolicy', 'ClusterLockPolicy'] as const).map((kind) =>
+      exceptionPolicyForLock(
+        kind,
+        lock,
+        settingsToAllowRejectedWriters(writers, this.#replacedBy(kind, lock)),
+      ),
+    );
+    const works = (candidate: ExceptionPolicy): boolean => {
+      const policy = policyOf(candidate);
+      return (
+        policy !== null &&
+        records.every((each) => rejectionsBy(this.#settingsOf(lock, policy), each).length === 0)
+      );
+    };
+    return candidates.find(works) ?? null;
+  }
+
+  /**
+   * The existing exemptions and rules that a new exception policy must repeat. A policy's exemptions replace the inherited ones, and
+   * applying the exception overwrites an earlier policy of the same name.
+   */
+  #replacedBy(kind: PolicyRef['kind'], lock: LockRef): PolicyExceptionSettings {
+    const { usernames = [], groups = [] } = this.#settingsOf(lock)?.exempt ?? {};
+    const exempt = { users: [...usernames], ...(groups.length > 0 && { groups: [...groups] }) };
+    const rules = this.#store.get(exceptionPolicyRefForLock(kind, lock))?.inForce?.spec.rules;
+    return { rules, ...(usernames.length + groups.length > 0 && { exempt }) };
+  }
+
+  #settingsOf(lock: LockRef, added?: Policy): Settings | null {
+    const all = [
+      ...this.#store.policiesFor(lock.namespace).map(enforced),
+      ...this.#added,
+      ...(added ? [added] : []),
+    ];
+    const policies = [...new Map(all.map((policy) => [describePolicy(policy.ref), policy])).values()];
+    const namespaceLabels = this.#store.labelsOf(lock.namespace);
+    return (
+      resolveEffectivePolicy({ lock, namespaceLabels, policies, ownNamespace: this.#ownNamespace })
+        ?.settings ?? null
+    );
+  }
+}
+
+/**
+ * Whether a policy turns enforcement off for all locks in its scope. A policy that names particular locks does not count: it is a
+ * deliberate exception, and stays when enforcement is turned on.
+ */
+export function isBlanketNonEnforcingPolicy({ layer, spec }: Policy): boolean {
+  return (layer.enforcement ?? 'Deny') !== 'Deny' && (spec.match?.names?.includes('*') ?? true);
+}
+
+function enforced(policy: Policy): Policy {
+  return isBlanketNonEnforcingPolicy(policy)
+    ? { ...policy, layer: { ...policy.layer, enforcement: 'Deny' } }
+    : policy;
+}
+
+function rejectionsBy(settings: Settings | null, record: Violation): readonly ViolationReason[] {
+  if (settings === null || settings.exempt.usernames.includes(record.requester)) return [];
+  return provenReasons(record).filter((reason) => settings.enforcement[reason] === 'Deny');
+}
+
+/**
+ * The rules that a logged write has certainly violated, without those that lockwarden only suspected and never rejects for. Records of
+ * earlier lockwarden versions do not mark suspicions, so all their rules count.
+ */
+function provenReasons(record: Violation): readonly ViolationReason[] {
+  const capped = asStringList(record.neverRefusedFor);
+  return [record.reason, ...record.alsoViolated]
+    .filter(isKnownViolationReason)
+    .filter((each) => !capped.includes(each));
+}
+
+/** The user and violated rules of each logged write. Null if a record names no user, or the log has cut or escaped the name. */
+function writersOf(
+  records: readonly Violation[],
+  rejectionsOf: (record: Violation) => readonly string[],
+): readonly RejectedWriter[] | null {
+  if (records.some(({ requester }) => requester === '' || /…$|\\u\{/.test(requester))) return null;
+  return records.map((record) => ({
+    user: record.requester,
+    reasons: rejectionsOf(record).filter(isKnownViolationReason),
+  }));
+}
+
+/** The lock that a log record names, or null if invalid. Logs are untrusted, and a `*` would widen the suggested policy. */
+function lockOf(record: Violation | undefined): LockRef | null {
+  const kind = lockKinds.find((each) => each === record?.lockKind);
+  if (record === undefined || kind === undefined) return null;
+  const { namespace, name } = record;
+  return [namespace, name].every((each) => /^[-.a-z0-9]{1,253}$/.test(each))
+    ? { kind, namespace, name }
+    : null;
+}
+
+function policyOf({ ref, spec }: ExceptionPolicy): Policy | null {
+  const parsed = parsePolicy({ ref, generation: 1, spec });
+  return parsed.ok ? parsed.policy : null;
+}

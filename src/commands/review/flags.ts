@@ -1,0 +1,103 @@
+/** The arguments and flags of `lockwarden review`. */
+import { Option, type Command } from 'commander';
+import { enforcementActions } from '../../core/reasons.ts';
+import { failOnFlag, lockArgumentHelp, type CliCommand } from '../cli/command.ts';
+import { allNamespacesFlag, addReplicaReadApiFlags } from '../cli/live-flags.ts';
+
+export function addReviewCommands(program: CliCommand): void {
+  const review = addReplicaReadApiFlags(withSources(program.command('review')))
+    .description('Show which writes to locks were rejected, from lockwarden’s logs: who, what, why.')
+    .enablePositionalOptions()
+    .argument('[files...]', 'logs; `-` is standard input')
+    .option('-n, --namespace <name>', 'only locks of this namespace')
+    .addOption(allNamespacesFlag())
+    .option('--lock <lock>', 'only this lock: lease/NAME, KIND/NAMESPACE/NAME, or a name')
+    .option('--reason <reason>', 'only this reason, such as PrematureTakeover, or this rule, such as U15')
+    .option('--holder <identity>', 'only if this identity is the holder or the would-be holder')
+    .option('-f, --follow', 'keep printing new rejections', false)
+    .option('--limit <count>', 'how many of the newest to show', '200')
+    .addOption(failOnFlag('enforcements', [...enforcementActions, 'any']).conflicts('follow'))
+    .addOption(
+      new Option(
+        '--may-enforce',
+        'say whether enforcing would have rejected anybody; by default in the last 7d',
+      )
+        .implies({ cluster: true })
+        .conflicts(['follow', 'failOn', 'live', 'lock', 'reason', 'holder']),
+    )
+    .outputFlag('table', 'wide', 'json', 'yaml', 'csv', 'policies')
+    .addHelpText('after', reviewExamples)
+    .runs(async () => (await import('./review.ts')).runReviewCommand);
+
+  addReplicaReadApiFlags(withSources(review.command('show')))
+    .description('Explain one rejection: who wrote, which rule applied, and what to do if it was wrong.')
+    .argument('<uid>', 'the uid of the review, or the beginning of it')
+    .argument('[files...]', 'logs; `-` is standard input')
+    .option('-n, --namespace <name>', 'only locks of this namespace')
+    .addOption(allNamespacesFlag())
+    .outputFlag('text', 'json', 'yaml', 'policies')
+    .addHelpText('after', showExamples)
+    .runs(async () => (await import('./show.ts')).runReviewShowCommand);
+
+  withSources(review.command('timeline'))
+    .description('Draw who held a lock when, with gaps and rejections.')
+    .argument('<lock>', lockArgumentHelp)
+    .argument('[files...]', 'logs; `-` is standard input')
+    .option('-n, --namespace <name>', 'the lock’s namespace', 'default')
+    .hook('preAction', withoutDefaultNamespace)
+    .outputFlag('text', 'html', 'json')
+    .addHelpText('after', timelineExamples)
+    .runs(async () => (await import('./timeline.ts')).runReviewTimelineCommand);
+}
+
+/** Removes the default of `-n`, which `review timeline` applies later. It would conflict with an argument such as `lease/team/orders`. */
+function withoutDefaultNamespace(command: Command): void {
+  if (command.getOptionValueSource('namespace') === 'default') command.setOptionValue('namespace', undefined);
+}
+
+function withSources(command: CliCommand): CliCommand {
+  return command
+    .option(
+      '--cluster',
+      'read the logs of all replicas of a cluster, and the summary that outlives them',
+      false,
+    )
+    .option('--previous', 'with --cluster: also read the logs from before a container restart', false)
+    .option('--since <duration>', 'only entries newer than this: 30m, 12h, 7d')
+    .clusterFlags('with --cluster: ')
+    .lockwardenNamespaceFlag('with --cluster: ', ({ cluster, live }) => cluster === true || live === true);
+}
+
+const exitCodes =
+  'The exit code is 0 if the logs were read, 1 if they could not be read or lack the requested uid or lock, 2 for wrong usage.';
+
+const reviewExamples = `
+Examples:
+  lockwarden review --cluster --since 1h             the last hour, of all replicas
+  lockwarden review --may-enforce -n team            whether it is safe to enforce in one namespace
+  lockwarden review --cluster --since 7d --fail-on Deny
+  lockwarden review --cluster -f -n team             as it happens
+  lockwarden review --live -n team --service-account reader
+  lockwarden review a.log b.log -o wide              files, merged by time; with the UIDs
+  kubectl logs deploy/lockwarden -n lockwarden-system | lockwarden review --reason PrematureTakeover
+  lockwarden review --cluster --since 7d -o csv > rejected.csv
+
+Choose --cluster if you may read lockwarden’s logs, and --live if not; it knows only the time since the replicas started.
+Lines that other programs wrote are skipped; lines that were cut are counted. ${exitCodes}
+With --fail-on or --may-enforce, it is 3 for a finding, and 1 if part of the period was not seen. A dry run is no finding.`;
+
+const showExamples = `
+Examples:
+  lockwarden review show 8f14e45f --cluster
+  lockwarden review show 8f14e45f --cluster -o policies | kubectl apply -f -
+  lockwarden review show 8f14e45f --live -n team --service-account reader
+  lockwarden review show 8f14e45f-ceea-4e1c-9f3d-0a1b2c3d4e5f replica-*.log
+
+${exitCodes}`;
+
+const timelineExamples = `
+Examples:
+  lockwarden review timeline lease/orders -n team --cluster --since 6h
+  lockwarden review timeline lease/orders -n team -o html replica-*.log > orders.html
+
+The HTML file needs nothing else and runs no script. ${exitCodes}`;

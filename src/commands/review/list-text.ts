@@ -1,0 +1,87 @@
+/** Formats the list of rejected writes that `lockwarden review` prints as human-readable text, without any I/O. */
+import type { LoggedViolation } from '../../inspect/logs/entry.ts';
+import type { LogPeriodReadResult } from './read-period.ts';
+import { countWrites, describeOutcome } from '../../inspect/logs/rejections.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { describeReportTimeCoverage, isWholePeriodCovered } from '../../features/summary/coverage.ts';
+import { rejectionTable, type TableLayout } from '../output/rejection-table.ts';
+import { joinParagraphs } from '../output/report-text.ts';
+
+export interface RejectionList {
+  /** All logged rejections that match the user's filters, oldest first. `shown` has the newest of them, up to `--limit`. */
+  readonly matches: readonly LoggedViolation[];
+  readonly shown: readonly LoggedViolation[];
+  /** The number of older rejections that match the filters but are not printed, because of `--limit`. */
+  readonly leftOut: number;
+  readonly reading: LogPeriodReadResult;
+  /** The flag that chose the source of the rejections: pod logs (`--cluster`) or the replicas' HTTP API (`--live`). Null for log files. */
+  readonly source: '--cluster' | '--live' | null;
+  /** The namespace given with `-n`, if no rejection matches and that namespace does not exist. Otherwise null. */
+  readonly missingNamespace: string | null;
+  /** Whether to warn that rejections by fences are not shown: true if no rejection matches, and the cluster may have fences. */
+  readonly mayMissFences: boolean;
+}
+
+export function rejectionListText(list: RejectionList, layout: TableLayout): string {
+  const { shown, leftOut, reading } = list;
+  const older = leftOut === 0 ? '' : `\n${leftOut} older ones are left out: --limit, --since`;
+  return joinParagraphs([
+    headline(list),
+    shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${older}`,
+    seenLines(list).join('\n'),
+    nextStep(list, isWholePeriodCovered(reading.coverage), layout),
+  ]);
+}
+
+export function headlineAndLogCoverageLines(list: RejectionList): readonly string[] {
+  return [headline(list), ...seenLines(list)];
+}
+
+function seenLines({ reading, mayMissFences }: RejectionList): readonly string[] {
+  return [
+    ...describeReportTimeCoverage(reading.coverage),
+    ...(mayMissFences ? [fenceRejectionsNotShownNote] : []),
+  ];
+}
+
+function headline(list: RejectionList): string {
+  const missing =
+    list.missingNamespace === null ? '' : ` The namespace ${list.missingNamespace} does not exist.`;
+  return verdict(list) + missing;
+}
+
+/** API servers enforce fences without calling lockwarden, so their rejections and warnings never appear in lockwarden's logs. */
+export const fenceRejectionsNotShownNote =
+  'Not included: the rejections and warnings of fences. `lockwarden fence prove` says where to find warnings.';
+
+function verdict({ matches, reading }: RejectionList): string {
+  if (matches.length > 0) {
+    const outcomes = [...Map.groupBy(matches, describeOutcome)].map(
+      ([name, each]) => `${countWrites(each)} ${name}`,
+    );
+    return `${countWithNoun(countWrites(matches), 'write')} broke a rule: ${outcomes.join(', ')}.`;
+  }
+  const others = reading.rejections + reading.summarised.length;
+  const none =
+    others === 0 ? 'No rejections were found' : `No rejection matches, of ${others} that were found`;
+  if (isWholePeriodCovered(reading.coverage)) return `${none}.`;
+  return `${none}, but ${reading.coverage.seen.length === 0 ? 'the period was not' : 'only part of the period was'} seen.`;
+}
+
+function nextStep(
+  { shown, source, missingNamespace }: RejectionList,
+  isSeen: boolean,
+  { width }: TableLayout,
+): string {
+  if (missingNamespace !== null) return 'Check the name after -n.';
+  const newest = shown.at(-1)?.record.reviewUid ?? '';
+  if (/^[\w-]+$/.test(newest)) {
+    const more = width === null ? '' : ' (-o wide has all UIDs)';
+    return `To explain the last one: lockwarden review show ${newest.slice(0, 13)} ${source ?? 'FILE'}${more}`;
+  }
+  if (shown.length > 0) return 'To explain one: lockwarden review show UID (-o wide has the UIDs)';
+  if (source !== '--cluster') return 'To see what the cluster has kept: lockwarden review --cluster';
+  return isSeen
+    ? 'To see whether enforcing is safe: lockwarden review --may-enforce'
+    : 'To see whether lockwarden watches now: lockwarden status';
+}

@@ -1,0 +1,170 @@
+/** Formats the answer of `lockwarden review --may-enforce`: whether enforcing would have rejected any client. It does no I/O. */
+import { formatTimeSpan } from '../../core/span.ts';
+import { formatPolicyAsYaml } from '../../inspect/locks/exception.ts';
+import {
+  isLogCoverageSufficient,
+  policyToEnforceInNamespace,
+  type EnforcementReadinessReport,
+  type SettingsPreventingEnforcement,
+  type WritesThatWouldBeRejected,
+} from './may-enforce.ts';
+import { shortUsername } from '../../inspect/logs/rejections.ts';
+import { enforcementLabel, isExcludedNamespace } from '../../policy/built-in.ts';
+import { Table, type Column } from '../../text/print/table.ts';
+import { createTextStyler } from '../../text/print/terminal.ts';
+import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../text/print/words.ts';
+import {
+  describeReportTimeCoverage,
+  isWholePeriodCovered,
+  totalLengthOfPeriodsMs,
+} from '../../features/summary/coverage.ts';
+import { joinParagraphs } from '../output/report-text.ts';
+import { fenceRejectionsNotShownNote } from './list-text.ts';
+
+export interface EnforcementReadinessLayout {
+  readonly colour: boolean;
+  /** The number of terminal columns that the table must fit into. Null for `-o wide`, which prints all columns in full. */
+  readonly width: number | null;
+  readonly ownNamespace: string;
+}
+
+/** LIMIT: `--may-enforce` prints a `review show` command for at most this many rejected writers, which is enough to begin with. */
+const writersMax = 3;
+
+const styles = { yes: 'green', no: 'red', 'not known': 'yellow' } as const;
+
+const columns: readonly Column<WritesThatWouldBeRejected>[] = [
+  ['LOCK', ({ lock }) => lock],
+  ['WHO', ({ requester }) => shortUsername(requester)],
+  ['REASON', ({ reasons }) => reasons.join(',')],
+  ['COUNT', ({ count }) => String(count)],
+];
+const wideColumns: readonly Column<WritesThatWouldBeRejected>[] = [
+  ...columns,
+  ['FIRST', ({ firstSeen }) => formatRfc3339Seconds(Date.parse(firstSeen))],
+  ['LAST', ({ lastSeen }) => formatRfc3339Seconds(Date.parse(lastSeen))],
+  ['UID', ({ reviewUid }) => reviewUid],
+];
+
+export function renderEnforcementReadinessReport(
+  answer: EnforcementReadinessReport,
+  { colour, width, ownNamespace }: EnforcementReadinessLayout,
+): string {
+  const { coverage, changesJudged, refused } = answer;
+  const judged = changesJudged === 0 ? 'no change' : `at least ${countWithNoun(changesJudged, 'change')}`;
+  const age: Column<WritesThatWouldBeRejected> = [
+    'LAST',
+    (row) => `${roughly(coverage.toMs - Date.parse(row.lastSeen))} ago`,
+  ];
+  const table =
+    width === null
+      ? new Table(wideColumns, { textMax: Infinity })
+      : new Table([...columns, age], { fit: { width, shorten: ['LOCK', 'WHO', 'REASON'] } });
+  return joinParagraphs([
+    [
+      createTextStyler(colour)(styles[answer.answer], enforcementReadinessHeadline(answer)),
+      ...describeReportTimeCoverage(coverage),
+      `Checked: ${judged} of holder.`,
+      ...(answer.answer === 'yes' ? [fenceRejectionsNotShownNote] : []),
+    ].join('\n'),
+    table.print(refused).trimEnd(),
+    policiesOf(answer).trimEnd(),
+    nextStep(answer, ownNamespace),
+  ]);
+}
+
+/**
+ * Returns the YAML of a policy that turns enforcement on in the namespace, if that is safe; else an empty string. Policies that exempt
+ * rejected writers are printed only with `-o policies`, because such a writer may really be stealing locks.
+ */
+function policiesOf({ answer, namespace, heldBackBy }: EnforcementReadinessReport): string {
+  const isDue =
+    answer === 'yes' && namespace !== null && !isExcludedNamespace(namespace) && !isEnforcing(heldBackBy);
+  return isDue ? formatPolicyAsYaml(policyToEnforceInNamespace(namespace)) : '';
+}
+
+export function enforcementReadinessHeadline({
+  answer,
+  namespace,
+  refused,
+  coverage,
+  heldBackBy,
+  namespaceExists,
+}: EnforcementReadinessReport): string {
+  const where = namespace === null ? 'this cluster' : `the namespace ${namespace}`;
+  if (answer === 'yes')
+    return `Yes: enforcing in ${where} would have rejected nobody${isWholePeriodCovered(coverage) ? '' : ' in the time that was seen'}.`;
+  if (answer === 'no') {
+    const writers = countWithNoun(new Set(refused.map(({ requester }) => requester)).size, 'writer');
+    const locks = countWithNoun(new Set(refused.map(({ lock }) => lock)).size, 'lock');
+    return `No: enforcing in ${where} would have rejected ${writers} on ${locks}.`;
+  }
+  if (!namespaceExists) return `Not known: ${where} does not exist.`;
+  if (!isLogCoverageSufficient(coverage))
+    return `Not known yet: ${where} was not watched for the whole period.`;
+  if (heldBackBy === null) return 'Not known: you may not read the policies.';
+  return `Not known yet: no covered lock in ${where} has changed hands.`;
+}
+
+function nextStep(answer: EnforcementReadinessReport, ownNamespace: string): string {
+  const { coverage, heldBackBy, refused, namespace } = answer;
+  if (answer.answer === 'no') return writerByWriter(refused);
+  if (answer.answer === 'yes' && heldBackBy !== null) {
+    if (namespace !== null && isExcludedNamespace(namespace))
+      return 'In this namespace, enforce only locks that you name: see policies/control-plane-guard.';
+    if (isEnforcing(heldBackBy))
+      return 'Enforcement is already on. `lockwarden status` shows whether it works.';
+    return namespace === null
+      ? howToEnforce(heldBackBy, ownNamespace)
+      : 'To enforce, apply this policy with `kubectl apply`.';
+  }
+  if (!answer.namespaceExists) return 'Check the name after -n.';
+  if (isLogCoverageSufficient(coverage))
+    return heldBackBy === null
+      ? 'Ask somebody who may list policies and namespaces.'
+      : 'Restart the programs that elect a leader, or drain a node. Then ask again.';
+  const last = coverage.seen.at(-1);
+  if (last === undefined && namespace !== null && isExcludedNamespace(namespace))
+    return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
+  if (last?.toMs !== coverage.toMs)
+    return 'The present is not seen either. Run `lockwarden status` to find out why.';
+  const later = `Ask again later, or accept less evidence with \`--since ${roughly(totalLengthOfPeriodsMs([last]))}\`.`;
+  return coverage.gaps.some(({ cause }) => cause === 'Bypassed')
+    ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
+    : later;
+}
+
+function writerByWriter(refused: readonly WritesThatWouldBeRejected[]): string {
+  return [
+    'Look at one writer at a time, because enforcing is meant to stop a thief:',
+    ...refused.slice(0, writersMax).map(showCommand),
+    ...(refused.length > writersMax ? ['  (-o wide has the UIDs of the others)'] : []),
+    'Repair a client that was wrong. If a write was right, that command says how to let it pass.',
+  ].join('\n');
+}
+
+function showCommand({ reviewUid }: WritesThatWouldBeRejected): string {
+  // The UID is validated, because it comes from an untrusted log and the user will paste this command into a shell.
+  const uid = /^[\w-]+$/.test(reviewUid) ? reviewUid : 'UID';
+  return `  lockwarden review show ${uid} --cluster`;
+}
+
+/** Formats a duration as a value for `--since`, rounded down to its largest unit, such as `3h`. */
+function roughly(ms: number): string {
+  return formatTimeSpan(Math.max(1_000, ms)).split(' ')[0] ?? '';
+}
+
+function isEnforcing(heldBack: SettingsPreventingEnforcement | null): boolean {
+  return heldBack?.byDefault === null && heldBack.policies.length === 0;
+}
+
+function howToEnforce({ byDefault, policies }: SettingsPreventingEnforcement, ownNamespace: string): string {
+  const steps = [
+    ...(policies.length > 0 ? [`set \`enforcement: Deny\` in ${joinAsEnglishList(policies)}`] : []),
+    ...(byDefault === 'flag' ? ['remove --enforcement from the replicas (the Helm value auditOnly)'] : []),
+    ...(byDefault === 'label'
+      ? [`run \`kubectl label namespace ${ownNamespace} ${enforcementLabel}-\``]
+      : []),
+  ];
+  return `To enforce, ${steps.join(', and ')}.`;
+}

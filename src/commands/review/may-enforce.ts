@@ -1,0 +1,217 @@
+/**
+ * Answers `lockwarden review --may-enforce`: whether a cluster or a namespace can change from audit-only to enforcing, judging by the
+ * writes that lockwarden has recorded and the present policies.
+ */
+import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
+import { formatPolicyAsYaml, type ExceptionPolicy } from '../../inspect/locks/exception.ts';
+import { enforcementLabel, isExcludedNamespace } from '../../policy/built-in.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import {
+  computeReportTimeCoverage,
+  totalLengthOfPeriodsMs,
+  clipPeriodsToBounds,
+  type ReportTimeCoverage,
+} from '../../features/summary/coverage.ts';
+import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
+import { readPolicies, type ReportedPolicyStatus } from '../../inspect/cluster/policies.ts';
+import {
+  PolicyBasedRejectionPredictor,
+  logBasedRejectionPredictor,
+  isBlanketNonEnforcingPolicy,
+  type RejectionPredictor,
+} from './enforcing.ts';
+import { loggedLockKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
+import { NewestLogEntries } from '../../inspect/logs/newest.ts';
+import { readLogEntriesOfPeriod } from './read-period.ts';
+import { countWrites, isDuplicateIdentityRejection } from '../../inspect/logs/rejections.ts';
+import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../../inspect/logs/source.ts';
+
+export interface EnforcementReadinessReport {
+  /** `yes` only if lockwarden's records cover the period, some lock changed hands in it, and no write would be rejected. */
+  readonly answer: 'yes' | 'no' | 'not known';
+  /** The namespace that the answer is about; null means the whole cluster. */
+  readonly namespace: string | null;
+  /** Whether the namespace that the user asked about exists. Also true if namespaces could not be read. */
+  readonly namespaceExists: boolean;
+  readonly coverage: ReportTimeCoverage;
+  readonly changesJudged: number;
+  readonly refused: readonly WritesThatWouldBeRejected[];
+  /** The YAML of the exception policies that would allow the writes that enforcing would otherwise reject. */
+  readonly policies: string;
+  /** The settings that keep the cluster or the namespace in audit-only or warning mode. Null if the policies could not be read. */
+  readonly heldBackBy: SettingsPreventingEnforcement | null;
+}
+
+export interface WritesThatWouldBeRejected {
+  readonly lock: string;
+  readonly requester: string;
+  readonly reasons: readonly string[];
+  readonly count: number;
+  readonly firstSeen: string;
+  readonly lastSeen: string;
+  /** The uid of the first such write's admission request, which the user can pass to `lockwarden review show`. */
+  readonly reviewUid: string;
+  /** Whether one of the exception policies that the report suggests would allow these writes. */
+  readonly hasPolicy: boolean;
+}
+
+export interface SettingsPreventingEnforcement {
+  /**
+   * The source of the cluster's default enforcement, if that is not Deny: a label of lockwarden's namespace, or a flag of the replicas.
+   * Null if the default is Deny.
+   */
+  readonly byDefault: 'label' | 'flag' | null;
+  readonly policies: readonly string[];
+}
+
+/**
+ * LIMIT: enforcing can still be recommended if records are missing for this share of the period, which is ten minutes of a week. A restart
+ * of the control plane must not cost another week of waiting.
+ */
+const unseenShareMax = 0.001;
+
+/**
+ * Whether lockwarden's records cover enough of a period to recommend enforcing. Even a short hole is too much if records of violations were
+ * dropped, a write bypassed the webhook, or log lines are damaged, because each may hide a violation.
+ */
+export function isLogCoverageSufficient(coverage: ReportTimeCoverage): boolean {
+  const { gaps } = coverage;
+  return (
+    totalLengthOfPeriodsMs(gaps) <= unseenShareMax * totalLengthOfPeriodsMs([coverage]) &&
+    gaps.every(({ cause }) => !['Overflow', 'Bypassed', 'Unreadable'].includes(cause))
+  );
+}
+
+/** Builds the LockPolicy that turns enforcement on in one namespace, whatever the cluster's default is. */
+export function policyToEnforceInNamespace(namespace: string): ExceptionPolicy {
+  const ref = { kind: 'LockPolicy', namespace, name: 'enforce' } as const;
+  return { ref, spec: { enforcement: 'Deny' }, comments: [`Enforces the rules in ${namespace}.`] };
+}
+
+interface ClusterPolicies {
+  readonly store: PolicyStore;
+  readonly statuses: readonly ReportedPolicyStatus[];
+}
+
+/**
+ * Reads the policies and namespace labels that apply to the reviewed locks. Null if the user may not read all of them. @throws KubeError
+ */
+export async function readAllPoliciesOrNull(
+  sources: LogSourceOptions,
+  io: LogReaderIo,
+): Promise<ClusterPolicies | null> {
+  const { store, statuses, caveats } = await withKubeClient(kubeconfigOf(sources), (client) =>
+    readPolicies(client, sources.namespace ?? null, sources.lockwardenNamespace),
+  );
+  if (caveats[0] === undefined) return { store, statuses };
+  io.onCaveat(caveats[0]);
+  return null;
+}
+
+/** @throws LockwardenError if there are no logs or saved records to read; KubeError if a request to the cluster fails */
+export async function checkEnforcementReadiness(
+  sources: LogSourceOptions,
+  io: LogReaderIo,
+): Promise<EnforcementReadinessReport> {
+  const { namespace = null, lockwardenNamespace } = sources;
+  const policies = await readAllPoliciesOrNull(sources, io);
+  const store = policies?.store ?? null;
+  const added = namespace === null ? [] : [policyToEnforceInNamespace(namespace)];
+  const enforcing =
+    store === null
+      ? logBasedRejectionPredictor
+      : new PolicyBasedRejectionPredictor(store, lockwardenNamespace, added);
+  const startMs = logPeriodStartMs(sources, io) ?? 0;
+  const isRejected = (entry: LockLogEntry): entry is LoggedViolation =>
+    entry.kind === 'rejection' &&
+    entry.lastMs >= startMs &&
+    !entry.record.dryRun &&
+    !isDuplicateIdentityRejection(entry.record) &&
+    (namespace === null || entry.record.namespace === namespace) &&
+    enforcing.rejectionsOf(entry.record).length > 0;
+
+  const logged = new NewestLogEntries();
+  const onEntry = (entry: LockLogEntry): void => {
+    if (isRejected(entry)) logged.add(entry);
+  };
+  const reading = await readLogEntriesOfPeriod({ ...sources, previous: true }, io, { onEntry });
+  const { summarised, changes } = reading;
+  const coverage = whileJudged(reading.coverage, namespace, policies);
+  const rejections = [...logged.entries(), ...summarised].filter(isRejected).sort((a, b) => a.atMs - b.atMs);
+  const byLock = [...Map.groupBy(rejections, ({ record }) => loggedLockKey(record)).values()];
+  const locks = byLock.map((each) => rejectionsOfLock(each, enforcing));
+  const isKnown = isLogCoverageSufficient(coverage) && changes > 0 && store !== null;
+  return {
+    answer: rejections.length > 0 ? 'no' : isKnown ? 'yes' : 'not known',
+    namespace,
+    namespaceExists: namespace === null || store?.hasNamespace(namespace) !== false,
+    coverage,
+    changesJudged: changes,
+    refused: locks.flatMap(({ refused }) => refused),
+    policies: locks
+      .flatMap(({ exception }) => (exception ? formatPolicyAsYaml(exception) : []))
+      .join('---\n'),
+    heldBackBy: store && heldBackIn(store, sources),
+  };
+}
+
+/**
+ * Shortens the period that lockwarden's records cover for a namespace that is excluded by default, such as kube-system. Only the time since
+ * a policy has named that namespace counts, because the webhook was not called for it before.
+ */
+function whileJudged(
+  coverage: ReportTimeCoverage,
+  namespace: string | null,
+  policies: ClusterPolicies | null,
+): ReportTimeCoverage {
+  if (namespace === null || policies === null || !isExcludedNamespace(namespace)) return coverage;
+  const naming = policies.store
+    .policiesFor(namespace)
+    .filter(({ spec }) => spec.match?.namespaces?.includes(namespace) === true)
+    .map(({ ref }) => describePolicy(ref));
+  const created = policies.statuses.filter(({ policy }) => naming.includes(policy));
+  const fromMs = Math.min(...created.map(({ createdMs }) => createdMs ?? Infinity));
+  return computeReportTimeCoverage(
+    coverage,
+    clipPeriodsToBounds({ fromMs, toMs: coverage.toMs }, coverage.seen),
+    coverage.gaps,
+  );
+}
+
+/** Groups one lock's writes that enforcing would reject by user, and builds the policy that would let them pass. */
+function rejectionsOfLock(
+  rejections: readonly LoggedViolation[],
+  enforcing: RejectionPredictor,
+): { readonly refused: readonly WritesThatWouldBeRejected[]; readonly exception: ExceptionPolicy | null } {
+  const exception = enforcing.exceptionFor(rejections.map(({ record }) => record));
+  const refused = [...Map.groupBy(rejections, ({ record }) => record.requester).values()].map((group) => {
+    const { record: first } = group.reduce((a, b) => (b.atMs < a.atMs ? b : a));
+    return {
+      lock: lockNameInLogRecord(first),
+      requester: first.requester,
+      reasons: [...new Set(group.flatMap(({ record }) => enforcing.rejectionsOf(record)))].sort(),
+      count: countWrites(group),
+      firstSeen: first.firstSeen,
+      lastSeen: group.reduce((a, b) => (b.lastMs > a.lastMs ? b : a)).record.lastSeen,
+      reviewUid: first.reviewUid,
+      hasPolicy: exception !== null,
+    };
+  });
+  return { refused, exception };
+}
+
+function heldBackIn(
+  store: PolicyStore,
+  { namespace, lockwardenNamespace }: LogSourceOptions,
+): SettingsPreventingEnforcement {
+  const all = [...store.policies].flatMap(({ inForce }) => inForce ?? []);
+  const policies = (namespace === undefined ? all : store.policiesFor(namespace)).filter(
+    isBlanketNonEnforcingPolicy,
+  );
+  const source = store.labelsOf(lockwardenNamespace)[enforcementLabel] === undefined ? 'flag' : 'label';
+  return {
+    byDefault: store.enforcement === 'Deny' ? null : source,
+    policies: policies.map(({ ref }) => describePolicy(ref)).sort(),
+  };
+}

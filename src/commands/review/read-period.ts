@@ -1,0 +1,112 @@
+/**
+ * Reads lockwarden's records for a time period from logs. For a cluster, it fills in what the logs have lost from the summary ConfigMap, in
+ * which replicas save counts of what they have seen.
+ */
+import { KubeError } from '../../kube-client/errors.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import type { ReportTimeCoverage } from '../../features/summary/coverage.ts';
+import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
+import { readFenceNamesByLock } from '../../inspect/cluster/fences.ts';
+import { isNamespaceMissing, nullOnKubeError } from '../../inspect/cluster/read.ts';
+import { LogCollector, type LogListeners } from '../../inspect/logs/collector.ts';
+import type { LockLogEntry, LoggedViolation } from '../../inspect/logs/entry.ts';
+import { NoReplicasError, readLogs } from '../../inspect/logs/read.ts';
+import {
+  logPeriodStartMs,
+  LogSession,
+  type LogSourceOptions,
+  type LogReaderIo,
+} from '../../inspect/logs/source.ts';
+import { noSummary, readSummary, SummaryOverlap } from '../../inspect/logs/summary.ts';
+
+export interface LogEntryListeners extends LogListeners {
+  /**
+   * Whether to read only the logs, and not the summary ConfigMap. A timeline needs single records, whereas that ConfigMap has only counts.
+   */
+  readonly logsOnly?: boolean;
+}
+
+export interface LogPeriodReadResult {
+  readonly coverage: ReportTimeCoverage;
+  /** The period's violations in all namespaces that the logs lack, and that only the summary ConfigMap still counts. */
+  readonly summarised: readonly LoggedViolation[];
+  /** The number of rule violations in the logs, before any filter by time or namespace. */
+  readonly rejections: number;
+  /** A lower bound on the number of changes of holder that lockwarden checked in the requested period and namespace. */
+  readonly changes: number;
+}
+
+/** @throws LockwardenError if there is neither a log nor a summary ConfigMap to read; KubeError if a request fails */
+export async function readLogEntriesOfPeriod(
+  sources: LogSourceOptions,
+  io: LogReaderIo,
+  listeners: LogEntryListeners,
+): Promise<LogPeriodReadResult> {
+  const session = new LogSession(sources, io);
+  return readFrom(session, listeners).finally(() => session.close());
+}
+
+/**
+ * The namespace that the user asked about, if the cluster says that it does not exist; otherwise null. Always null for log files and
+ * `--server`, which may belong to any cluster.
+ */
+export async function findMissingRequestedNamespace(sources: LogSourceOptions): Promise<string | null> {
+  const { namespace } = sources;
+  if (namespace === undefined || !readsCluster(sources)) return null;
+  const isMissing = await withKubeClient(kubeconfigOf(sources), (client) =>
+    isNamespaceMissing(client, namespace),
+  );
+  return isMissing ? namespace : null;
+}
+
+/** Whether the logs come from a cluster that has a fence, or whose fences cannot be listed. False for files or `--server`. */
+export async function clusterMayHaveFences(sources: LogSourceOptions): Promise<boolean> {
+  if (!readsCluster(sources)) return false;
+  const fences = await withKubeClient(kubeconfigOf(sources), (client) =>
+    nullOnKubeError(readFenceNamesByLock(client)),
+  );
+  return fences === null || fences.size > 0;
+}
+
+function readsCluster({ cluster, live = false, server }: LogSourceOptions): boolean {
+  return cluster || (live && server === undefined);
+}
+
+async function readFrom(
+  session: LogSession,
+  { onEntry, onLoss, logsOnly = false }: LogEntryListeners,
+): Promise<LogPeriodReadResult> {
+  const { options: sources, io } = session;
+  const [fromMs, namespace] = [logPeriodStartMs(sources, io), sources.namespace ?? null];
+  const { summary, isFound, caveats } =
+    sources.cluster && !logsOnly
+      ? await readSummary(session.client, parseNamespace(sources.lockwardenNamespace))
+      : noSummary;
+  const beyond = new SummaryOverlap(summary, fromMs);
+  const changes = { logged: 0, unsaved: 0 };
+  const count = (entry: LockLogEntry): void => {
+    onEntry(entry);
+    if (entry.kind === 'rejection') beyond.addLogged(entry);
+    const isAsked =
+      entry.atMs >= (fromMs ?? 0) && (namespace === null || entry.record.namespace === namespace);
+    if (entry.kind !== 'change' || !isAsked) return;
+    changes.logged += 1;
+    if (!beyond.runThatSaved(entry)) changes.unsaved += 1;
+  };
+  const collector = new LogCollector({ onEntry: count, onLoss });
+
+  try {
+    await readLogs(session, collector);
+  } catch (error) {
+    if (!isFound || !(error instanceof NoReplicasError || error instanceof KubeError)) throw error;
+    const why = error instanceof NoReplicasError ? 'lockwarden has no pod' : error.message;
+    io.onCaveat(`only the summary was read, and no log: ${why}`);
+  }
+  for (const caveat of caveats) io.onCaveat(caveat);
+  return {
+    coverage: collector.coverage({ fromMs, nowMs: io.clock.wallMs(), namespace }, summary),
+    summarised: beyond.unlogged(collector.replicaLogs),
+    rejections: collector.rejections,
+    changes: Math.max(changes.logged, changes.unsaved + beyond.changesIn(namespace)),
+  };
+}

@@ -1,0 +1,251 @@
+/** `lockwarden review`: lists from lockwarden's logs the writes that it has rejected, warned about or audited. Read-only. */
+import { enforcementActions, violationReasonDescriptions } from '../../core/reasons.ts';
+import { LockwardenError, usageError } from '../../runtime/errors.ts';
+import { didYouMean } from '../../text/input/nearest.ts';
+import { ruleSpecificationTextsById } from './clauses.ts';
+import { entryKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
+import { checkEnforcementReadiness } from './may-enforce.ts';
+import { keptEntriesMax, NewestLogEntries } from '../../inspect/logs/newest.ts';
+import {
+  clusterMayHaveFences,
+  findMissingRequestedNamespace,
+  readLogEntriesOfPeriod,
+} from './read-period.ts';
+import { mergeRepeats } from '../../inspect/logs/rejections.ts';
+import { LogCollector } from '../../inspect/logs/collector.ts';
+import { logPeriodStartMs, type LogSourceOptions } from '../../inspect/logs/source.ts';
+import { followLogs } from '../../inspect/logs/read.ts';
+import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { supportsColour, terminalWidthOrInfinity } from '../../text/print/terminal.ts';
+import { reportTimeCoverageAsJson, isWholePeriodCovered } from '../../features/summary/coverage.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+import { parseFlagChoiceList } from '../cli/choice.ts';
+import { exitCodeForFindings } from '../cli/io.ts';
+import { parseLockArgument } from '../cli/lock-name.ts';
+import {
+  rejectionsCsv,
+  rejectionPrinterForFollow,
+  type RejectionOutputFormat,
+  type TableLayout,
+} from '../output/rejection-table.ts';
+import {
+  processIoForReviewCommand,
+  logReaderIoPrintingCaveats,
+  logSourcesFromFlags,
+  type ReviewCommandIo,
+  type ReviewCommandSourceFlags,
+} from '../cli/review-io.ts';
+import { headlineAndLogCoverageLines, rejectionListText, type RejectionList } from './list-text.ts';
+import { renderEnforcementReadinessReport, enforcementReadinessHeadline } from './may-enforce-text.ts';
+
+export interface ReviewCommandOptions extends ReviewCommandSourceFlags {
+  readonly lock?: string;
+  readonly reason?: string;
+  readonly holder?: string;
+  readonly output: RejectionOutputFormat | 'policies';
+  readonly follow: boolean;
+  readonly limit: string;
+  readonly failOn?: string;
+  readonly mayEnforce?: boolean;
+}
+
+type ListOptions = ReviewCommandOptions & { readonly output: RejectionOutputFormat };
+
+type Filter = (rejection: LoggedViolation) => boolean;
+
+/** LIMIT: `--follow` collects log lines for this long and sorts them by time. Replicas log within milliseconds of each other. */
+const batchMs = 500;
+/** LIMIT: `--follow` remembers this many log lines to drop duplicates. A stream that reconnects repeats only its latest lines. */
+const seenMax = 20_000;
+
+/** LIMIT: `--may-enforce` looks at this period by default, because most teams have a rollout and some maintenance within it. */
+const evidenceDefault = '7d';
+
+/** Resolves to the exit code. Without `--fail-on` and `--may-enforce`, `lockwarden review` exits with 0 even if it finds rejections. */
+export async function runReviewCommand(
+  given: ReviewCommandOptions,
+  io: ReviewCommandIo = processIoForReviewCommand(),
+): Promise<number> {
+  const options = withNamespaceOfLock(given);
+  const { output } = options;
+  if (options.mayEnforce === true) return answer(options, io);
+  if (output === 'policies') throw usageError('-o policies needs --may-enforce, or `review show UID`');
+  const limit = parseLimit(options.limit);
+  const matches = createFilter(options, logSourcesFromFlags(options), io);
+  if (!options.follow) return list({ ...options, output }, matches, limit, io);
+  await follow({ ...options, output }, matches, io);
+  return 0;
+}
+
+/** Takes the namespace filter from `--lock` if that names one: `--lock lease/team/orders` implies `-n team`. */
+function withNamespaceOfLock(options: ReviewCommandOptions): ReviewCommandOptions {
+  const namespace =
+    options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace).namespace;
+  return namespace === null ? options : { ...options, namespace };
+}
+
+async function list(
+  options: ListOptions,
+  isMatch: Filter,
+  limit: number,
+  io: ReviewCommandIo,
+): Promise<number> {
+  const failOn = parseFlagChoiceList(
+    '--fail-on',
+    options.failOn,
+    [...enforcementActions, 'any'],
+    enforcementActions,
+  );
+  const newest = new NewestLogEntries();
+  // `--fail-on` needs the enforcement level of every violation, so the levels are collected here: only the newest log entries are kept.
+  const found = new Set<string>();
+  const note = ({ record }: LoggedViolation): void => {
+    if (!record.dryRun) found.add(record.enforcement);
+  };
+  // `--fail-on` also reads the logs of previous containers, so that a CI check does not miss rejections from before a restart.
+  const sources = { ...logSourcesFromFlags(options), previous: options.previous || failOn.length > 0 };
+  const reading = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {
+    onEntry(entry) {
+      if (entry.kind !== 'rejection' || !isMatch(entry)) return;
+      newest.add(entry);
+      note(entry);
+    },
+  });
+  const matches = mergeRepeats([...newest.entries(), ...reading.summarised.filter(isMatch)]);
+  matches.forEach(note);
+  const shown = matches.slice(-limit);
+  const leftOut = matches.length - shown.length + newest.leftOut;
+  const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;
+  const missingNamespace = matches.length === 0 ? await findMissingRequestedNamespace(sources) : null;
+  const mayMissFences = matches.length === 0 && (await clusterMayHaveFences(sources));
+  printList(
+    { matches, shown, leftOut, reading, source, missingNamespace, mayMissFences },
+    options.output,
+    io,
+  );
+
+  if (failOn.some((enforcement) => found.has(enforcement))) return exitCodeForFindings;
+  const { coverage } = reading;
+  const isSeen = options.since === undefined ? coverage.seen.length > 0 : isWholePeriodCovered(coverage);
+  const isDamaged = coverage.gaps.some(({ cause }) => cause === 'Unreadable');
+  if (failOn.length === 0 || (isSeen && !isDamaged)) return 0;
+  const advice = isDamaged
+    ? 'a line that may be a rejection cannot be read; save the log again, or give a --since that begins after the gap'
+    : 'ask again later, or give a shorter --since';
+  throw new LockwardenError('StorageFailed', `--fail-on cannot pass for a time that was not seen: ${advice}`);
+}
+
+function printList(list: RejectionList, output: RejectionOutputFormat, io: ReviewCommandIo): void {
+  const { shown, leftOut, reading } = list;
+  if (output === 'table' || output === 'wide') {
+    io.stdout.write(rejectionListText(list, layoutOf(output, io)));
+    return;
+  }
+  const data = {
+    rejections: shown.map(({ record }) => record),
+    leftOut,
+    coverage: reportTimeCoverageAsJson(reading.coverage),
+  };
+  io.stdout.write(output === 'csv' ? rejectionsCsv(shown) : formatAsJsonOrYaml(data, output));
+  // CSV and an empty list cannot say which part of the period the logs cover, so that goes to standard error.
+  if (shown.length === 0 || (output === 'csv' && !isWholePeriodCovered(reading.coverage)))
+    io.stderr.write(`lockwarden: ${headlineAndLogCoverageLines(list).join('\n')}\n`);
+}
+
+function layoutOf(output: 'table' | 'wide', { stdout, env }: ReviewCommandIo): TableLayout {
+  return {
+    colour: supportsColour(stdout, env),
+    width: output === 'wide' ? null : terminalWidthOrInfinity(stdout),
+  };
+}
+
+async function answer(options: ReviewCommandOptions, io: ReviewCommandIo): Promise<number> {
+  const { output, since = evidenceDefault } = options;
+  if (output === 'csv') throw usageError('--may-enforce has no CSV: give -o json');
+  if (options.files.length > 0) throw usageError('--may-enforce asks a cluster: give no files');
+  const sources = logSourcesFromFlags({ ...options, since, cluster: true });
+  const result = await checkEnforcementReadiness(sources, logReaderIoPrintingCaveats(io));
+  if (output === 'policies') {
+    io.stdout.write(result.policies);
+    io.stderr.write(`lockwarden: ${enforcementReadinessHeadline(result)}\n`);
+  } else if (output === 'json' || output === 'yaml')
+    io.stdout.write(
+      formatAsJsonOrYaml({ ...result, coverage: reportTimeCoverageAsJson(result.coverage) }, output),
+    );
+  else
+    io.stdout.write(
+      renderEnforcementReadinessReport(result, {
+        ...layoutOf(output, io),
+        ownNamespace: sources.lockwardenNamespace,
+      }),
+    );
+  return { yes: 0, no: exitCodeForFindings, 'not known': 1 }[result.answer];
+}
+
+async function follow(options: ListOptions, matches: Filter, io: ReviewCommandIo): Promise<void> {
+  const { header, row } = rejectionPrinterForFollow(options.output, supportsColour(io.stdout, io.env));
+  const seen = new Map<string, true>();
+  const batch: LoggedViolation[] = [];
+  const flush = (): void => {
+    const sorted = batch.splice(0).sort((a, b) => a.lastMs - b.lastMs);
+    if (sorted.length > 0) io.stdout.write(sorted.map(row).join(''));
+  };
+  const onEntry = (entry: LockLogEntry): void => {
+    const key = entryKey(entry);
+    if (entry.kind !== 'rejection' || !matches(entry) || seen.has(key)) return;
+    setInLruMap(seen, key, true, seenMax);
+    batch.push(entry);
+    if (batch.length >= keptEntriesMax) flush();
+  };
+
+  const stop = new AbortController();
+  void io.interrupted().then(() => stop.abort());
+  io.stdout.write(header);
+  const timer = setInterval(flush, batchMs);
+  await followLogs(
+    logSourcesFromFlags(options),
+    logReaderIoPrintingCaveats(io),
+    new LogCollector({ onEntry }),
+    stop.signal,
+  ).finally(() => {
+    stop.abort();
+    clearInterval(timer);
+    flush();
+  });
+}
+
+function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, io: ReviewCommandIo): Filter {
+  const startMs = logPeriodStartMs(sources, io) ?? -Infinity;
+  const reason = nonEmpty('--reason', options.reason);
+  const isReason = (name: string): boolean => name.toLowerCase() === reason?.toLowerCase();
+  const known = [...Object.keys(violationReasonDescriptions), ...Object.keys(ruleSpecificationTextsById)];
+  // An unknown `--reason` causes only a warning, because a newer version of lockwarden may have written the logs.
+  if (reason !== null && !known.some(isReason))
+    io.stderr.write(
+      `lockwarden: --reason: this version knows no reason \`${reason}\`${didYouMean(reason, known)}\n`,
+    );
+  const { namespace = null } = sources;
+  const lock = options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace);
+  const holder = nonEmpty('--holder', options.holder);
+
+  return ({ record, lastMs }) =>
+    lastMs >= startMs &&
+    (namespace === null || record.namespace === namespace) &&
+    (lock === null || (record.name === lock.name && (lock.kind === null || record.lockKind === lock.kind))) &&
+    (reason === null || [record.rule, record.reason, ...record.alsoViolated].some(isReason)) &&
+    (holder === null || record.holder === holder || record.wouldBeHolder === holder);
+}
+
+/** Throws if a flag's value is empty. Such a value usually comes from an unset shell variable, and would silently match nothing. */
+function nonEmpty(flag: string, value: string | undefined): string | null {
+  const text = value?.trim() ?? null;
+  if (text !== '') return text;
+  throw usageError(`${flag} is empty: give a value, or leave it out`);
+}
+
+/** LIMIT: `--limit` cannot exceed the number of log entries that the command keeps in memory; nobody reads a longer list. */
+function parseLimit(text: string): number {
+  const limit = /^\d{1,6}$/.test(text) ? Number(text) : 0;
+  if (limit >= 1 && limit <= keptEntriesMax) return limit;
+  throw usageError(`--limit does not take \`${text}\`: give a number from 1 to ${keptEntriesMax}`);
+}

@@ -1,0 +1,75 @@
+/** `lockwarden review show`: explains one rejected write to a lock, selected by the UID of its admission request. */
+import { LockwardenError, usageError } from '../../runtime/errors.ts';
+import { findRejectionByUid, type RejectionWithRemedy } from './find-rejection.ts';
+import { explainRejection, type RejectionExplanation } from './story.ts';
+import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { createTextStyler, supportsColour } from '../../text/print/terminal.ts';
+import { capitalised } from '../../text/print/words.ts';
+import {
+  processIoForReviewCommand,
+  logReaderIoPrintingCaveats,
+  logSourcesFromFlags,
+  type ReviewCommandIo,
+  type ReviewCommandSourceFlags,
+} from '../cli/review-io.ts';
+import { wrapText } from '../cli/wrap.ts';
+
+export interface ReviewShowOptions extends ReviewCommandSourceFlags {
+  readonly uid: string;
+  readonly output: 'text' | 'json' | 'yaml' | 'policies';
+}
+
+/**
+ * LIMIT: the user must type at least this many characters of an admission request's UID. Eight characters tell a whole night's rejections
+ * apart, but four are accepted to save typing.
+ */
+const uidLengthMin = 4;
+/** LIMIT: the width of the explanation's left column, which fits the longest section title and two spaces. */
+const margin = 11;
+/** LIMIT: the explanation is wrapped within these widths, because shorter or longer lines are hard to read. */
+const [lineMin, lineMax] = [30, 110];
+
+const withoutPolicy = {
+  passes: 'this write needs no policy, because enforcing would not reject it',
+  wanted: 'this rejection is wanted, because an exception would let two pods lead again',
+  none: 'no new policy can let this write pass; `lockwarden explain` names the policy to change',
+};
+
+/** Explains one rejected write. @throws LockwardenError unless exactly one logged request's UID starts with `options.uid` */
+export async function runReviewShowCommand(
+  options: ReviewShowOptions,
+  io: ReviewCommandIo = processIoForReviewCommand(),
+): Promise<number> {
+  const { uid, output } = options;
+  if (uid.length < uidLengthMin) {
+    const advice = `give at least its first ${uidLengthMin} characters (-o wide shows them)`;
+    throw usageError(`\`${uid}\` is too short for a uid: ${advice}`);
+  }
+  const { rejection, ofLock, ...wayOut } = await findRejectionByUid(
+    uid,
+    logSourcesFromFlags(options),
+    logReaderIoPrintingCaveats(io),
+  );
+  const found = { ...explainRejection(rejection, ofLock), ...wayOut };
+  if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);
+  else if (output !== 'policies') io.stdout.write(formatAsJsonOrYaml(found, output));
+  else if (found.wayOut === 'policy') io.stdout.write(found.policy);
+  else throw new LockwardenError('StorageFailed', withoutPolicy[found.wayOut]);
+  return 0;
+}
+
+/** Says whether a policy could let the rejected write pass. Only `-o policies` prints that policy, because the writer may be a thief. */
+function wayOutText({ wayOut }: Pick<RejectionWithRemedy, 'wayOut'>): string {
+  if (wayOut !== 'policy') return `${capitalised(withoutPolicy[wayOut])}.\n`;
+  return 'Only if the write was right: `-o policies` prints a policy that lets this writer pass. Read it before you apply it.\n';
+}
+
+function renderStory({ headline, chapters }: RejectionExplanation, { stdout, env }: ReviewCommandIo): string {
+  const paint = createTextStyler(supportsColour(stdout, env));
+  const width = Math.max(lineMin, Math.min(lineMax, (stdout.columns ?? 100) - margin));
+  const blocks = chapters.map(({ title, sentences, lines = [] }) => {
+    const body = [...wrapText(sentences.join(' '), width), ...lines.map((line) => `  ${line}`)];
+    return paint('bold', title.padEnd(margin)) + body.join(`\n${' '.repeat(margin)}`);
+  });
+  return `${paint('bold', headline)}\n\n${blocks.join('\n')}\n`;
+}

@@ -1,0 +1,230 @@
+/** Explains one rejected write to an on-call engineer, from the log entries about its lock. It does no I/O. */
+import { sharedIdentityRemedy } from '../../features/diagnosis/shared-identity.ts';
+import { textAt } from '../../core/locks/json.ts';
+import { quoteUntrustedText, formatDurationInSeconds } from '../../core/message.ts';
+import { violationReasonDescriptions } from '../../core/reasons.ts';
+import { formatTimeSpan as duration } from '../../core/span.ts';
+import { isPolicyRefString } from '../../policy/policy-ref.ts';
+import { quoteForShell } from '../../text/print/shell.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
+import { ruleSpecificationTextsById } from './clauses.ts';
+import {
+  lockDisplayName,
+  type LoggedHolderChange,
+  type LockLogEntry,
+  type LoggedViolation,
+} from '../../inspect/logs/entry.ts';
+import {
+  countWrites,
+  isDuplicateIdentityRejection,
+  repeatKey,
+  isReplayed,
+  describeOutcome,
+  shortUsername,
+} from '../../inspect/logs/rejections.ts';
+import { withoutFailedCreations } from '../../inspect/logs/sightings.ts';
+import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
+
+/** The explanation of one rejected write, as `lockwarden review show -o json` prints it. */
+export interface RejectionExplanation {
+  readonly headline: string;
+  readonly chapters: readonly Chapter[];
+  readonly record: LoggedViolation['record'];
+}
+
+interface Chapter {
+  readonly title: string;
+  readonly sentences: readonly string[];
+  readonly lines?: readonly string[];
+}
+
+/** Explains a rejected write. `entries` are the surrounding log entries, which must all be about the same lock. */
+export function explainRejection(
+  rejection: LoggedViolation,
+  entries: readonly LockLogEntry[],
+): RejectionExplanation {
+  const { record, atMs } = rejection;
+  const key = repeatKey(rejection);
+  const isIncluded = entries.some((entry) => entry.kind === 'rejection' && repeatKey(entry) === key);
+  const timeline = lockTimelineOf(record, isIncluded ? entries : [...entries, rejection]);
+  const changes = withoutFailedCreations(entries).filter((entry) => entry.kind === 'change');
+  const held =
+    record.holder === null
+      ? ['Nobody held the lock, as far as the record tells.']
+      : [heldSince(record.holder, atMs, timeline), nextChange(atMs, changes)];
+  const policy = isPolicyRefString(record.policy)
+    ? `It was checked against ${record.policy}.`
+    : 'No policy covered the lock: the built-in defaults held.';
+  return {
+    headline: `${formatRfc3339Seconds(atMs)}  ${lockDisplayName(record)}: ${describeOutcome(rejection)}, ${record.reason}`,
+    chapters: [
+      { title: 'Who', sentences: [...writer(rejection)] },
+      { title: 'Tried', sentences: [...attempt(rejection, changes)] },
+      { title: 'Held by', sentences: held },
+      { title: 'Evidence', sentences: evidence(rejection) },
+      { title: 'Rule', sentences: [...rule(rejection)] },
+      { title: 'Policy', sentences: [policy] },
+      { title: 'How often', sentences: [...frequency(rejection, timeline)] },
+      { title: 'If wrong', sentences: [...advice(rejection)], lines: [...commands(rejection)] },
+    ],
+    record,
+  };
+}
+
+function* writer({ record }: LoggedViolation): Iterable<string> {
+  const { pod, podUid, requester, instance } = record;
+  const user = shortUsername(requester) || 'an unknown user';
+  if (pod === null) yield `The write came from ${user}; its token named no pod.`;
+  else
+    yield `The write came from the pod ${quoteUntrustedText(pod)}${podUid === null ? '' : ` (uid ${podUid})`} as ${user}.`;
+  if (isReplayed(record)) yield '`lockwarden replay` checked it afterwards.';
+  else if (instance !== '') yield `The replica ${quoteUntrustedText(instance)} checked it.`;
+}
+
+const attempts = {
+  'create-free': 'create the lock, held by nobody',
+  'create-held': 'create the lock, already held',
+  acquire: 'acquire the lock, which nobody held',
+  renew: 'renew the lock',
+  shorten: 'cut the lease short, with its holder left in place',
+  'strip-timing': 'take the renew time or the duration away, with the holder left in place',
+  'strip-record': 'remove the record, or make it unreadable',
+  release: 'release the lock',
+  takeover: 'take the lock over',
+  delete: 'delete the lock',
+  unchanged: 'change the object, but not the promise in it',
+};
+
+const endings = {
+  Deny: 'It was rejected: the API server stored nothing.',
+  Warn: 'It was let through, and the client was warned.',
+  Audit: 'It was let through, and only recorded.',
+} as const;
+
+const replayedEndings = {
+  Deny: 'lockwarden would have rejected it.',
+  Warn: 'lockwarden would have let it through and warned the client.',
+  Audit: 'lockwarden would have let it through and recorded it.',
+} as const;
+
+function* attempt({ record }: LoggedViolation, changes: readonly LoggedHolderChange[]): Iterable<string> {
+  const { transition, operation, wouldBeHolder, reviewUid } = record;
+  const action = textAt(attempts, transition) || `${operation || 'write'} the lock`;
+  yield `It tried to ${action}${wouldBeHolder === null ? '' : `, with ${quoteUntrustedText(wouldBeHolder)} as its holder`}.`;
+  const releaseReason = changes.find((change) => change.record.reviewUid === reviewUid)?.record.releaseReason;
+  if (releaseReason != null)
+    yield `It was \`lockwarden release\`, for this reason: ${quoteUntrustedText(releaseReason)}.`;
+  yield (isReplayed(record) ? replayedEndings : endings)[record.enforcement];
+  if (record.dryRun) yield 'It was a dry run: nothing would have been stored in any case.';
+}
+
+function heldSince(holder: string, atMs: number, { spans }: LockTimeline): string {
+  const span = spans.findLast(({ fromMs }) => fromMs <= atMs);
+  if (span?.holder !== holder || !span.isFromKnown)
+    return `${quoteUntrustedText(holder)} held it; since when these logs do not tell.`;
+  const taker =
+    span.pod === null ? shortUsername(span.requester ?? '') : `the pod ${quoteUntrustedText(span.pod)}`;
+  const takenBy = taker === '' ? '' : `, taken by ${taker}`;
+  return `${quoteUntrustedText(holder)} had held it since ${formatRfc3339Seconds(span.fromMs)}, for ${duration(atMs - span.fromMs)}${takenBy}.`;
+}
+
+function nextChange(atMs: number, changes: readonly LoggedHolderChange[]): string {
+  const [next] = changes.filter((change) => change.atMs > atMs).sort((a, b) => a.atMs - b.atMs);
+  if (next === undefined) return 'These logs tell of no change of holder after it.';
+  const { newHolder, requester, releaseReason } = next.record;
+  const event =
+    newHolder === null ? 'the lock became free' : `${quoteUntrustedText(newHolder)} took the lock`;
+  const cause =
+    releaseReason === null
+      ? ''
+      : `: ${shortUsername(requester)} freed it by hand (${quoteUntrustedText(releaseReason)})`;
+  return `${duration(next.atMs - atMs)} later, at ${formatRfc3339Seconds(next.atMs)}, ${event}${cause}.`;
+}
+
+const evidenceSources = {
+  observed: 'Lockwarden itself had seen the last renewal',
+  stamped: 'The API server’s stamp tells of the last renewal',
+  recorded: 'Only the holder’s own record tells of the last renewal',
+};
+
+function evidence({ record }: LoggedViolation): readonly string[] {
+  const { elapsedMinMs, elapsedMaxMs, leaseDurationMs, remainingMinMs, remainingMaxMs } = record;
+  const source = textAt(evidenceSources, record.evidence);
+  if (source === '' || elapsedMinMs === null) return ['No promise with a time stood in the way.'];
+  const lease = leaseDurationMs === null ? '' : `, of a lease of ${formatDurationInSeconds(leaseDurationMs)}`;
+  const age = `${source}: ${range(elapsedMinMs, elapsedMaxMs)} before the write${lease}.`;
+  if (remainingMaxMs === null) return [age];
+  if (remainingMaxMs <= 0) return [age, 'The lease had expired.'];
+  const remaining = range(remainingMinMs ?? 0, remainingMaxMs);
+  return [age, `${remaining} of the lease remained; a candidate had to wait that long.`];
+}
+
+function range(min: number, max: number | null): string {
+  if (max === null) return `at least ${formatDurationInSeconds(min)}`;
+  return formatDurationInSeconds(min) === formatDurationInSeconds(max)
+    ? formatDurationInSeconds(min)
+    : `${formatDurationInSeconds(min)} to ${formatDurationInSeconds(max)}`;
+}
+
+function* rule({ record }: LoggedViolation): Iterable<string> {
+  const { reason, alsoViolated, detail } = record;
+  yield `${reason}: ${textAt(violationReasonDescriptions, reason) || 'not known to this version'}.`;
+  const clause = textAt(ruleSpecificationTextsById, record.rule);
+  if (clause !== '') yield `docs/semantics.md, ${record.rule}: “${clause}”`;
+  if (alsoViolated.length > 0) yield `It also broke ${alsoViolated.join(', ')}.`;
+  if (detail !== '') yield `The client ${isReplayed(record) ? 'would have been' : 'was'} told: ${detail}`;
+}
+
+function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): Iterable<string> {
+  const group = rejections.find((each) => repeatKey(each) === repeatKey(rejection)) ?? rejection;
+  const { record, atMs, lastMs } = group;
+  if (record.count === 1) yield 'Once.';
+  else
+    yield `${record.count} times in the same way, from ${formatRfc3339Seconds(atMs)} to ${formatRfc3339Seconds(lastMs)}.`;
+  const others = rejections.filter((each) => each !== group);
+  const otherReasons = [...new Set(others.map((each) => each.record.reason))].sort();
+  if (others.length === 0) yield 'These logs tell of no other violation on this lock.';
+  else
+    yield `This lock had ${countWithNoun(countWrites(others), 'other violation')}: ${otherReasons.join(', ')}.`;
+}
+
+/** Advice for each rejection reason that a specific policy field causes, such as `leaseDuration` or `conditions`. */
+const fieldAdvice = {
+  LeaseDurationOutOfBounds:
+    '`leaseDuration` of the policy bounds the lease: widen it, or have the client keep to it.',
+  CandidateNotAllowed: 'Add the ServiceAccount to `candidates.serviceAccounts`, if it may take this lock.',
+  HolderMismatch:
+    '`candidates.holder` ties the identity to the pod’s name: have the client follow it, or loosen it.',
+  ConditionNotMet: 'An expression of `conditions` was false: correct it, or the client.',
+  CouldNotJudge:
+    'lockwarden could not check the write in time, or an expression failed: look at its log and its load first.',
+};
+
+/** The rejection reasons for which `lockwarden release` is suggested, because the writer may have tried to replace a dead holder. */
+const releasable = ['PrematureTakeover', 'ForeignRelease'];
+const thefts = ['PrematureTakeover', 'PrematureRecreation'];
+
+function* advice(rejection: LoggedViolation): Iterable<string> {
+  const { reason, policy } = rejection.record;
+  if (isDuplicateIdentityRejection(rejection.record)) {
+    yield `The policy keeps this pod a standby, so that only one leads. ${sharedIdentityRemedy}`;
+    return;
+  }
+  if (Object.hasOwn(fieldAdvice, reason)) yield textAt(fieldAdvice, reason);
+  const setting = `rules: [{ reason: ${/^\w+$/.test(reason) ? reason : 'REASON'}, enforcement: Warn }]`;
+  const target = isPolicyRefString(policy) ? `\`${policy}\`` : 'a LockPolicy for this lock';
+  yield `To let such writes through while you look, say \`${setting}\` in ${target}.`;
+  if (isPolicyRefString(policy))
+    yield 'A more specific policy or a floor can override that, which `lockwarden explain` shows.';
+  if (thefts.includes(reason))
+    yield 'A taker that may cut in (a failover tool, an operator’s script) belongs in `exempt` instead.';
+  if (releasable.includes(reason)) yield '`lockwarden release` frees the lock of a holder that is dead.';
+}
+
+function* commands({ record: { lockKind, name, namespace, reason } }: LoggedViolation): Iterable<string> {
+  const lock = `${quoteForShell(`${lockKind.toLowerCase()}/${name}`)} -n ${quoteForShell(namespace)}`;
+  yield `lockwarden explain ${lock}`;
+  yield `lockwarden review timeline ${lock} --cluster`;
+  yield `kubectl get ${lock} -o yaml --show-managed-fields`;
+  if (releasable.includes(reason)) yield `lockwarden release ${lock} --reason TEXT`;
+}

@@ -1,0 +1,90 @@
+/** `lockwarden review timeline`: draws who held a lock when, the periods without a holder, and the rejected writes. */
+import { formatTimeSpan } from '../../core/span.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { parseLockArgument } from '../cli/lock-name.ts';
+import { renderTimelineHtmlPage } from './drawing/html.ts';
+import { renderTimelineForTerminal } from './drawing/text.ts';
+import {
+  processIoForReviewCommand,
+  logReaderIoPrintingCaveats,
+  logSourcesFromFlags,
+  type ReviewCommandSourceFlags,
+} from '../cli/review-io.ts';
+import type { LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
+import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
+import { loggedLockKey } from '../../inspect/logs/entry.ts';
+import { NewestLogEntries } from '../../inspect/logs/newest.ts';
+import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
+import { readLogEntriesOfPeriod } from './read-period.ts';
+import {
+  reportTimeCoverageAsJson,
+  totalLengthOfPeriodsMs,
+  type ReportTimeCoverage,
+} from '../../features/summary/coverage.ts';
+
+export interface TimelineOptions extends ReviewCommandSourceFlags {
+  readonly lock: string;
+  readonly output: keyof typeof renderers;
+}
+
+const renderers = { text: renderTimelineForTerminal, html: renderTimelineHtmlPage, json: printJson };
+
+/** Prints the timeline of one lock's holders from lockwarden's logs. @throws LockwardenError if the logs do not mention the lock */
+export async function runReviewTimelineCommand(
+  options: TimelineOptions,
+  io = processIoForReviewCommand(),
+): Promise<number> {
+  const { kind, namespace, name } = parseLockArgument(options.lock, options.namespace);
+  const lock = { lockKind: kind ?? 'Lease', namespace: namespace ?? 'default', name };
+  const sources = logSourcesFromFlags({ ...options, namespace: lock.namespace });
+  const newest = new NewestLogEntries();
+  const observed: LockLossWithFacts[] = [];
+  const { coverage, rejections } = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {
+    // The timeline needs logs, because the statistics that replicas store in the cluster only count the changes of holder.
+    logsOnly: true,
+    onEntry(entry) {
+      if (loggedLockKey(entry.record) === loggedLockKey(lock)) newest.add(entry);
+    },
+    onLoss(each) {
+      if (each.loss.lock === lockNameInLogRecord(lock)) observed.push(each);
+    },
+  });
+
+  const entries = newest.entries();
+  if (entries.length + observed.length === 0)
+    throw new LockwardenError(
+      'StorageFailed',
+      `the logs do not mention \`${options.lock}\` in the namespace \`${lock.namespace}\`, and ${countWithNoun(rejections, 'rejection is', 'rejections are')} about other locks or times; they cover ${formatTimeSpan(totalLengthOfPeriodsMs(coverage.seen))}: check -n, --since, and which logs these are`,
+    );
+  const period = sources.sinceMs === null ? undefined : coverage;
+  io.stdout.write(
+    renderers[options.output](lockTimelineOf(lock, entries, period, undefined, observed), coverage, io),
+  );
+  return 0;
+}
+
+function printJson(timeline: LockTimeline, coverage: ReportTimeCoverage): string {
+  const time = (ms: number): string => new Date(ms).toISOString();
+  const spans = timeline.spans.map(({ fromMs, toMs, ...rest }) => ({
+    ...rest,
+    from: time(fromMs),
+    to: time(toMs),
+    durationMs: toMs - fromMs,
+  }));
+  const rejections = timeline.rejections.map(({ record }) => record);
+  const { lock, fromMs, toMs, incidents } = timeline;
+  return formatAsJsonOrYaml(
+    {
+      lock,
+      from: time(fromMs),
+      to: time(toMs),
+      spans,
+      rejections,
+      incidents,
+      coverage: reportTimeCoverageAsJson(coverage),
+    },
+    'json',
+  );
+}

@@ -1,0 +1,43 @@
+/** `lockwarden serve`: runs one replica of the admission webhook until the process is stopped. */
+import { systemClock } from '../../runtime/clock.ts';
+import { parseServeConfig, type RawServeFlags } from '../../webhook/replica/config.ts';
+import { Server } from '../../webhook/server.ts';
+import { createLoggerWithFlushAndClose } from '../../webhook/log/logger.ts';
+import { createMetrics } from '../../webhook/metrics/metrics.ts';
+import { listenForShutdownSignals } from '../cli/signals.ts';
+
+const standardOutput = 1;
+/** LIMIT: after shutdown, standard error has this long to drain before the exit is forced. The log is already flushed by then. */
+const lingerMs = 250;
+
+/** Runs the webhook until SIGTERM or SIGINT, and then shuts it down gracefully. A second signal stops it immediately. */
+export async function runServeCommand(options: RawServeFlags): Promise<number> {
+  const config = parseServeConfig(options);
+  const clock = systemClock();
+  const metrics = createMetrics(clock, { processMetrics: true });
+  const logging = createLoggerWithFlushAndClose({
+    level: config.logLevel,
+    fd: standardOutput,
+    pretty: process.stdout.isTTY,
+    onDrop: () => metrics.logLinesDropped.inc(),
+  });
+  const { log } = logging;
+  process.once('exit', () => logging.flush());
+  try {
+    const server = new Server(config, { log, clock, metrics });
+    const { first, second } = listenForShutdownSignals();
+    try {
+      const signal = await Promise.race([server.start().then(() => first), first]);
+      log.info({ signal }, 'stopping');
+    } finally {
+      void second.then(() => server.stop());
+      await server.stop();
+    }
+    log.info({}, 'stopped');
+    return 0;
+  } finally {
+    await logging.close();
+    // The exit is forced, because a request that still waits for an unresponsive API server must not keep the process alive.
+    setTimeout(() => process.exit(), lingerMs).unref();
+  }
+}

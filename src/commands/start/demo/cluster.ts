@@ -1,0 +1,167 @@
+/**
+ * Creates the Kubernetes objects of the demo. The demo's pods never run: they exist so that tokens can be bound to them, which lets the API
+ * server tell lockwarden which pod sent a write.
+ */
+import { writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
+import * as identity from '../../../kube-client/login/identity.ts';
+import type { ContainerState, KubeObject } from '../../../kube-client/objects.ts';
+import { create, getOrThrow, patch } from '../../../kube-client/requests.ts';
+import { configMaps, namespaces, pods } from '../../../kube-client/resources.ts';
+import { loadKubeconfig } from '../../../kube-client/login/kubeconfig.ts';
+import type { JsonObject } from '../../../core/locks/json.ts';
+import { pollUntil } from '../../../runtime/until.ts';
+import { fencePolicyAndBindings } from '../../../features/fences/objects.ts';
+import { apiVersion, lockPolicyKindDefinition, policyResources } from '../../../policy/api.ts';
+import type { ControlPlane } from '../sandbox/control-plane.ts';
+import { credentialValiditySeconds } from '../sandbox/credentials.ts';
+import { formatKubeconfig } from '../sandbox/kubeconfig.ts';
+
+export const lockwardenNamespace = 'lockwarden-system';
+export const namespace = 'demo';
+/** The name of the Lease that the demo's candidates compete for. Their ServiceAccount and their fence have the same name. */
+export const lockName = 'orders';
+/** The name of the pod and ServiceAccount of the demo's rogue client, which tries to steal the lock. */
+export const rogueClientName = 'rogue';
+export const leaderCounterConfigMapName = 'numbers';
+
+/** LIMIT: the demo's longest wait for a new policy to take effect. That takes a second or two, or longer on a busy machine. */
+const policyTimeoutMs = 30_000;
+
+/**
+ * Creates the demo's namespace, its ServiceAccounts, the ConfigMap that the leader writes, and a fence that rejects ConfigMap writes by
+ * candidates that do not hold the lock.
+ */
+export async function createDemoObjects(admin: KubeClient): Promise<void> {
+  await create(admin, namespaces, { metadata: { name: namespace } });
+
+  // Like many real controllers, the demo's candidates and the client that tries to steal their lock have RBAC permission to write all
+  // Leases in their namespace.
+  const leases = { apiGroups: ['coordination.k8s.io'], resources: ['leases'] };
+  await createAccount(admin, rogueClientName, [
+    { ...leases, verbs: ['get', 'create', 'update', 'patch', 'delete'] },
+  ]);
+  await createAccount(admin, lockName, [
+    { ...leases, verbs: ['get', 'create', 'update'] },
+    { apiGroups: [''], resources: ['configmaps'], verbs: ['get', 'patch'] },
+  ]);
+
+  const counter = { metadata: { name: leaderCounterConfigMapName }, data: { last: '0' } };
+  await create(admin, { ...configMaps, namespace }, counter);
+  const writes = [{ resources: ['configmaps'], namespaces: [namespace] }];
+  const fence = {
+    name: lockName,
+    namespace,
+    lock: lockName,
+    candidates: { serviceAccount: lockName },
+    writes,
+  };
+  for (const object of fencePolicyAndBindings(fence)) await createObjectFromManifest(admin, object);
+}
+
+/** Creates an object of any kind. Its resource name is guessed from the kind, which works for all kinds in the demo. */
+export async function createObjectFromManifest(
+  admin: KubeClient,
+  object: KubeObject & JsonObject,
+): Promise<void> {
+  const { kind = '', metadata } = object;
+  const plural = `${kind.toLowerCase().replace(/y$/, 'ie')}s`;
+  await create<KubeObject>(
+    admin,
+    { apiVersion: object.apiVersion ?? '', plural, namespace: metadata?.namespace },
+    object,
+  );
+}
+
+async function createAccount(admin: KubeClient, name: string, rules: identity.PolicyRule[]): Promise<void> {
+  const account = { namespace, name };
+  await identity.createServiceAccount(admin, account);
+  await identity.grantRole(admin, account, { rules, subjects: [{ kind: 'ServiceAccount', ...account }] });
+}
+
+/** Creates a pod in the demo's namespace, and a kubeconfig with its token. */
+export async function createPodWithKubeconfig(
+  plane: ControlPlane,
+  admin: KubeClient,
+  { name, account, signal }: { name: string; account: string; signal: AbortSignal },
+): Promise<{ readonly identity: string; readonly kubeconfig: string }> {
+  const pod = await identity.createUnscheduledPod(admin, { namespace, name }, account);
+  return { identity: name, kubeconfig: await writePodKubeconfig(plane, admin, { pod, account, signal }) };
+}
+
+/**
+ * Writes a kubeconfig with a ServiceAccount token bound to `pod` into the control plane's folder. Resolves to the file's path once the API
+ * server accepts the token.
+ */
+export async function writePodKubeconfig(
+  { kubeconfig: adminKubeconfig, server, authority }: ControlPlane,
+  admin: KubeClient,
+  { pod, account, signal }: { pod: identity.TokenBoundPod; account: string; signal: AbortSignal },
+): Promise<string> {
+  const { name } = pod;
+  const token = await identity.requestToken(
+    admin,
+    { ...pod, name: account },
+    { pod, expirationSeconds: credentialValiditySeconds },
+  );
+  const kubeconfig = join(dirname(adminKubeconfig), `${name}.kubeconfig`);
+  const content = formatKubeconfig({ name, server, authority, user: { token } });
+  await writeFile(kubeconfig, content, { mode: 0o600 });
+  const client = clientFromKubeconfig(kubeconfig);
+  await identity.waitUntilAuthenticated(client, `the pod \`${name}\``, signal).finally(() => client.close());
+  return kubeconfig;
+}
+
+export function clientFromKubeconfig(kubeconfig: string): KubeClient {
+  return createKubeClient(loadKubeconfig({ file: kubeconfig }));
+}
+
+/** A pod's namespace, and the name of its only container. */
+type Place = Readonly<Record<'namespace' | 'container', string>>;
+const candidatePlace: Place = { namespace, container: 'main' };
+
+export function reportPodRunning(admin: KubeClient, pod: string, place = candidatePlace): Promise<void> {
+  return reportStatus(admin, pod, place, 'Running', { running: { startedAt: new Date().toISOString() } });
+}
+
+export function reportPodEnded(admin: KubeClient, pod: string): Promise<void> {
+  const terminated = { containerID: 'demo://1', exitCode: 137, finishedAt: new Date().toISOString() };
+  return reportStatus(admin, pod, candidatePlace, 'Failed', { terminated });
+}
+
+/** Writes the status of a demo pod, because the embedded control plane has no kubelet that would. */
+async function reportStatus(
+  admin: KubeClient,
+  pod: string,
+  place: Place,
+  phase: string,
+  state: ContainerState,
+): Promise<void> {
+  const ready = phase === 'Running';
+  const container = { name: place.container, image: 'none', imageID: '', ready, restartCount: 0, state };
+  const conditions = [{ type: 'Ready', status: ready ? 'True' : 'False' }];
+  const target = { ...pods, namespace: place.namespace, name: pod, subresource: 'status' };
+  await patch(admin, target, { status: { phase, conditions, containerStatuses: [container] } });
+}
+
+/**
+ * Creates a LockPolicy under which lockwarden releases the demo's lock as soon as its holder is known to be dead. Resolves once lockwarden
+ * has written the policy's Ready condition.
+ */
+export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal): Promise<void> {
+  const { kind } = lockPolicyKindDefinition;
+  const policies = { ...policyResources[kind], namespace };
+  const metadata = { name: 'fast-failover' };
+  const body = { apiVersion, kind, metadata, spec: { deadHolder: { action: 'Release' } } };
+  await create(admin, policies, body);
+  const isReady = async (): Promise<true | null> => {
+    const { status } = await getOrThrow(admin, { ...policies, ...metadata });
+    return status?.conditions?.some(({ type }) => type === 'Ready') === true ? true : null;
+  };
+  await pollUntil(isReady, {
+    what: `policy ${metadata.name} is in force`,
+    timeoutMs: policyTimeoutMs,
+    signal,
+  });
+}

@@ -1,0 +1,66 @@
+/** Sends lockwarden's own log to a file during the demo, so that log lines do not bury the demo's explanations in the terminal. */
+import { closeSync, openSync } from 'node:fs';
+import { textAt } from '../../../core/locks/json.ts';
+import { printable } from '../../../text/print/text.ts';
+import { logLevels, type LogLevel } from '../../../webhook/log/log-level.ts';
+import {
+  createLoggerWithFlushAndClose,
+  type Log,
+  type LoggerWithFlushAndClose,
+} from '../../../webhook/log/logger.ts';
+import { writeRejectedLogMessage } from '../../../webhook/log/record.ts';
+
+/** The logger of the demo's replica. Writes JSON lines to `file`, and prints each warning and error as one sentence. */
+export class DemoLog {
+  readonly file: string;
+  readonly log = Object.fromEntries(
+    logLevels.map((level) => [level, (fields: object, msg: string) => this.#write(level, fields, msg)]),
+  ) as Log;
+  readonly #fd: number;
+  readonly #logging: LoggerWithFlushAndClose;
+  readonly #print: (line: string) => void;
+  #showsRejections = false;
+  #hasLackedPermission = false;
+
+  constructor(file: string, print: (line: string) => void) {
+    this.file = file;
+    this.#fd = openSync(file, 'a', 0o600);
+    this.#logging = createLoggerWithFlushAndClose({ level: 'info', fd: this.#fd, pretty: false });
+    this.#print = print;
+  }
+
+  /**
+   * Starts printing lockwarden's log lines about rejected writes. They are hidden at first, because the demo's own steps print the
+   * rejection messages.
+   */
+  showRejections(): void {
+    this.#showsRejections = true;
+  }
+
+  async close(): Promise<void> {
+    await this.#logging.close();
+    closeSync(this.#fd);
+  }
+
+  #write(level: LogLevel, fields: object, msg: string): void {
+    this.#logging.log[level](fields, msg);
+    if (level !== 'warn' && level !== 'error') return;
+    if (msg === writeRejectedLogMessage && !this.#showsRejections) return;
+    const detail = ['detail', 'error', 'reason'].map((key) => textAt(fields, key)).find(Boolean);
+    const sentence = `${msg}${detail === undefined ? '' : `: ${detail}`}`;
+    if (sentence.includes('grant it the verb')) this.#printLackOfPermission();
+    else this.#print(printable(`   (lockwarden logs: ${sentence})`));
+  }
+
+  /**
+   * Prints one short notice in place of lockwarden's warnings about missing RBAC permissions. When the user uninstalls lockwarden, every
+   * watch logs such a warning, with the misleading advice to grant the permission.
+   */
+  #printLackOfPermission(): void {
+    if (this.#hasLackedPermission) return;
+    this.#hasLackedPermission = true;
+    this.#print(
+      `   (lockwarden lacks permissions, as is normal while you uninstall it. Details: ${printable(this.file)})`,
+    );
+  }
+}

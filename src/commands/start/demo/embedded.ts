@@ -1,0 +1,178 @@
+/** Runs the demo on a throwaway cluster: an embedded control plane that lockwarden protects. */
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { isSea } from 'node:sea';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KubeClient } from '../../../kube-client/client.ts';
+import { get } from '../../../kube-client/requests.ts';
+import { pods } from '../../../kube-client/resources.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import { packageFilePath } from '../../../runtime/version.ts';
+import { ensureControlPlaneBinaries, type ControlPlaneBinaries } from '../sandbox/control-plane-binaries.ts';
+import { startControlPlane, type ControlPlane } from '../sandbox/control-plane.ts';
+import { runNamespaceController } from '../sandbox/namespace-controller.ts';
+import { goModuleFolder } from '../sandbox/pins.ts';
+import type { ProgressPrinter } from '../../../text/print/progress.ts';
+import * as cluster from './cluster.ts';
+import { DemoLog } from './demo-log.ts';
+import { CandidateProcess, type CandidateProcessOptions } from './elector.ts';
+import { installLockwarden } from './installation.ts';
+import { runLockwardenReplica } from './replica.ts';
+import { demoElectionDurations, DemoScenario } from './scenario.ts';
+
+export interface DemoOptions {
+  /** Prints one line of the text that explains the demo's steps to the user. */
+  readonly print: (line: string) => void;
+  /** Shows the progress of downloads, builds and startup. */
+  readonly progress: ProgressPrinter;
+  /** Prints one warning or error from lockwarden's own log to the terminal. */
+  readonly warn: (line: string) => void;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /**
+   * Called after the scripted demo, while the control plane still runs; the shutdown waits for the returned promise. Receives the paths of
+   * the administrator's kubeconfig and of lockwarden's log.
+   */
+  readonly afterwards: (kubeconfig: string, logFile: string, signal: AbortSignal) => Promise<void>;
+}
+
+const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
+/**
+ * LIMIT: the demo looks this often for exited candidate processes to restart. Users do not notice so short a wait, even if it delays the
+ * shutdown.
+ */
+const restartPauseMs = 500;
+
+/**
+ * Starts the embedded control plane, the candidates and lockwarden, runs the demo, and always stops all of them again.
+ *
+ * @throws LockwardenError if the demo's files are not installed, or if the startup or a demo step fails; the abort reason if `signal`
+ * aborts
+ */
+export async function runDemo(options: DemoOptions): Promise<void> {
+  const binaries = await ensureBinaries(options).finally(options.progress.done);
+  // Make etcd send watch progress notifications every five seconds, as kubeadm does. Otherwise watches of resources that never change get
+  // no bookmarks, and lockwarden reports them as silent.
+  const etcdEnv = { ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL: '5s' };
+  const plane = await startControlPlane({ binaries, etcdEnv });
+  const admin = cluster.clientFromKubeconfig(plane.kubeconfig);
+  try {
+    await cluster.createDemoObjects(admin);
+    options.signal.throwIfAborted();
+    await runScenario(plane, admin, options);
+  } finally {
+    admin.close();
+    await plane.stop();
+  }
+}
+
+async function ensureBinaries({ progress, signal }: DemoOptions): Promise<ControlPlaneBinaries> {
+  // The demo cannot run from lockwarden's container image, which leaves out the demo's files and has only what is needed to protect a
+  // cluster.
+  if (!existsSync(goModuleFolder('kube-apiserver'))) {
+    const advice = 'install the npm package or use a checkout, or name a cluster with --kubeconfig';
+    throw new LockwardenError('ToolMissing', `the embedded control plane is not part of an image: ${advice}`);
+  }
+  const binaries = await ensureControlPlaneBinaries({ ...progress, signal });
+  progress.progress(`starting kube-apiserver ${binaries.version} and etcd`);
+  return binaries;
+}
+
+/** The command line that starts another lockwarden process. A single executable has its script built in. */
+export function lockwardenCommandLine(): readonly [string, ...string[]] {
+  return isSea() ? [process.execPath] : [process.execPath, packageFilePath('bin/lockwarden.js')];
+}
+
+/** The command line that runs lockwarden itself as a candidate of the demo (see main.ts). */
+function candidateProgram(): Pick<CandidateProcessOptions, 'binary' | 'command'> {
+  const [binary, ...script] = lockwardenCommandLine();
+  return { binary, command: [...script, 'demo-candidate'] };
+}
+
+/**
+ * Runs `work` while the background `tasks` run, then stops the tasks by aborting `stopping`, and waits for them. If a task fails earlier,
+ * `stopping` is aborted with the task's error.
+ */
+async function beside(
+  tasks: readonly ((signal: AbortSignal) => Promise<void>)[],
+  stopping: AbortController,
+  work: () => Promise<void>,
+): Promise<void> {
+  const running = tasks.map((task) => task(stopping.signal).catch((error: unknown) => stopping.abort(error)));
+  try {
+    await work();
+    stopping.signal.throwIfAborted();
+  } finally {
+    stopping.abort();
+    await Promise.all(running);
+  }
+}
+
+/**
+ * Restarts candidate processes that exit after losing the lock, as a kubelet would, until `signal` aborts. The scripted demo leaves only
+ * one candidate running, so without restarts the next loss would leave none. A candidate whose pod has ended or is deleted is not
+ * restarted. Each new process replaces the old one in `electors`, which has the same order as `candidates`.
+ */
+async function restartLosers(
+  electors: CandidateProcess[],
+  candidates: readonly CandidateProcessOptions[],
+  admin: KubeClient,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    for (const [index, candidate] of candidates.entries()) {
+      if (electors[index]?.hasEnded !== true) continue;
+      const pod = await get(admin, { ...pods, namespace: candidate.namespace, name: candidate.identity });
+      if (pod?.status?.phase === 'Running' && pod.metadata?.deletionTimestamp == null)
+        electors[index] = new CandidateProcess(candidate);
+    }
+    await sleep(restartPauseMs);
+  }
+}
+
+async function runScenario(plane: ControlPlane, admin: KubeClient, options: DemoOptions): Promise<void> {
+  const { print, clock } = options;
+  const stopping = new AbortController();
+  const signal = AbortSignal.any([options.signal, stopping.signal]);
+  const {
+    namespace,
+    lockName: lock,
+    leaderCounterConfigMapName: numbers,
+    rogueClientName: rogueName,
+  } = cluster;
+  const podOf = (name: string, account: string) =>
+    cluster.createPodWithKubeconfig(plane, admin, { name, account, signal });
+  const pods = await Promise.all(candidateNames.map((name) => podOf(name, lock)));
+  const rogue = cluster.clientFromKubeconfig((await podOf(rogueName, rogueName)).kubeconfig);
+  const scenario = new DemoScenario({ admin, rogue, clock, signal, print });
+  const demoLog = new DemoLog(join(dirname(plane.kubeconfig), 'lockwarden.log'), options.warn);
+  const electors: CandidateProcess[] = [];
+  try {
+    print(`The demo runs on an embedded kube-apiserver ${plane.version}. No other cluster is touched.\n`);
+    const common = { ...demoElectionDurations, ...candidateProgram(), namespace, name: lock, numbers };
+    const candidates = pods.map((pod) => ({ ...pod, ...common }));
+    electors.push(...candidates.map((each) => new CandidateProcess(each)));
+    for (const name of candidateNames) await cluster.reportPodRunning(admin, name);
+    const leader = await scenario.elect(electors);
+    await installLockwarden(admin);
+    const tasks = [
+      (until: AbortSignal) => runLockwardenReplica({ plane, admin, demoLog, clock, signal: until }),
+      (until: AbortSignal) => runNamespaceController(admin, plane.kubeconfig, until),
+    ];
+    await beside(tasks, stopping, async () => {
+      await scenario.run(leader, electors);
+      demoLog.showRejections();
+      const restarts = [(until: AbortSignal) => restartLosers(electors, candidates, admin, until)];
+      // The task that restarts exited candidates gets its own AbortController. Aborting `stopping` this early would also stop lockwarden's
+      // replica, and count as a failure of the demo.
+      const restarting = new AbortController();
+      const ended = AbortSignal.any([signal, restarting.signal]);
+      await beside(restarts, restarting, () => options.afterwards(plane.kubeconfig, demoLog.file, ended));
+    });
+  } finally {
+    await Promise.all(electors.map((elector) => elector.kill()));
+    rogue.close();
+    await demoLog.close();
+  }
+}

@@ -1,0 +1,41 @@
+/** Installs lockwarden on the embedded control plane, from the manifests that users apply. */
+import { readFile } from 'node:fs/promises';
+import { parseAllDocuments } from 'yaml';
+import type { KubeClient } from '../../../kube-client/client.ts';
+import type { KubeObject } from '../../../kube-client/objects.ts';
+import { packageFilePath } from '../../../runtime/version.ts';
+import { createObjectFromManifest, lockwardenNamespace, namespace } from './cluster.ts';
+
+const manifests = [
+  'install.yaml',
+  'components/failover/cluster-role.yaml',
+  'components/failover/fence-reader.yaml',
+  'components/failover/release-only.yaml',
+];
+/** The name of lockwarden's Deployment, which is also the name of its container and its ServiceAccount. */
+export const lockwardenDeploymentName = 'lockwarden';
+
+/** Creates the objects of the install manifests, and lets lockwarden release dead leaders' locks in the demo's namespace. */
+export async function installLockwarden(admin: KubeClient): Promise<void> {
+  const texts = await Promise.all(
+    manifests.map((file) => readFile(packageFilePath(`manifests/${file}`), 'utf8')),
+  );
+  const objects = texts.flatMap((text) => parseAllDocuments(text).map((each) => each.toJS() as KubeObject));
+  for (const object of objects) await createObjectFromManifest(admin, asApplied(object));
+  await createObjectFromManifest(admin, {
+    apiVersion: 'rbac.authorization.k8s.io/v1',
+    kind: 'RoleBinding',
+    metadata: { name: 'lockwarden-failover', namespace },
+    roleRef: { kind: 'ClusterRole', name: 'lockwarden-failover' },
+    subjects: [{ kind: 'ServiceAccount', namespace: lockwardenNamespace, name: lockwardenDeploymentName }],
+  });
+}
+
+/** Adds `last-applied-configuration` to an object, so that a user's later `kubectl apply` does not warn that it is missing. */
+function asApplied(object: KubeObject): KubeObject {
+  const annotations = {
+    ...object.metadata?.annotations,
+    'kubectl.kubernetes.io/last-applied-configuration': JSON.stringify(object),
+  };
+  return { ...object, metadata: { ...object.metadata, annotations } };
+}

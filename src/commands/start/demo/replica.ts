@@ -1,0 +1,143 @@
+/**
+ * Runs one lockwarden replica in the demo, for as long as lockwarden's Deployment exists. The replica runs inside the demo's process, but
+ * has a Pod object, a token bound to that pod and a pod log, so that CLI commands work as in a real cluster.
+ */
+import { statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KubeClient } from '../../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../../kube-client/errors.ts';
+import type { TokenBoundPod } from '../../../kube-client/login/identity.ts';
+import type { KubeObject } from '../../../kube-client/objects.ts';
+import type { ObjectApiLocation } from '../../../kube-client/paths.ts';
+import { create, get, remove } from '../../../kube-client/requests.ts';
+import { deployments, pods } from '../../../kube-client/resources.ts';
+import { parseServeConfig, type ServeConfig } from '../../../webhook/replica/config.ts';
+import { Server } from '../../../webhook/server.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { ControlPlane } from '../sandbox/control-plane.ts';
+import { loopbackAddress } from '../sandbox/free-port.ts';
+import { startLogServingKubelet } from '../sandbox/kubelet.ts';
+import {
+  createObjectFromManifest,
+  writePodKubeconfig,
+  lockwardenNamespace as namespace,
+  reportPodRunning,
+} from './cluster.ts';
+import type { DemoLog } from './demo-log.ts';
+import { lockwardenDeploymentName } from './installation.ts';
+
+interface ReplicaOptions {
+  readonly plane: ControlPlane;
+  readonly admin: KubeClient;
+  readonly demoLog: DemoLog;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+const nodeName = 'sandbox';
+const ownDeployment = { ...deployments, namespace, name: lockwardenDeploymentName };
+/** LIMIT: the demo polls lockwarden's Deployment and pod this often. Users do not notice the delay. */
+const pollMs = 500;
+
+/**
+ * Runs the demo's lockwarden replica, and starts a new replica with a new pod if the user deletes the pod or reinstalls lockwarden.
+ * Resolves after `signal` has aborted and the replica has stopped.
+ */
+export async function runLockwardenReplica(options: ReplicaOptions): Promise<void> {
+  const { plane, admin, demoLog, signal } = options;
+  const log = { file: demoLog.file, start: 0 };
+  const kubelet = await startLogServingKubelet(dirname(plane.kubeconfig), () => log);
+  try {
+    await createNode(admin, kubelet.port);
+    let count = 0;
+    while (!signal.aborted) {
+      const pod = await createPod(admin, `${lockwardenDeploymentName}-${count}`);
+      if (pod === null) {
+        await sleep(pollMs);
+        continue;
+      }
+      count += 1;
+      log.start = statSync(log.file).size;
+      await runReplica(pod, options);
+    }
+  } finally {
+    kubelet.close();
+  }
+}
+
+async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<void> {
+  const { plane, admin, demoLog, clock, signal } = options;
+  const place = { ...pods, namespace, name: pod.name };
+  const kubeconfig = await writePodKubeconfig(plane, admin, {
+    pod,
+    account: lockwardenDeploymentName,
+    signal,
+  });
+  await reportPodRunning(admin, pod.name, { namespace, container: lockwardenDeploymentName });
+  const server = new Server(configOf(pod, kubeconfig), { log: demoLog.log, clock });
+  const untilUnwanted = async (): Promise<void> => {
+    while (
+      !signal.aborted &&
+      (await find(admin, place)) !== null &&
+      (await find(admin, ownDeployment)) !== null
+    )
+      await sleep(pollMs);
+  };
+  const unwanted = untilUnwanted();
+  await Promise.race([server.start().then(() => unwanted), unwanted]).finally(() => server.stop());
+  await remove(admin, place, { body: { gracePeriodSeconds: 0 } }).catch(nullOnErrorKind('not-found'));
+}
+
+/** Reads an object; null if it does not exist or is being deleted. */
+async function find<T extends KubeObject>(admin: KubeClient, place: ObjectApiLocation<T>): Promise<T | null> {
+  const found = await get(admin, place);
+  return found?.metadata?.deletionTimestamp == null ? found : null;
+}
+
+function configOf({ name }: TokenBoundPod, kubeconfig: string): ServeConfig {
+  return parseServeConfig({
+    kubeconfig,
+    namespace,
+    replicaName: name,
+    leaderElect: true,
+    port: '0',
+    healthPort: '0',
+    bindAddress: loopbackAddress,
+    webhookUrl: `https://${loopbackAddress}`,
+    inspectRenewals: false,
+    // A longer shutdown grace period only helps API servers move to another lockwarden replica, and the demo has just one.
+    shutdownGracePeriod: '200ms',
+    logLevel: 'info',
+  });
+}
+
+async function createNode(admin: KubeClient, port: number): Promise<void> {
+  const status = {
+    addresses: [{ type: 'InternalIP', address: loopbackAddress }],
+    daemonEndpoints: { kubeletEndpoint: { Port: port } },
+  };
+  await createObjectFromManifest(admin, {
+    apiVersion: 'v1',
+    kind: 'Node',
+    metadata: { name: nodeName },
+    status,
+  });
+}
+
+/**
+ * Creates the Pod of the demo's replica from lockwarden's Deployment. Null if the Deployment is missing, or its namespace is being deleted.
+ */
+async function createPod(admin: KubeClient, name: string): Promise<TokenBoundPod | null> {
+  const deployment = await find(admin, ownDeployment);
+  if (deployment === null) return null;
+  const template = deployment.spec?.template;
+  // Remove the pod's priority class. lockwarden's ResourceQuota for that class admits no pod until the quota controller has filled in the
+  // quota's status, and the embedded control plane has no such controller.
+  const spec = { ...template?.spec, nodeName, priorityClassName: '' };
+  const metadata = { ...template?.metadata, namespace, name };
+  const pod = await create(admin, { ...pods, namespace }, { metadata, spec }).catch(
+    nullOnErrorKind('forbidden'),
+  );
+  return pod === null ? null : { namespace, name, uid: pod.metadata?.uid ?? '' };
+}

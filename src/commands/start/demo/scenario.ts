@@ -1,0 +1,278 @@
+/**
+ * The script of the demo: four candidates and a rogue client compete for a lock that lockwarden protects. Each result is printed only after
+ * it was observed, so a demo that finishes has verified everything that it printed.
+ */
+import type { KubeClient } from '../../../kube-client/client.ts';
+import { KubeError, nullOnErrorKind } from '../../../kube-client/errors.ts';
+import type { Lease as LeaseObject } from '../../../kube-client/objects.ts';
+import { create, get, patch, remove, type RequestOptions } from '../../../kube-client/requests.ts';
+import { leases } from '../../../kube-client/resources.ts';
+import { formatMicroTime } from '../../../core/locks/recorded-time.ts';
+import { pollUntil } from '../../../runtime/until.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { formatDurationInSeconds } from '../../../core/message.ts';
+import type { ViolationReason } from '../../../core/reasons.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import { applyFailoverPolicy, lockName, namespace, reportPodEnded, rogueClientName } from './cluster.ts';
+import type { CandidateProcess } from './elector.ts';
+
+interface ScenarioOptions {
+  readonly admin: KubeClient;
+  readonly rogue: KubeClient;
+  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly signal: AbortSignal;
+  readonly print: (line: string) => void;
+}
+
+type Lease = Readonly<Record<'holder' | 'acquireTime' | 'renewTime', string>>;
+
+/**
+ * LIMIT: the demo's lease duration, renew deadline and retry period are long enough to see what happens, and short enough to wait for.
+ * client-go's defaults are 15, 10 and 2 s.
+ */
+export const demoElectionDurations = { leaseDurationMs: 6_000, renewDeadlineMs: 4_000, retryPeriodMs: 1_000 };
+/** LIMIT: the demo accepts an ordinary takeover up to one second before the lease expires, as lockwarden does by default. */
+const earliestTakeoverMs = demoElectionDurations.leaseDurationMs - 1_000;
+/** LIMIT: the demo's longest wait for a renewal. Even a takeover and the renewal after it need little more than one lease. */
+const renewalTimeoutMs = 5 * demoElectionDurations.leaseDurationMs;
+/** LIMIT: the demo's longest wait for lockwarden to protect the lock. That takes seconds, or longer on a busy machine. */
+const guardedTimeoutMs = 60_000;
+
+const place = { ...leases, namespace, name: lockName };
+
+type Write = (client: KubeClient, options?: RequestOptions) => Promise<unknown>;
+
+const emptying: Write = (client, options) => patch(client, place, { spec: { holderIdentity: '' } }, options);
+
+/**
+ * Performs and verifies the steps of the demo. The methods throw LockwardenError `ScenarioFailed` at the first unexpected result, or the
+ * abort reason if `signal` aborts.
+ */
+export class DemoScenario {
+  readonly #options: ScenarioOptions;
+
+  constructor(options: ScenarioOptions) {
+    this.#options = options;
+  }
+
+  /** Waits for the demo's first election, which happens before lockwarden is installed. Resolves to the leader's process. */
+  async elect(candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
+    const leader = candidateHolding(await this.#nextRenewal('a candidate is elected and renews'), candidates);
+    for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
+    this.#print(
+      `0. ${candidates.length} processes with lockwarden's own elector compete for lease/${namespace}/${lockName}. ${leader.identity} is elected.`,
+    );
+    return leader;
+  }
+
+  async run(first: CandidateProcess, candidates: readonly CandidateProcess[]): Promise<void> {
+    await this.#untilProtected(first);
+    await this.#earlyTakeover(first);
+    const second = await this.#crash(first, candidates);
+    const third = await this.#fastFailover(second, candidates);
+    await this.#deleteAndRecreate(third);
+    await this.#freeze(third);
+  }
+
+  /**
+   * Waits until lockwarden rejects a dry run in which the rogue client clears the lock's holder. The rejection proves that the API server
+   * calls lockwarden, and that lockwarden has identified the leader's pod.
+   */
+  async #untilProtected({ identity }: CandidateProcess): Promise<void> {
+    const { rogue, signal } = this.#options;
+    const isRejected = async (): Promise<true | null> => {
+      const answer = await emptying(rogue, { query: { dryRun: 'All' } }).catch(nullOnErrorKind('forbidden'));
+      return answer === null || null;
+    };
+    await pollUntil(isRejected, {
+      what: 'lockwarden protects the lock',
+      timeoutMs: guardedTimeoutMs,
+      signal,
+    });
+    this.#print(`1. lockwarden starts. It protects ${identity}, which was there first and is not restarted.`);
+  }
+
+  async #earlyTakeover(leader: CandidateProcess): Promise<void> {
+    const { rogue, clock } = this.#options;
+    const rejection = await requireRejection(
+      'PrematureTakeover',
+      rogue,
+      theft(rogueClientName, clock.wallMs()),
+    );
+    this.#print(
+      `2. ${rogueClientName}, a pod that may update leases, tries to make itself the holder. Rejected:`,
+    );
+    this.#print(`   ${rejection}`);
+    await requireRejection('ForeignRelease', rogue, emptying);
+    await this.#stillLeads(leader, 'after the rejections');
+    requireNoRejections([leader]);
+    this.#print(
+      `   Emptying the holder is rejected too (ForeignRelease). ${leader.identity} has noticed nothing.`,
+    );
+  }
+
+  async #crash(leader: CandidateProcess, candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
+    const last = await this.#kill(leader);
+    await reportPodEnded(this.#options.admin, leader.identity);
+    const duration = formatDurationInSeconds(demoElectionDurations.leaseDurationMs);
+    this.#print(`3. ${leader.identity} is killed. The others wait until its lease of ${duration} expires.`);
+    const { successor, gapMs } = await this.#takeover(last, candidates);
+    const when = `${formatDurationInSeconds(gapMs)} after the last renewal`;
+    if (gapMs < earliestTakeoverMs) throw failure(`\`${successor.identity}\` took over ${when}`);
+    this.#print(`4. ${successor.identity} leads, ${when}. No candidate was rejected.`);
+    return successor;
+  }
+
+  async #fastFailover(
+    leader: CandidateProcess,
+    candidates: readonly CandidateProcess[],
+  ): Promise<CandidateProcess> {
+    const { admin, signal } = this.#options;
+    await applyFailoverPolicy(admin, signal);
+    await this.#stillLeads(leader, 'under the policy');
+    const last = await this.#kill(leader);
+    await reportPodEnded(admin, leader.identity);
+    const { successor, gapMs } = await this.#takeover(last, candidates);
+    if (gapMs >= earliestTakeoverMs)
+      throw failure(`\`${successor.identity}\` had to wait although the leader was known to be dead`);
+    this.#print(
+      `5. With the policy \`deadHolder: {action: Release}\`, ${leader.identity} is killed, and its pod ends.`,
+    );
+    this.#print(
+      `   lockwarden releases the lock, and ${successor.identity} leads ${formatDurationInSeconds(gapMs)} after the last renewal.`,
+    );
+    return successor;
+  }
+
+  async #deleteAndRecreate(leader: CandidateProcess): Promise<void> {
+    const { rogue, clock } = this.#options;
+    await remove(rogue, place);
+    const recreation = creation(rogueClientName, clock.wallMs());
+    await requireRejection('PrematureRecreation', rogue, recreation);
+    this.#print(
+      `6. ${rogueClientName} deletes the lock, and tries to recreate it as its own. Rejected (PrematureRecreation).`,
+    );
+    await this.#stillLeads(leader, 'after the deletion');
+    this.#print(`   ${leader.identity} has recreated its lock, and still leads.`);
+  }
+
+  async #freeze(leader: CandidateProcess): Promise<void> {
+    const { identity } = leader;
+    // Let the leader renew twice more first: lockwarden recognises a late renewal only once it knows the renewal interval.
+    await this.#stillLeads(leader, 'a second time');
+    await this.#stillLeads(leader, 'a third time');
+    leader.pause();
+    const next = await this.#nextRenewal('the frozen leader is replaced', (holder) => holder !== identity);
+    const eventsBefore = leader.events.length;
+    leader.resume();
+    const rejection = await leader.untilRejected(eventsBefore);
+    this.#print(
+      `7. ${identity} is frozen past its lease, and ${next.holder} leads. A fence rejects ${identity}'s late write:`,
+    );
+    this.#print(`   ${rejection}`);
+  }
+
+  /** Kills the leader's process, and resolves to the Lease with that leader's last renewal. */
+  async #kill(leader: CandidateProcess): Promise<Lease> {
+    await leader.kill();
+    const last = await readLease(this.#options.admin);
+    if (last?.holder === leader.identity) return last;
+    throw failure(`\`${leader.identity}\` did not hold the lock when it was killed`);
+  }
+
+  async #takeover(
+    last: Lease,
+    candidates: readonly CandidateProcess[],
+  ): Promise<{ successor: CandidateProcess; gapMs: number }> {
+    const next = await this.#nextRenewal('another candidate takes over', (holder) => holder !== last.holder);
+    const successor = candidateHolding(next, candidates);
+    requireNoRejections(candidates.filter(({ identity }) => identity !== last.holder));
+    return { successor, gapMs: Date.parse(next.acquireTime) - Date.parse(last.renewTime) };
+  }
+
+  async #stillLeads({ identity }: CandidateProcess, when: string): Promise<void> {
+    await this.#nextRenewal(`${identity} renews ${when}`, (holder) => {
+      if (holder === identity) return true;
+      throw failure(`\`${holder}\` holds the lock, not \`${identity}\``);
+    });
+  }
+
+  /** Resolves to the demo's Lease once a holder that satisfies `isExpected` has renewed it after this call. */
+  #nextRenewal(what: string, isExpected: (holder: string) => boolean = () => true): Promise<Lease> {
+    const { admin, signal } = this.#options;
+    let previous: Lease | null = null;
+    const poll = async (): Promise<Lease | null> => {
+      const lease = await readLease(admin);
+      if (lease === null || lease.holder === '' || !isExpected(lease.holder)) return null;
+      const isRenewal = previous?.holder === lease.holder && previous.renewTime !== lease.renewTime;
+      previous = lease;
+      return isRenewal ? lease : null;
+    };
+    return pollUntil(poll, { what, timeoutMs: renewalTimeoutMs, signal });
+  }
+
+  #print(line: string): void {
+    this.#options.print(line);
+  }
+}
+
+async function readLease(client: KubeClient): Promise<Lease | null> {
+  const found = await get(client, place);
+  if (found === null) return null;
+  const { spec } = found;
+  return {
+    holder: spec?.holderIdentity ?? '',
+    acquireTime: spec?.acquireTime ?? '',
+    renewTime: spec?.renewTime ?? '',
+  };
+}
+
+function creation(holder: string, nowMs: number): Write {
+  const spec = {
+    ...acquiredBy(holder, nowMs),
+    leaseDurationSeconds: demoElectionDurations.leaseDurationMs / 1_000,
+  };
+  return (client) => create(client, { ...leases, namespace }, { metadata: { name: lockName }, spec });
+}
+
+/** A patch that overwrites the Lease's holder without a resourceVersion precondition, as a buggy client would. */
+function theft(holder: string, nowMs: number): Write {
+  return (client) => patch(client, place, { spec: acquiredBy(holder, nowMs) });
+}
+
+function acquiredBy(holderIdentity: string, nowMs: number): NonNullable<LeaseObject['spec']> {
+  return { holderIdentity, acquireTime: formatMicroTime(nowMs), renewTime: formatMicroTime(nowMs) };
+}
+
+function candidateHolding({ holder }: Lease, candidates: readonly CandidateProcess[]): CandidateProcess {
+  const found = candidates.find(({ identity }) => identity === holder);
+  if (found === undefined) throw failure(`\`${holder}\` has taken the lock, but is not a candidate`);
+  return found;
+}
+
+/** Sends `write`, and returns lockwarden's rejection message. Fails the demo unless the write is rejected for `reason`. */
+async function requireRejection(reason: ViolationReason, client: KubeClient, write: Write): Promise<string> {
+  try {
+    await write(client);
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    if (error.kind === 'forbidden' && error.message.includes(` ${reason},`)) return error.message;
+    throw failure(`a write should have been rejected as ${reason}, but failed with: ${error.message}`);
+  }
+  throw failure(`the API server accepted a write that should have been rejected as ${reason}`);
+}
+
+/**
+ * Fails the demo if lockwarden has rejected a write of any of these candidates. Candidates print every failed write, and the error of a
+ * webhook's rejection contains `denied the request`.
+ */
+function requireNoRejections(candidates: readonly CandidateProcess[]): void {
+  for (const { identity, events } of candidates) {
+    const denied = events.find(({ error = '' }) => error.includes('denied the request'));
+    if (denied !== undefined) throw failure(`\`${identity}\` was rejected: ${denied.error ?? ''}`);
+  }
+}
+
+function failure(message: string): LockwardenError {
+  return new LockwardenError('ScenarioFailed', message);
+}

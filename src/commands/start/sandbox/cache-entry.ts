@@ -1,0 +1,125 @@
+/**
+ * The on-disk cache of binaries such as kube-apiserver and etcd. Each cache entry is one folder, and is either complete or absent.
+ *
+ * An entry is built in a temporary folder and renamed into place, together with a manifest of its files' digests. An entry whose manifest
+ * is missing or does not match its files is rebuilt.
+ */
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import fs from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+
+import { objectAt } from '../../../core/locks/json.ts';
+import { LockwardenError, messageOf } from '../../../runtime/errors.ts';
+import { withCacheLock, type CacheLockOptions } from './cache-lock.ts';
+
+export interface BinaryCacheEntry {
+  readonly name: string;
+  /** The names of the files that the cache entry's folder must contain to be complete. */
+  readonly files: readonly string[];
+  /**
+   * Downloads or builds the cache entry's files into an empty folder. Resolves to their origin, such as `download`, which is recorded in
+   * the entry's `manifest.json`.
+   */
+  readonly make: (folder: string) => Promise<string>;
+}
+
+const manifestName = 'manifest.json';
+
+/** The folder in which binaries are cached. It is outside the checkout, so that a fresh clone need not build anything. */
+export function cacheFolder(env: NodeJS.ProcessEnv): string {
+  const configured = [env['LOCKWARDEN_CACHE'], env['XDG_CACHE_HOME']].find(Boolean);
+  return resolve(configured ?? join(homedir(), '.cache'), 'lockwarden');
+}
+
+/** Returns the path of the log file for a build or installation, after deleting the log of the previous attempt. */
+export async function resetBuildLogFile(env: NodeJS.ProcessEnv, name: string): Promise<string> {
+  const folder = join(cacheFolder(env), 'logs');
+  await fs.mkdir(folder, { recursive: true });
+  const path = join(folder, `${name}.log`);
+  await fs.rm(path, { force: true });
+  return path;
+}
+
+/**
+ * Returns the folder of a cache entry. If the entry is missing or damaged, first creates it while holding the entry's lock file.
+ *
+ * @throws LockwardenError `StorageFailed` if the cache cannot be written, and whatever `entry.make` throws.
+ */
+export async function ensureCacheEntry(
+  root: string,
+  entry: BinaryCacheEntry,
+  lock: CacheLockOptions,
+): Promise<string> {
+  const folder = join(root, entry.name);
+  if (await isIntact(folder, entry)) return folder;
+  await createRoot(root);
+  await withCacheLock(`${folder}.lock`, lock, async () => {
+    if (!(await isIntact(folder, entry))) await createEntry(root, entry);
+  });
+  return folder;
+}
+
+/** Returns the folder of a cache entry if all its files exist and match their recorded digests, and otherwise null. */
+export async function findCompleteCacheEntry(
+  root: string,
+  entry: Pick<BinaryCacheEntry, 'name' | 'files'>,
+): Promise<string | null> {
+  const folder = join(root, entry.name);
+  return (await isIntact(folder, entry)) ? folder : null;
+}
+
+/** Returns the digest of a file in hexadecimal. */
+export async function fileDigest(path: string, algorithm: 'sha256' | 'sha512'): Promise<string> {
+  const hash = createHash(algorithm);
+  await pipeline(createReadStream(path), hash);
+  return hash.digest('hex');
+}
+
+async function createRoot(root: string): Promise<void> {
+  try {
+    // Files in the cache are executed, so other users must not be able to write them.
+    await fs.mkdir(root, { recursive: true, mode: 0o700 });
+    await fs.access(root, fs.constants.W_OK);
+  } catch (cause) {
+    const message = `the cache \`${root}\` cannot be written (${messageOf(cause)}); set \`LOCKWARDEN_CACHE\` to a writable folder`;
+    throw new LockwardenError('StorageFailed', message, { cause });
+  }
+}
+
+async function createEntry(root: string, { name, files, make }: BinaryCacheEntry): Promise<void> {
+  const prefix = `${name}.partial-`;
+  const leftovers = (await fs.readdir(root)).filter((each) => each.startsWith(prefix));
+  for (const leftover of leftovers) await remove(join(root, leftover));
+
+  const partial = await fs.mkdtemp(join(root, prefix));
+  try {
+    const origin = await make(partial);
+    const sha256: Record<string, string> = {};
+    for (const file of files) sha256[file] = await fileDigest(join(partial, file), 'sha256');
+    await fs.writeFile(join(partial, manifestName), `${JSON.stringify({ origin, sha256 }, null, 2)}\n`);
+    await remove(join(root, name));
+    await fs.rename(partial, join(root, name));
+  } finally {
+    await remove(partial);
+  }
+}
+
+async function isIntact(folder: string, { files }: Pick<BinaryCacheEntry, 'files'>): Promise<boolean> {
+  try {
+    const expected = objectAt(JSON.parse(await fs.readFile(join(folder, manifestName), 'utf8')), 'sha256');
+    for (const file of files) {
+      if ((await fileDigest(join(folder, file), 'sha256')) !== expected[file]) return false;
+    }
+    return true;
+  } catch {
+    // One of the cache entry's files, or its manifest, is missing, unreadable or half written.
+    return false;
+  }
+}
+
+function remove(folder: string): Promise<void> {
+  return fs.rm(folder, { recursive: true, force: true });
+}

@@ -1,0 +1,152 @@
+/**
+ * The embedded control plane: an etcd and a kube-apiserver on loopback ports, in a temporary folder, for one demo or one
+ * test run. It has no controllers, scheduler or kubelets, so objects stay as they were written.
+ */
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { get } from 'node:https';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import { objectPath } from '../../../kube-client/paths.ts';
+import { namespaces } from '../../../kube-client/resources.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import { createControlPlaneComponent, type ControlPlaneComponent } from './component.ts';
+import type { ControlPlaneBinaries } from './control-plane-binaries.ts';
+import { createCredentials, type ControlPlaneCredentials } from './credentials.ts';
+import { freePorts, loopbackAddress } from './free-port.ts';
+import { formatKubeconfig } from './kubeconfig.ts';
+import { removeFolderOnExit } from './parent-watch.ts';
+import { apiserverFlags, etcdFlags, lockAuditPolicy } from './server-flags.ts';
+
+export interface StartControlPlaneOptions {
+  readonly binaries: ControlPlaneBinaries;
+  /** Whether kube-apiserver keeps an audit log of writes to Leases, ConfigMaps and Endpoints, with requests and responses. */
+  readonly audit?: boolean;
+  /**
+   * Environment variables for etcd, which reads each `ETCD_*` variable as a flag. Unlike an unknown flag, a variable that the etcd version
+   * does not know only causes a warning.
+   */
+  readonly etcdEnv?: Readonly<Record<string, string>>;
+  /** Additional flags for kube-apiserver, which override the defaults. */
+  readonly apiserverFlags?: readonly string[];
+}
+
+export interface ControlPlane {
+  /** Path of the administrator's kubeconfig (mode 0600). */
+  readonly kubeconfig: string;
+  /** URL of the API server. */
+  readonly server: string;
+  /** The API server's CA certificate, as PEM text. */
+  readonly authority: string;
+  /** Version of kube-apiserver, such as `1.36.3`. */
+  readonly version: string;
+  /** The path of kube-apiserver's audit log, which has one JSON event per line; null if none was requested. */
+  readonly auditLog: string | null;
+  /** The flags of kube-apiserver. A test can append overrides to them to start a second API server on the same etcd. */
+  readonly apiserverFlags: readonly string[];
+  readonly apiserver: ControlPlaneComponent;
+  readonly etcd: ControlPlaneComponent;
+  /** Stops kube-apiserver and etcd, and deletes their temporary folder. May be called more than once. */
+  stop(): Promise<void>;
+}
+
+/**
+ * LIMIT: the control plane is started at most this many times, in case another process takes a chosen port before etcd or kube-apiserver
+ * binds it. That race is rare, so three failures in a row have another cause.
+ */
+const attempts = 3;
+/** LIMIT: a response over loopback takes milliseconds, so a readiness request that hangs for this long is repeated. */
+const probeTimeoutMs = 2_000;
+
+/**
+ * Starts etcd and kube-apiserver, and resolves once the API server is ready and has created the namespace `default`.
+ *
+ * @throws LockwardenError `ToolFailed`, with the last output lines of the process that failed.
+ */
+export async function startControlPlane(options: StartControlPlaneOptions): Promise<ControlPlane> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await startOnce(options);
+    } catch (error) {
+      if (attempt === attempts || !messageOf(error).includes('address already in use')) throw error;
+    }
+  }
+}
+
+async function startOnce(options: StartControlPlaneOptions): Promise<ControlPlane> {
+  const folder = await mkdtemp(join(tmpdir(), 'lockwarden-'));
+  const cancelRemoval = removeFolderOnExit(folder);
+  let plane: Omit<ControlPlane, 'stop'> | undefined;
+  const stop = async (): Promise<void> => {
+    await plane?.apiserver.stop();
+    await plane?.etcd.stop();
+    await rm(folder, { recursive: true, force: true });
+    cancelRemoval();
+  };
+  try {
+    plane = await configure(folder, options);
+    await plane.etcd.start();
+    await plane.apiserver.start();
+    return { ...plane, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+async function configure(
+  folder: string,
+  { binaries, audit = false, etcdEnv, apiserverFlags: extraFlags = [] }: StartControlPlaneOptions,
+): Promise<Omit<ControlPlane, 'stop'>> {
+  const credentials = await createCredentials(folder);
+  const { authority, admin } = credentials;
+  const ports = await freePorts(3);
+  const [server = '', etcdUrl = '', peerUrl = ''] = ports.map((port) => `https://${loopbackAddress}:${port}`);
+
+  const kubeconfig = join(folder, 'kubeconfig');
+  const content = formatKubeconfig({ name: 'lockwarden-sandbox', server, authority, user: admin });
+  await writeFile(kubeconfig, content, { mode: 0o600 });
+
+  const auditPolicy = join(folder, 'audit-policy.yaml');
+  await writeFile(auditPolicy, lockAuditPolicy);
+  const auditLog = audit ? join(folder, 'audit.log') : null;
+  const args = apiserverFlags(folder, server, etcdUrl);
+  if (auditLog !== null) args.push(`--audit-policy-file=${auditPolicy}`, `--audit-log-path=${auditLog}`);
+  args.push(...extraFlags);
+
+  const etcd = createControlPlaneComponent({
+    name: 'etcd',
+    command: binaries.etcd,
+    args: etcdFlags(folder, etcdUrl, peerUrl),
+    cwd: folder,
+    env: {
+      ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD_'))),
+      ...etcdEnv,
+    },
+    // Check etcd's readiness at `/health`, because etcd 3.4, the version on conda-forge, does not serve `/readyz`.
+    isReady: () => answersOk(`${etcdUrl}/health`, credentials),
+  });
+  const apiserver = createControlPlaneComponent({
+    name: 'kube-apiserver',
+    command: binaries.kubeApiserver,
+    args,
+    cwd: folder,
+    env: process.env,
+    // Also wait for the namespace `default`, which the API server creates only after `/readyz` succeeds.
+    isReady: async () =>
+      (await answersOk(`${server}/readyz`, credentials)) &&
+      answersOk(`${server}${objectPath({ ...namespaces, name: 'default' })}`, credentials),
+  });
+  const { version } = binaries;
+  return { kubeconfig, server, authority, version, auditLog, apiserverFlags: args, etcd, apiserver };
+}
+
+function answersOk(url: string, { authority, admin }: ControlPlaneCredentials): Promise<boolean> {
+  const tls = { ca: authority, cert: admin.certificate, key: admin.key };
+  return new Promise((resolve) => {
+    // `agent: false` gives each request its own connection, so that no connection pool needs closing afterwards.
+    get(url, { ...tls, agent: false, signal: AbortSignal.timeout(probeTimeoutMs) })
+      .on('response', (response) => resolve(response.resume().statusCode === 200))
+      .on('error', () => resolve(false));
+  });
+}

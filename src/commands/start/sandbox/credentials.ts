@@ -1,0 +1,79 @@
+/**
+ * Generates the keys and certificates of the embedded control plane: one CA, a serving certificate for the loopback address, a client
+ * certificate for the administrator, and the key that signs ServiceAccount tokens.
+ */
+import 'reflect-metadata';
+
+import { generateKeyPairSync } from 'node:crypto';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import * as x509 from '@peculiar/x509';
+
+import {
+  createAuthority,
+  generateKeyPairForDistinguishedName,
+  loadAuthority,
+  signCertificate,
+} from '../../../certificates/authority.ts';
+import type { CertificateWithKey } from '../../../certificates/certificate.ts';
+import { systemClock } from '../../../runtime/clock.ts';
+import { loopbackAddress } from './free-port.ts';
+
+export interface CertificateAndKeyPem {
+  readonly certificate: string;
+  readonly key: string;
+}
+
+/** The CA certificate of the embedded control plane, and the administrator's certificate and key, all as PEM text. */
+export interface ControlPlaneCredentials {
+  readonly authority: string;
+  readonly admin: CertificateAndKeyPem;
+}
+
+const dayMs = 86_400_000;
+/** LIMIT: the embedded control plane's certificates and tokens are never renewed. No demo or test runs for this long. */
+export const credentialValiditySeconds = 30 * 86_400;
+
+/** Generates the keys and certificates, and writes those for etcd and kube-apiserver to `folder`, for this user only. */
+export async function createCredentials(folder: string): Promise<ControlPlaneCredentials> {
+  const nowMs = systemClock().wallMs();
+  // LIMIT: the certificates are backdated by a day, so that they stay valid if this machine's clock is set back.
+  const validity = { notBeforeMs: nowMs - dayMs, notAfterMs: nowMs + credentialValiditySeconds * 1_000 };
+  const authority = await createAuthority('lockwarden-sandbox-ca', validity);
+  const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
+  const serving = await issue(authority, 'CN=lockwarden-sandbox', [
+    new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
+    new x509.SubjectAlternativeNameExtension([
+      { type: 'ip', value: loopbackAddress },
+      { type: 'dns', value: 'localhost' },
+    ]),
+  ]);
+  // SOURCE: a client certificate's organization (O) is its group, and RBAC binds the group system:masters to cluster-admin.
+  const admin = await issue(authority, 'O=system:masters, CN=sandbox-admin', [
+    new x509.ExtendedKeyUsageExtension([clientAuth]),
+  ]);
+  const tokenKeys = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+
+  const files = {
+    'ca.crt': authority.certificate.pem,
+    'server.crt': serving.certificate,
+    'server.key': serving.key,
+    'service-account.key': tokenKeys.privateKey.export({ type: 'pkcs8', format: 'pem' }),
+    'service-account.pub': tokenKeys.publicKey.export({ type: 'spki', format: 'pem' }),
+  };
+  for (const [name, pem] of Object.entries(files)) await writeFile(join(folder, name), pem, { mode: 0o600 });
+  return { authority: files['ca.crt'], admin };
+}
+
+async function issue(
+  authority: CertificateWithKey,
+  name: string,
+  extensions: x509.Extension[],
+): Promise<CertificateAndKeyPem> {
+  const subject = await generateKeyPairForDistinguishedName(name);
+  const issuer = await loadAuthority(authority.certificate.pem, authority.keyPem);
+  const usage = new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true);
+  const { pem } = await signCertificate(subject, issuer, authority.certificate, [usage, ...extensions]);
+  return { certificate: pem, key: subject.keyPem };
+}

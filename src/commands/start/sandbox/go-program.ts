@@ -1,0 +1,113 @@
+/** Builds Go programs, such as kube-apiserver and etcd, from modules whose go.mod and go.sum are in this repository. */
+import { createHash } from 'node:crypto';
+import { readFile, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { LockwardenError, messageOf } from '../../../runtime/errors.ts';
+import { cacheFolder, ensureCacheEntry, resetBuildLogFile } from './cache-entry.ts';
+import { missingGoAdvice, minimumGoVersion } from './pins.ts';
+import { runShowingElapsedTime, type ProgressOptions } from '../../../text/print/progress.ts';
+import { runCommand, type CommandResult } from './run-command.ts';
+
+export interface GoProgram {
+  /** The file name of the Go program's binary, which also names its build log and its cache folders. */
+  readonly name: string;
+  /** The folder that contains the program's go.mod. */
+  readonly moduleDir: string;
+  /** The Go package to build, such as `./elector`. */
+  readonly packagePath: string;
+}
+
+export interface GoBuildOptions extends ProgressOptions {
+  /** The environment of the Go build, which provides `PATH`, the location of lockwarden's cache, and Go's own settings. */
+  readonly env?: NodeJS.ProcessEnv;
+  readonly signal?: AbortSignal;
+  /** Advice for the user, appended to the error message if Go is missing or the build fails. */
+  readonly advice?: string;
+}
+
+/** LIMIT: a Go program's cache key has 64 bits of the digest of its sources, which is enough to tell its versions apart. */
+const keyDigits = 16;
+
+/** Environment variables for `go` that turn off cross-compilation, workspaces and cgo, whatever the user has set. */
+const hostSettings = { CGO_ENABLED: '0', GO111MODULE: 'on', GOOS: '', GOARCH: '', GOWORK: 'off' };
+
+/**
+ * Returns the path of a Go program's binary in the cache. The program is built once for each version of its sources, so Go is needed only
+ * if the binary is not cached.
+ *
+ * @throws LockwardenError `ToolMissing`, `ToolFailed` or `StorageFailed`.
+ */
+export async function buildGoProgramIfNotCached(
+  program: GoProgram,
+  options: GoBuildOptions = {},
+): Promise<string> {
+  const { name } = program;
+  const make = async (folder: string): Promise<string> => {
+    const { version } = await findGo(program.moduleDir, options);
+    await runShowingElapsedTime(`building ${name} with ${version}`, options, () =>
+      goBuild(program, folder, options),
+    );
+    return 'build';
+  };
+  const entry = { name: `${name}-${await sourcesDigest(program)}`, files: [name], make };
+  return join(await ensureCacheEntry(cacheFolder(options.env ?? process.env), entry, options), name);
+}
+
+/**
+ * Finds Go in `PATH`, and returns its version and cache folders. `go env` runs inside the module, so that a newer toolchain which Go
+ * downloads for the module counts too.
+ *
+ * @throws LockwardenError `ToolMissing` if Go is missing or too old.
+ */
+export async function findGo(
+  moduleDir: string,
+  { env = process.env, signal, advice = missingGoAdvice }: GoBuildOptions,
+): Promise<Record<'version' | 'buildCache' | 'moduleCache', string>> {
+  const unusable = (problem: string): Error => new LockwardenError('ToolMissing', `${problem}; ${advice}`);
+  const args = ['env', 'GOVERSION', 'GOCACHE', 'GOMODCACHE'];
+  const inModule = { env: { ...env, ...hostSettings }, cwd: moduleDir, signal };
+  const result = await runCommand('go', args, inModule).catch((error: unknown) => {
+    signal?.throwIfAborted();
+    throw unusable(`Go was not found (${messageOf(error)})`);
+  });
+  const [version = '', buildCache = '', moduleCache = ''] = result.stdout.split('\n');
+  const [, major, minor] = /^go(\d+)\.(\d+)/.exec(version)?.map(Number) ?? [];
+  if (result.exitCode !== 0 || minor === undefined) throw unusable(`\`go env\` failed (${lastLine(result)})`);
+  if (major === minimumGoVersion.major && minor < minimumGoVersion.minor)
+    throw unusable(`Go is too old (\`${version}\`)`);
+  return { version, buildCache, moduleCache };
+}
+
+/**
+ * Builds a Go program into `folder`. Dependencies are verified against the module's go.sum, whatever `GOFLAGS` and `GOPROXY` say.
+ *
+ * @throws LockwardenError `ToolFailed`, with the last line that the compiler printed and the path of the build log.
+ */
+export async function goBuild(
+  { name, moduleDir, packagePath, linkerFlags = '-s -w' }: GoProgram & { readonly linkerFlags?: string },
+  folder: string,
+  { env = process.env, signal, advice = missingGoAdvice }: GoBuildOptions,
+): Promise<void> {
+  const logFile = await resetBuildLogFile(env, name);
+  const flags = ['-mod=readonly', '-trimpath', '-buildvcs=false', `-ldflags=${linkerFlags}`];
+  const inModule = { env: { ...env, ...hostSettings }, cwd: moduleDir, signal, logFile };
+  const result = await runCommand('go', ['build', ...flags, '-o', join(folder, name), packagePath], inModule);
+  if (result.exitCode === 0) return;
+  const problem = `building \`${packagePath}\` failed (${lastLine(result)}; log in \`${logFile}\`)`;
+  throw new LockwardenError('ToolFailed', `${problem}; ${advice}`);
+}
+
+async function sourcesDigest({ moduleDir, packagePath }: GoProgram): Promise<string> {
+  const hash = createHash('sha256').update(`${packagePath}\0`);
+  const files = await readdir(moduleDir, { recursive: true });
+  for (const file of files.filter((name) => /(\.go|go\.mod|go\.sum)$/.test(name)).sort()) {
+    const content = await readFile(join(moduleDir, file));
+    hash.update(`${file}\0`).update(content).update('\0');
+  }
+  return hash.digest('hex').slice(0, keyDigits);
+}
+
+function lastLine({ lastLines, exitCode }: CommandResult): string {
+  return lastLines.at(-1)?.trim() ?? `exit code ${String(exitCode)}`;
+}

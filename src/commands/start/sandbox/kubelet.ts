@@ -1,0 +1,88 @@
+/** A minimal kubelet that serves only a pod's log, for `kubectl logs` and `lockwarden review --cluster` in the demo. */
+import { once } from 'node:events';
+import { createReadStream } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { textAt } from '../../../core/locks/json.ts';
+import { loopbackAddress } from './free-port.ts';
+
+export interface LogServingKubelet {
+  readonly port: number;
+  close(): void;
+}
+
+/** The location of a pod's log: a file of JSON lines, and the byte offset `start` at which this pod's lines begin. */
+export interface PodLogFile {
+  readonly file: string;
+  readonly start: number;
+}
+
+/** LIMIT: for `kubectl logs --follow`, the log file is polled for new lines this often. Users do not notice the delay. */
+const followEveryMs = 200;
+
+/** Starts a fake kubelet that serves the log of one pod. Clients need a certificate of the control plane's CA in `folder`. */
+export async function startLogServingKubelet(
+  folder: string,
+  podLog: () => PodLogFile,
+): Promise<LogServingKubelet> {
+  const read = (name: string) => readFile(join(folder, name));
+  const [ca, cert, key] = await Promise.all([read('ca.crt'), read('server.crt'), read('server.key')]);
+  const server = createServer({ ca, cert, key, requestCert: true }, (request, response) => {
+    const [path = '', search] = (request.url ?? '').split('?', 2);
+    const query = new URLSearchParams(search);
+    if (!path.startsWith('/containerLogs/')) response.writeHead(404).end('this node serves only logs');
+    else if (query.get('previous') === 'true') response.writeHead(400).end('the container has not restarted');
+    else {
+      response.flushHeaders();
+      // Streaming the log fails when the client disconnects, and then there is nobody to report the error to.
+      pipeline(
+        streamPodLog(podLog(), query, () => response.destroyed),
+        response,
+      ).catch(() => undefined);
+    }
+  });
+  await once(server.listen(0, loopbackAddress), 'listening');
+  return { port: (server.address() as AddressInfo).port, close: () => server.close().closeAllConnections() };
+}
+
+/**
+ * Streams a pod's log as a kubelet would, with the options in `query`, such as `follow` and `tailLines`.
+ * SOURCE: the query has the fields of PodLogOptions, https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/
+ */
+export async function* streamPodLog(
+  { file, start }: PodLogFile,
+  query: URLSearchParams,
+  isClosed: () => boolean,
+): AsyncGenerator<Buffer> {
+  const sinceMs = sinceMsOf(query);
+  const shown = (line: string): string => {
+    const time = textAt(JSON.parse(line), 'time');
+    if (Date.parse(time) < sinceMs) return '';
+    return query.get('timestamps') === 'true' ? `${time} ${line}\n` : `${line}\n`;
+  };
+  let bytesLeft = Number(query.get('limitBytes') ?? Infinity);
+  let linesMax = Number(query.get('tailLines') ?? Infinity);
+  for (; !isClosed(); linesMax = Infinity) {
+    const added = await buffer(createReadStream(file, { start }));
+    const whole = added.subarray(0, added.lastIndexOf('\n') + 1);
+    start += whole.length;
+    const lines = whole.toString().split('\n').slice(0, -1);
+    const last = lines.slice(Math.max(0, lines.length - linesMax));
+    const chunk = Buffer.from(last.map(shown).join('')).subarray(0, bytesLeft);
+    bytesLeft -= chunk.length;
+    if (chunk.length > 0) yield chunk;
+    if (query.get('follow') !== 'true' || bytesLeft === 0) return;
+    await sleep(followEveryMs);
+  }
+}
+
+function sinceMsOf(query: URLSearchParams): number {
+  const [time, seconds] = [query.get('sinceTime'), query.get('sinceSeconds')];
+  if (time !== null) return Date.parse(time);
+  return seconds === null ? 0 : Date.now() - Number(seconds) * 1_000;
+}

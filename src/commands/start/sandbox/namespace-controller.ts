@@ -1,0 +1,82 @@
+/**
+ * A namespace controller, the only controller of the demo's control plane.
+ * Without it, a deleted namespace would keep its locks and stay `Terminating`.
+ */
+import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
+import { KubeError } from '../../../kube-client/errors.ts';
+import { listWithoutPaging } from '../../../kube-client/list.ts';
+import {
+  createServiceAccount,
+  requestToken,
+  kubeConfigWithToken,
+} from '../../../kube-client/login/identity.ts';
+import { loadKubeconfig } from '../../../kube-client/login/kubeconfig.ts';
+import { collectionPath, type Resource } from '../../../kube-client/paths.ts';
+import { getApiGroups, getApiResources, update } from '../../../kube-client/requests.ts';
+import { namespaces } from '../../../kube-client/resources.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { credentialValiditySeconds } from './credentials.ts';
+
+/**
+ * The ServiceAccount of Kubernetes' real namespace controller, which the demo's controller uses too.
+ * SOURCE: the API server's default RBAC gives this account its permissions, and lockwarden lets it delete locks.
+ */
+const account = { namespace: 'kube-system', name: 'namespace-controller' };
+/** LIMIT: the demo's namespace controller looks for terminating namespaces this often. Users do not notice the delay. */
+const pollMs = 500;
+
+/** Deletes all objects in terminating namespaces and then finalizes those namespaces, in a loop until `signal` aborts. */
+export async function runNamespaceController(
+  admin: KubeClient,
+  kubeconfig: string,
+  signal: AbortSignal,
+): Promise<void> {
+  await createServiceAccount(admin, account);
+  const token = await requestToken(admin, account, {
+    pod: null,
+    expirationSeconds: credentialValiditySeconds,
+  });
+  const client = createKubeClient(kubeConfigWithToken(loadKubeconfig({ file: kubeconfig }), token));
+  try {
+    while (!signal.aborted) {
+      await removeDeleted(client).catch((error: unknown) => {
+        // Ignore API errors while emptying a namespace, because the next poll tries again.
+        if (!(error instanceof KubeError)) throw error;
+      });
+      await sleep(pollMs);
+    }
+  } finally {
+    client.close();
+  }
+}
+
+async function removeDeleted(client: KubeClient): Promise<void> {
+  const deleted = await listWithoutPaging(client, {
+    ...namespaces,
+    fieldSelector: 'status.phase=Terminating',
+  });
+  for (const { metadata = {} } of deleted) {
+    const { name = '' } = metadata;
+    for (const resource of await namespacedResources(client)) {
+      const path = collectionPath({ ...resource, namespace: name });
+      // Objects are deleted without a grace period, because no kubelet would confirm the end of a pod.
+      await client.request({ method: 'DELETE', path, query: { gracePeriodSeconds: '0' } });
+    }
+    await update(
+      client,
+      { ...namespaces, name, subresource: 'finalize' },
+      { metadata, spec: { finalizers: [] } },
+    );
+  }
+}
+
+async function namespacedResources(client: KubeClient): Promise<readonly Resource<unknown>[]> {
+  const { groups = [] } = await getApiGroups(client);
+  const versions = ['v1', ...groups.flatMap(({ preferredVersion }) => preferredVersion?.groupVersion ?? [])];
+  const lists = versions.map(async (apiVersion) =>
+    ((await getApiResources(client, apiVersion)).resources ?? [])
+      .filter(({ namespaced, verbs }) => namespaced === true && verbs?.includes('deletecollection'))
+      .map(({ name = '' }) => ({ apiVersion, plural: name })),
+  );
+  return (await Promise.all(lists)).flat();
+}

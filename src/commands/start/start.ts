@@ -1,0 +1,92 @@
+/**
+ * `lockwarden start`: runs the webhook for the cluster of `--kubeconfig`, or else runs a demo on an embedded API server. `$KUBECONFIG` and
+ * ~/.kube/config are ignored, so that no cluster is changed by accident.
+ */
+import { untilAborted } from '../../runtime/ports.ts';
+import { systemClock } from '../../runtime/clock.ts';
+import type { RawServeFlags } from '../../webhook/replica/config.ts';
+import { misusedFlagError } from '../../runtime/errors.ts';
+import { localAddressTowardApiServer } from '../../kube-client/local-address.ts';
+import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
+import { showProgress } from '../../text/print/progress.ts';
+import { quoteForShell } from '../../text/print/shell.ts';
+import { lockwardenNamespace } from './demo/cluster.ts';
+import { lockwardenCommandLine, runDemo } from './demo/embedded.ts';
+import { processIoForReviewCommand } from '../cli/review-io.ts';
+import { serveUi } from '../ui/server.ts';
+import { runServeCommand } from '../serve/serve.ts';
+import { abortOnSignal } from '../cli/signals.ts';
+
+export interface StartCommandOptions extends RawServeFlags {
+  readonly once: boolean;
+}
+
+/** Runs `lockwarden start`. Resolves to the exit code after Ctrl-C or, with `--once`, at the end of the demo. */
+export async function runStartCommand(options: StartCommandOptions): Promise<number> {
+  if (options.kubeconfig === undefined) return startEmbedded(options);
+  if (options.once)
+    throw misusedFlagError('--once', 'it needs the embedded cluster, so leave out --kubeconfig');
+  if (options.webhookUrl !== undefined) return runServeCommand(options);
+  const webhookUrl = await urlFor(options.kubeconfig, options);
+  console.error(
+    `lockwarden: no --webhook-url was given, so ${webhookUrl} is registered, the address from which this machine reaches the API server; nothing is protected unless the API server reaches it`,
+  );
+  return runServeCommand({ ...options, webhookUrl });
+}
+
+async function urlFor(file: string, { context, port }: StartCommandOptions): Promise<string> {
+  const config = loadKubeconfig({ file, context });
+  const address = await localAddressTowardApiServer(config);
+  return `https://${address.includes(':') ? `[${address}]` : address}:${port}`;
+}
+
+async function startEmbedded({ once, context, webhookUrl }: StartCommandOptions): Promise<number> {
+  if (context !== undefined)
+    throw misusedFlagError('--context', 'it needs --kubeconfig, which names the cluster to protect');
+  if (webhookUrl !== undefined)
+    throw misusedFlagError('--webhook-url', 'it needs --kubeconfig, which names the cluster to protect');
+  const signal = abortOnSignal();
+  try {
+    await runDemo({
+      print: console.log,
+      progress: showProgress(process.stderr),
+      warn: console.error,
+      clock: systemClock(),
+      signal,
+      afterwards: async (kubeconfig, logFile, ending) => {
+        if (once) {
+          console.log('\nThe demo is over. Without --once, it keeps running for you to try.');
+          return;
+        }
+        const page = await serveUi(
+          { kubeconfig, files: [], lockwardenNamespace, port: '0' },
+          processIoForReviewCommand(),
+        );
+        console.log(nextSteps(kubeconfig, logFile, page.url));
+        await untilAborted(ending);
+        await page.stop();
+      },
+    });
+    return 0;
+  } catch (error) {
+    if (!signal.aborted) throw error;
+    console.error('lockwarden: interrupted before the demonstration ended');
+    return once ? 1 : 0;
+  }
+}
+
+function nextSteps(kubeconfig: string, logFile: string, url: string): string {
+  return `
+The demo is over. lockwarden keeps running until Ctrl-C, which also removes these files.
+  JSON log   ${logFile}
+  Live page  ${url}?for=5m
+
+Paste this into a second terminal:
+  export KUBECONFIG=${quoteForShell(kubeconfig)}
+  alias lockwarden=${quoteForShell(lockwardenCommandLine().map(quoteForShell).join(' '))}
+
+Then try these, or follow docs/first-steps.md to write and test a policy:
+  lockwarden locks -A           # who leads, and is it protected?
+  lockwarden review --cluster   # what was rejected?
+  lockwarden diagnose -n demo   # why were leaders lost?`;
+}

@@ -1,0 +1,230 @@
+/** Builds the report of `lockwarden status`: whether a cluster's locks are protected against theft, and what is wrong. Pure. */
+import { describeLock } from '../../core/lock.ts';
+import type { ReplicaTaskFailure } from '../../webhook/replica/tasks.ts';
+import type { Suspension } from '../../webhook/judge/suspension.ts';
+import { describeWebhookBypass } from '../../features/bypasses/bypass.ts';
+import { formatRfc3339Seconds } from '../../text/print/words.ts';
+import { findingCodes, findingNeedsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
+import { installationCertsInfoOf } from '../certs/facts.ts';
+import { certsStatusOf as certificatesOf } from '../certs/report.ts';
+import { worstApiServerFaultOf, type ApiServerFault } from '../../inspect/cluster/api-servers.ts';
+import {
+  assessCluster,
+  type ClusterAssessment,
+  type ProtectionVerdict,
+} from '../../inspect/cluster/assessment.ts';
+import { recentWebhookBypassesIn } from '../../inspect/cluster/causes.ts';
+import { slowestApiServerTimeMs } from '../../inspect/cluster/clocks.ts';
+import type {
+  LockwardenHealth,
+  LastConfirmedWebhookCall,
+  StandInState,
+} from '../../inspect/cluster/health.ts';
+import { foundObjectOrNull, type InstallationCertObjects } from '../../inspect/cluster/installation.ts';
+import { describeUnreadData, unreadDataWarningLines } from '../../inspect/cluster/limits.ts';
+import type { LockWithRejectedCandidates } from '../../inspect/cluster/lockouts.ts';
+import type { InstallationConflict } from '../../inspect/cluster/own-namespace.ts';
+import {
+  invalidPoliciesIn,
+  policiesRejectingCurrentHolder,
+  type InvalidPolicy,
+  type PolicyRejectingCurrentHolder,
+} from '../../inspect/cluster/policies.ts';
+import { lockRowsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { unreadDataOfSnapshot, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
+
+/** The JSON of `lockwarden status`. Times look like `2026-01-02T03:04:05Z`, by the API server's clock. Null means not known. */
+export interface ClusterStatus {
+  readonly namespace: string;
+  /** The two conflicting namespaces if lockwarden was installed twice; otherwise absent. */
+  readonly installations?: InstallationConflict;
+  readonly at: string;
+  readonly state: LockwardenHealth['state'];
+  /** Whether every theft is known to be rejected, except of locks that are excluded on purpose or have no lease duration. */
+  readonly protected: boolean;
+  /** Why the cluster is not fully protected against theft; null if it is. */
+  readonly why: string | null;
+  readonly protection: ProtectionVerdict;
+  /** Whether at least one API server calls lockwarden's webhook, regardless of whether the webhook rejects anything. */
+  readonly called: boolean;
+  /**
+   * How many API servers are known (`count`), and how many have just been seen to call the webhook (`proven`). Null if none calls it, or
+   * nobody has counted them.
+   */
+  readonly apiServers: {
+    readonly count: number;
+    readonly proven: number;
+    /** The names of the API servers that do not call lockwarden. */
+    readonly uncalled: readonly string[];
+    /** A lower bound on the difference between the API servers' clocks; 0 if they agree within the default tolerance. */
+    readonly clockSkewMs: number;
+    readonly gap: ApiServerFault | null;
+  } | null;
+  readonly failures: readonly ReplicaTaskFailure[];
+  readonly suspension: Suspension | null;
+  readonly lockedOut: readonly LockWithRejectedCandidates[];
+  /** The latest writes of the past hour that ended an unexpired lease although no replica had allowed them. Newest first. */
+  readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
+  readonly lastProof: LastConfirmedWebhookCall | null;
+  readonly replicas: readonly { readonly name: string; readonly version: string; readonly leads: boolean }[];
+  /** The replicas that have stopped writing status reports without announcing a shutdown; absent if there are none. */
+  readonly silentReplicas?: readonly string[];
+  readonly certificates: {
+    readonly ok: boolean;
+    /** False if the user may not read lockwarden's certificates, or the replicas cannot report them. `findings` then says so. */
+    readonly isKnown: boolean;
+    readonly notAfter: string | null;
+    readonly findings: readonly string[];
+  };
+  /** The state of the stand-in, the admission policy by which the API server protects Leases while lockwarden is down. */
+  readonly switch: StandInState;
+  readonly invalidPolicies: readonly InvalidPolicy[];
+  readonly riskyPolicies: readonly PolicyRejectingCurrentHolder[];
+  /** The policies that match no existing lock, which often means a typo; absent if none is known. */
+  readonly unmatchedPolicies?: readonly UnmatchedPolicy[];
+  readonly locks: {
+    readonly count: number;
+    /** Whether the report includes all locks. False if a kind of lock could not be listed. */
+    readonly isComplete: boolean;
+    readonly problems: readonly {
+      readonly lock: string;
+      readonly code: FindingCode;
+      readonly message: string;
+    }[];
+    /** The locks that seem to be left over from programs that are gone. They do not count as problems. */
+    readonly abandoned: readonly { readonly lock: string; readonly message: string }[];
+  };
+  /** One warning for each piece of data that the command could not read from the cluster. */
+  readonly limits: readonly string[];
+}
+
+export interface StatusReport extends ClusterStatus {
+  /** The headline, advice and ranked problems, for the text output and the exit code. The JSON output omits this field. */
+  readonly summary: Pick<ClusterAssessment, 'headline' | 'tone' | 'next' | 'causes'> & {
+    readonly unread: readonly string[];
+  };
+}
+
+function apiServersOf({ servers }: LockwardenHealth): ClusterStatus['apiServers'] {
+  if (servers === null) return null;
+  const { count, proven, uncalled, clockSkewMs } = servers;
+  const names = uncalled.map(({ name }) => name);
+  return {
+    count,
+    proven,
+    uncalled: names,
+    clockSkewMs: clockSkewMs?.min ?? 0,
+    gap: worstApiServerFaultOf(servers),
+  };
+}
+
+type CertificateObjects = Pick<InstallationCertObjects, 'secret' | 'lease'>;
+
+export function clusterStatusOf(
+  snapshot: ClusterSnapshot,
+  certificateObjects: CertificateObjects,
+): StatusReport {
+  const { own, objects, context } = snapshot;
+  const { certificates, ...replicas } = replicasOf(snapshot, certificateObjects);
+  const assessment = assessCluster(snapshot, lockRowsOf(snapshot), certificates.isKnown && !certificates.ok);
+  const { rows, verdict, headline, tone, next, causes } = assessment;
+  const findings = rankedFindings(rows);
+  const limits = unreadDataOfSnapshot(snapshot);
+  const unmatchedPolicies = unmatchedPoliciesIn(snapshot, rows, null);
+  return {
+    namespace: objects.namespace,
+    ...(objects.installations !== null && { installations: objects.installations }),
+    at: formatRfc3339Seconds(objects.nowMs),
+    state: own.state,
+    protected: verdict.answer === 'yes',
+    why: verdict.answer === 'yes' ? null : verdict.sentence,
+    protection: verdict,
+    called: own.obstacle === null,
+    apiServers: apiServersOf(own),
+    failures: own.failures,
+    suspension: own.suspension,
+    lockedOut: assessment.lockedOut,
+    bypasses: recentWebhookBypassesIn(snapshot).map((each) => ({
+      lock: each.lock,
+      at: formatRfc3339Seconds(each.atMs),
+      message: describeWebhookBypass(each),
+    })),
+    lastProof: own.lastProof,
+    ...replicas,
+    certificates,
+    switch: own.standIn,
+    invalidPolicies: invalidPoliciesIn(context.policies),
+    riskyPolicies: policiesRejectingCurrentHolder(context.policies),
+    ...(unmatchedPolicies.length > 0 && { unmatchedPolicies }),
+    locks: {
+      count: rows.length,
+      isComplete: snapshot.hasAllLocks,
+      // If the user gave the wrong namespace for lockwarden, drop the problem `own-namespace` (another program's lock in lockwarden's
+      // namespace), because it is based on that wrong namespace.
+      problems: findings.filter(
+        ({ code }) => findingNeedsAttention(code) && (code !== 'own-namespace' || own.state !== 'Elsewhere'),
+      ),
+      abandoned: findings
+        .filter(({ code }) => code === 'abandoned')
+        .map(({ lock, message }) => ({ lock, message })),
+    },
+    limits: limits.map(describeUnreadData),
+    summary: { headline, tone, next, causes, unread: unreadDataWarningLines(limits) },
+  };
+}
+
+/**
+ * Orders the problems of locks for a table that has room for only a few. The kinds of problem take turns, and within each kind the most
+ * recently renewed lock comes first, so that old leftovers hide no outage.
+ */
+function rankedFindings(rows: readonly LockRow[]): ClusterStatus['locks']['problems'] {
+  const all = rows
+    .toSorted((a, b) => (a.renewedAgoMs?.min ?? 0) - (b.renewedAgoMs?.min ?? 0))
+    .flatMap((row) => row.findings.map((each) => ({ lock: describeLock(row), ...each })));
+  return findingCodes
+    .flatMap((code) => all.filter((each) => each.code === code).map((finding, turn) => ({ finding, turn })))
+    .sort((a, b) => a.turn - b.turn)
+    .map(({ finding }) => finding);
+}
+
+function replicasOf(
+  { own, objects }: ClusterSnapshot,
+  certificateObjects: CertificateObjects,
+): Pick<ClusterStatus, 'replicas' | 'silentReplicas' | 'certificates'> {
+  const { namespace, namespaceObject, configuration, roster, heartbeat } = objects;
+  const certs = certificatesOf(
+    installationCertsInfoOf({
+      ...certificateObjects,
+      namespace,
+      nowMs: slowestApiServerTimeMs(foundObjectOrNull(heartbeat), objects.nowMs),
+      namespaceExists: namespaceObject.kind !== 'missing' || heartbeat.kind !== 'missing',
+      configuration,
+      replicas: roster,
+    }),
+  );
+  const running = (certs.replicas ?? []).filter(({ lives }) => lives);
+  // Only a running replica removes old status reports. Without one, the reports of silent replicas may be from long ago.
+  const silent =
+    running.length === 0 ? [] : (certs.replicas ?? []).filter(({ lives, leaves }) => !lives && !leaves);
+  // A single lockwarden process without leader election keeps its certificates in memory, where the command cannot see them. The successful
+  // webhook calls show that they work.
+  const isAlone = own.obstacle === null && certs.replicas?.length === 0;
+  // If replicas cannot write their status reports, say so: the certificate problems would wrongly describe them as dead.
+  const isUnreported = running.length === 0 && own.failures.some(({ task }) => task === 'ReplicaReports');
+  const findings = isUnreported
+    ? ['the replicas cannot report their certificates']
+    : isAlone
+      ? []
+      : certs.findings;
+  return {
+    replicas: running.map(({ name, version, leads }) => ({ name, version, leads })),
+    ...(silent.length > 0 && { silentReplicas: silent.map(({ name }) => name) }),
+    certificates: {
+      ok: findings.length === 0,
+      isKnown: certs.state !== 'Unread' && !isUnreported,
+      notAfter: certs.notAfter,
+      findings,
+    },
+  };
+}

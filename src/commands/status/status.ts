@@ -1,0 +1,54 @@
+/** `lockwarden status`: reports whether a cluster's locks are protected, and what is wrong. It changes nothing in the cluster. */
+import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
+import { showProgress } from '../../text/print/progress.ts';
+import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
+import { shouldStatusCommandFail } from '../../inspect/cluster/assessment.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { readWhatStatusWaitsFor, readStatusReport } from './read-status.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
+import { statusTable } from './table.ts';
+import { detectTeamNamespaceScope, printTeamNamespaceStatus } from './team.ts';
+
+export interface StatusOptions extends KubeconfigFlags {
+  /** `-n`: the namespace in which lockwarden is installed, or a team's namespace, whose locks are then shown instead. */
+  readonly namespace: string;
+  readonly output: 'table' | DataFormat;
+  /** `--wait`: whether to wait until an API server calls the webhook and, with `--enforcing`, until thefts are rejected. */
+  readonly wait: boolean;
+  /** `--enforcing`: whether the command fails unless thefts are rejected. */
+  readonly enforcing?: boolean;
+  readonly timeout: string;
+}
+
+/** Prints whether the cluster's locks are protected. Resolves to the exit code: 0 if lockwarden works as configured, else 1. */
+export async function runStatusCommand(options: StatusOptions, io: CommandIo = processIo()): Promise<number> {
+  const { output, enforcing = false } = options;
+  const timeoutMs = parseTimeoutFlagMs(options.timeout);
+  const ownNamespace = parseNamespace(options.namespace);
+  const config = kubeconfigOf(options);
+  return withKubeClient(config, async (client) => {
+    const scope = { client, clock: io.clock, namespace: null, ownNamespace };
+    if (options.wait) {
+      const shown = showProgress(io.stderr);
+      await waitUntil(() => readWhatStatusWaitsFor(scope, enforcing), { ...io, shown, timeoutMs }).finally(
+        shown.done,
+      );
+    }
+    const report = await readStatusReport(scope, contextNamespace(config));
+    // `-n` may name a team's namespace, except with `--wait`, `--enforcing` or `-o json`, by which scripts check the installation itself.
+    const isForScript = output !== 'table' || options.wait || enforcing;
+    const team = isForScript ? null : await detectTeamNamespaceScope(report, scope, io);
+    if (team !== null) return printTeamNamespaceStatus(team, io);
+    const { summary, ...data } = report;
+    const colour = supportsColour(io.stdout, io.env);
+    io.stdout.write(
+      output === 'table'
+        ? statusTable(report, colour, terminalWidthOrDefault(io.stdout))
+        : formatAsJsonOrYaml(data, output),
+    );
+    return shouldStatusCommandFail(summary.causes, enforcing) ? 1 : 0;
+  });
+}

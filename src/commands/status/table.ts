@@ -1,0 +1,201 @@
+/** Formats the report of `lockwarden status` as text: a headline, a section for each topic, and what to do next. It does no I/O. */
+import { parseLockRef } from '../../core/lock.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { describeFailure } from '../../webhook/replica/tasks.ts';
+import {
+  describeProtectionCounts,
+  emptyProtectionCounts,
+  protectionStatesInOrder,
+} from '../../features/protection/protection.ts';
+import { listAddOnLocksCommand } from '../../policy/add-ons.ts';
+import { createTextStyler, type TerminalTextStyle } from '../../text/print/terminal.ts';
+import { printable } from '../../text/print/text.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { faultLetsTheftsPass } from '../../inspect/cluster/api-servers.ts';
+import { protectedLockCountCaveat } from '../../inspect/cluster/assessment.ts';
+import { isCausedByLockwardenOutage } from '../../inspect/cluster/rows/row-findings.ts';
+import { describeUnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
+import type { ClusterStatus, StatusReport } from './report.ts';
+import { fenceAdviceForSplitBrain } from '../output/finding-text.ts';
+import { wrapText } from '../cli/wrap.ts';
+
+/** One section of the status report. A section without paragraphs is not printed. */
+type Topic = readonly [title: string, texts: readonly string[], style?: TerminalTextStyle | undefined];
+
+/** LIMIT: status messages are cut to this length, because they may include a holder identity, which can be arbitrarily long. */
+const textMax = 900;
+/** LIMIT: each list shows at most this many items, because more would push the headline off the screen. `-o json` has all. */
+const listedMax = 5;
+const titleWidth = 'Certificates  '.length;
+
+const standInStates: Readonly<Record<ClusterStatus['switch'], string>> = {
+  Ready: 'ready to reject early takeovers of Leases while lockwarden is down',
+  Unproven: 'not known yet: nothing proves that the API server shows it the current heartbeat',
+  Awake: 'awake: it rejects early takeovers of Leases until lockwarden is back',
+  Off: 'off: it rejects nothing while lockwarden is down',
+  Missing: 'missing: it was deleted, so it rejects nothing while lockwarden is down',
+  Frozen: 'lost: at an API server with a frozen view of Leases, neither it nor fences work until a restart',
+  Stuck: 'never sleeps at an API server with a frozen view of Leases; fences do not work there either',
+  Unknown: 'not known',
+};
+
+const styles = { good: 'green', doubtful: 'yellow', bad: 'red' } as const;
+
+export function statusTable(status: StatusReport, colour: boolean, width: number): string {
+  const paint = createTextStyler(colour);
+  const { headline, tone, next } = status.summary;
+  const lines = topicsOf(status).flatMap(([title, texts, topicStyle]) =>
+    texts
+      .flatMap((text) => wrapText(printable(text, textMax), width - titleWidth))
+      .map(
+        (line, index) =>
+          (index === 0 ? title : '').padEnd(titleWidth) + (topicStyle ? paint(topicStyle, line) : line),
+      ),
+  );
+  return [paint(styles[tone], printable(headline)), '', ...lines, '', printable(next), ''].join('\n');
+}
+
+/** Returns the sections of the status report. Most are left out if one cause, such as a missing installation, explains everything. */
+function topicsOf(status: StatusReport): readonly Topic[] {
+  const { state, protection, lockedOut, certificates, summary } = status;
+  const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
+  const failing: Topic = ['Failing', firstOf(failureLines(status)), 'red'];
+  const unread: Topic = ['Not read', firstOf(summary.unread)];
+  const locks: Topic = ['Locks', lockLines(status)];
+  const problems: Topic = ['Problems', firstOf(problemLines(status)), 'yellow'];
+  if (state === 'Unread') return [locks, problems, unread];
+  if (state === 'Elsewhere') return [cause];
+  if (state === 'NotInstalled' || state === 'Starting') return [cause, failing, locks, unread];
+  const replicas = status.replicas.map(
+    ({ name, version, leads }) => `${name} (${version}${leads ? ', leads' : ''})`,
+  );
+  const silent = (status.silentReplicas ?? []).map(
+    (name) => `${name} (silent: it hangs, is cut off, or has died)`,
+  );
+  const standIn = status.suspension !== null || state === 'TurnedOff' ? [] : [standInLine(status)];
+  const validity = certificates.notAfter === null ? 'in order' : `valid until ${certificates.notAfter}`;
+  const hasCertificates =
+    certificates.isKnown && (status.called || replicas.length > 0) && state !== 'TurnedOff';
+  return [
+    ['No leader', firstOf(lockedOut.map(({ lock, message }) => `${lock}: ${message}`)), 'red'],
+    cause,
+    failing,
+    [
+      'Bypassed',
+      firstOf(status.bypasses.map(({ lock, at, message }) => `${lock}: at ${at}, ${message}`)),
+      'red',
+    ],
+    locks,
+    ['Exposed', exposureLines(status), 'yellow'],
+    problems,
+    ['Abandoned', firstOf(status.locks.abandoned.map(({ lock, message }) => `${lock}: ${message}`))],
+    ['Policies', firstOf(policyLines(status)), 'red'],
+    ['Unmatched', firstOf((status.unmatchedPolicies ?? []).map(describeUnmatchedPolicy))],
+    ['Webhook', webhookLines(status)],
+    ['API servers', serverLines(status), status.apiServers?.gap ? 'yellow' : undefined],
+    ['Stand-in', standIn, status.switch === 'Missing' ? 'red' : undefined],
+    ['Replicas', [...replicas, ...firstOf(silent)]],
+    [
+      'Certificates',
+      !hasCertificates ? [] : certificates.ok ? [validity] : certificates.findings,
+      certificates.ok ? undefined : 'yellow',
+    ],
+    ['Scope', state === 'Running' ? fenceAdviceForSplitBrain(status.locks.problems) : []],
+    unread,
+  ];
+}
+
+function problemLines({ locks, namespace }: ClusterStatus): readonly string[] {
+  return locks.problems
+    .filter(({ lock, code }) => !isCausedByLockwardenOutage(code, parseLockRef(lock), namespace))
+    .map(({ lock, message }) => `${lock}: ${message}`);
+}
+
+/** Lists the replicas' failing tasks, one line for each failure. Replicas usually fail alike, because they share their permissions. */
+function failureLines({ failures }: ClusterStatus): readonly string[] {
+  return [...Map.groupBy(failures, describeFailure)].map(
+    ([text, all]) => `${all.map(({ replica }) => replica).join(', ')} ${text}`,
+  );
+}
+
+function standInLine({ switch: standIn, apiServers }: ClusterStatus): string {
+  const kind = standIn === 'Ready' || standIn === 'Awake' ? apiServers?.gap?.kind : undefined;
+  if (kind === 'ClocksDiffer') return 'its tolerance is longer by the difference between the clocks';
+  if (kind === 'Uncalled' && standIn === 'Awake')
+    return 'awake: it rejects early takeovers of Leases until every API server calls lockwarden';
+  return standInStates[standIn];
+}
+
+function serverLines({ apiServers }: ClusterStatus): readonly string[] {
+  if (apiServers === null) return [];
+  const { count, proven, gap } = apiServers;
+  const why = gap === null || gap.kind === 'Unproven' ? [] : [gap.why];
+  return [`${proven} of ${count} proven to call lockwarden`, ...why];
+}
+
+function webhookLines({
+  called,
+  lastProof,
+  state,
+  switch: standIn,
+  apiServers,
+}: ClusterStatus): readonly string[] {
+  // That no replica answers is mentioned only while lockwarden is suspended. In all other states, the headline already says so.
+  if (!called) return state === 'Suspended' ? ['no replica answers'] : [];
+  // The time of the last webhook call comes from the Lease that lockwarden renews to show that it is up. That time is omitted if a faulty
+  // API server lets thefts pass, because the Lease is then released, or dated by another clock.
+  if (faultLetsTheftsPass(apiServers?.gap ?? null)) return [];
+  const age = lastProof === null ? 'just now' : `${formatTimeSpan(Math.max(0, lastProof.ageMs))} ago`;
+  return standIn === 'Awake'
+    ? [`a replica answers, but the last heartbeat was ${age}`]
+    : [`an API server called it ${age}`];
+}
+
+function lockLines({
+  protection: { locks, leftOut, addOns, leaseless, isCertain },
+  locks: { count, isComplete },
+  summary,
+}: StatusReport): readonly string[] {
+  if (count === 0) return [isComplete ? 'none yet' : 'not known'];
+  if (!isCertain) return [`${count}, whose protection is not known`];
+  const rest = emptyProtectionCounts();
+  for (const state of protectionStatesInOrder) rest[state] = locks[state] - leftOut[state] - leaseless[state];
+  const meant = Object.values(leftOut).reduce((sum, each) => sum + each) - addOns.length;
+  const onPurpose = `${meant} excluded on purpose, such as those of nodes and of the control plane`;
+  const untimed = Object.values(leaseless).reduce((sum, each) => sum + each);
+  const withoutLease = `${untimed} without a lease, which no setting can protect: see \`lockwarden locks -A\``;
+  return [
+    `${describeProtectionCounts(rest)}${protectedLockCountCaveat(summary.causes, rest)}`,
+    addOnLine(addOns),
+    untimed === 0 ? '' : withoutLease,
+    meant === 0 ? '' : onPurpose,
+  ].filter((line) => line !== '');
+}
+
+function addOnLine(locks: readonly string[]): string {
+  if (locks.length === 0) return '';
+  const names = firstOf(locks.map((lock) => parseLockRef(lock).name)).join(', ');
+  return `${countWithNoun(locks.length, 'of an add-on', 'of add-ons')} excluded (see \`${listAddOnLocksCommand}\`): ${names}`;
+}
+
+function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {
+  // Locks whose rules only audit or warn are not listed if the headline has already said that enforcement is off by default.
+  const shown = exposed.filter(({ cause }) => isCertain && (remedy === null || cause !== 'MildRule'));
+  return shown.map(({ locks: [first = '', ...others], thief, why, cause }) => {
+    const because = cause === 'ReplicaFails' ? 'of that failure' : why;
+    const more = others.length === 0 ? '' : ` and ${countWithNoun(others.length, 'other lock')}`;
+    return `${first}${more}: ${remedy === null ? '' : 'even with enforcement, '}${thief}, because ${because}`;
+  });
+}
+
+function policyLines({ invalidPolicies, riskyPolicies }: ClusterStatus): readonly string[] {
+  return [
+    ...riskyPolicies.map(({ policy, message }) => `${policy} can lock out: ${message}`),
+    ...invalidPolicies.map(({ policy, faults }) => `${policy} is invalid: ${faults.join('; ')}`),
+  ];
+}
+
+function firstOf(texts: readonly string[]): readonly string[] {
+  const more = texts.length - listedMax;
+  return more <= 0 ? texts : [...texts.slice(0, listedMax), `and ${more} more (see -o json)`];
+}

@@ -1,0 +1,135 @@
+/** Finds the parts of lockwarden that still reject writes during a suspension. Each result is a sentence with a remedy. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../kube-client/objects.ts';
+import { create } from '../../kube-client/requests.ts';
+import {
+  admissionPolicies,
+  admissionPolicyBindings,
+  subjectAccessReviews,
+} from '../../kube-client/resources.ts';
+import { metadataNameOf } from '../../webhook/registration/admission-paths.ts';
+import { celString } from '../../webhook/registration/cel.ts';
+import {
+  hasSuspensionCheck,
+  suspensionRoleBindingName,
+  suspensionRbacRule,
+} from '../../webhook/registration/suspension.ts';
+import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
+import { describeLock } from '../../core/lock.ts';
+import { isFencePolicy } from '../../features/fences/objects.ts';
+import { standInAdmissionPolicyNames } from '../../features/stand-in/policies.ts';
+import { foundObjectOrNull, readObjectIfPermitted } from '../../inspect/cluster/installation.ts';
+import { ownNamespaceInWebhookSelector } from '../../inspect/cluster/own-namespace.ts';
+import { warningIfForbidden, forEachListedObject } from '../../inspect/cluster/read.ts';
+import type { TheftDryRunResult, RejectingLockwardenComponent } from './probes.ts';
+
+const removeWebhook = 'kubectl delete validatingwebhookconfiguration lockwarden';
+const removeBinding = 'kubectl delete validatingadmissionpolicybinding';
+
+const explanations: Readonly<Record<RejectingLockwardenComponent, string>> = {
+  replica: `a replica still rejects: it is of an earlier release, or cannot watch the suspension. Run: ${removeWebhook}`,
+  'closed entry': `a policy still fails closed. Run: ${removeWebhook}`,
+  'stand-in': `the stand-in still rejects. Run: ${removeBinding} lockwarden-switch`,
+};
+
+export function describeRejectionsWhileSuspended(results: readonly TheftDryRunResult[]): readonly string[] {
+  return Object.entries(explanations).flatMap(([rejecter, sentence]) => {
+    const rejected = results.find(({ outcome }) => outcome === rejecter);
+    return rejected === undefined ? [] : `${describeLock(rejected.lock)}: ${sentence}`;
+  });
+}
+
+/**
+ * Finds lockwarden's webhooks and admission policies that would ignore a suspension. They are inspected directly, because dry runs cannot
+ * reveal a stand-in that is inactive at the moment, or a fence, which rejects only certain pods.
+ *
+ * @throws KubeError
+ */
+export async function objectsIgnoringSuspension(
+  client: KubeClient,
+  ownNamespace: string,
+): Promise<readonly string[]> {
+  const found = await Promise.all([
+    deafAuthorizer(client, ownNamespace),
+    deafEntries(client, ownNamespace),
+    deafPolicies(client, ownNamespace),
+  ]);
+  return found.flat();
+}
+
+async function deafAuthorizer(client: KubeClient, namespace: string): Promise<readonly string[]> {
+  const {
+    apiGroups: [group],
+    resources: [resource],
+    verbs: [verb],
+  } = suspensionRbacRule;
+  const spec = {
+    user: `system:serviceaccount:${namespace}:${suspensionRoleBindingName}`,
+    groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`],
+    resourceAttributes: { group, resource, verb, namespace },
+  };
+  const review = await create(client, subjectAccessReviews, { spec }).catch(nullOnErrorKind('forbidden'));
+  const reason = review?.status?.reason ?? '';
+  if (review === null || (reason.includes(suspensionRoleBindingName) && review.status?.allowed === true))
+    return [];
+  return [
+    `the API server does not see the suspension (${reason || 'RBAC is off, or the RoleBinding is wrong'}), so the stand-in, fences and policies that fail closed still reject. Run: ${removeWebhook}`,
+  ];
+}
+
+async function deafEntries(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
+  const configuration = foundObjectOrNull(await readObjectIfPermitted(client, webhookConfigurationPlace));
+  const registered = ownNamespaceInWebhookSelector(configuration) ?? ownNamespace;
+  if (registered !== ownNamespace)
+    return [
+      `the webhook configuration is left from an installation in \`${registered}\`, and ignores this suspension. Run: ${removeWebhook}`,
+    ];
+  const deaf = (configuration?.webhooks ?? []).filter(
+    (entry) => entry.name?.startsWith('fail') === true && !hasSuspensionCheck(entry),
+  );
+  return deaf.length === 0
+    ? []
+    : [`an earlier release has written the webhook configuration, and ${explanations['closed entry']}`];
+}
+
+/**
+ * Finds the fences and stand-in policies that ignore the suspension. It lists all ValidatingAdmissionPolicies, because a kustomization may
+ * have replaced their labels, and added a prefix or suffix to their names.
+ */
+async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
+  const deaf = new Map<string, string>();
+  const bindings: AdmissionPolicyBinding[] = [];
+  const lists = Promise.all([
+    forEachListedObject(client, admissionPolicyBindings, ({ object }) => bindings.push(object)),
+    forEachListedObject(client, admissionPolicies, ({ object: policy }) => {
+      const what = describePolicy(policy);
+      if (what !== null && ignoresSuspension(policy, ownNamespace)) deaf.set(metadataNameOf(policy), what);
+    }),
+  ]);
+  const unread = await warningIfForbidden('fences and the stand-in were not checked', lists);
+  const rejecting = bindings.flatMap((binding) => {
+    const what = deaf.get(binding.spec?.policyName ?? '');
+    const denies = binding.spec?.validationActions?.includes('Deny') === true;
+    return what !== undefined && denies
+      ? `${what} still rejects. Run: ${removeBinding} ${metadataNameOf(binding)}`
+      : [];
+  });
+  return [...unread, ...rejecting];
+}
+
+/** Describes a ValidatingAdmissionPolicy as a fence or as the stand-in, for a message. Null if it is not lockwarden's. */
+function describePolicy(policy: AdmissionPolicy): string | null {
+  if (isFencePolicy(policy)) return 'a fence that was applied by hand, or by an earlier release,';
+  const isStandIn = Object.values(standInAdmissionPolicyNames).some((name) =>
+    metadataNameOf(policy).includes(name),
+  );
+  return isStandIn ? 'the stand-in of an earlier release, or of another namespace,' : null;
+}
+
+function ignoresSuspension(policy: AdmissionPolicy, ownNamespace: string): boolean {
+  const asks = (policy.spec?.variables ?? []).some(
+    (variable) => hasSuspensionCheck(variable) && variable.expression?.includes(celString(ownNamespace)),
+  );
+  return (policy.spec?.validations ?? []).length > 0 && !asks;
+}

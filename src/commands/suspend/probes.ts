@@ -1,0 +1,149 @@
+/** Sends thefts as dry runs, to see whether any part of lockwarden rejects them after `lockwarden suspend` or `resume`. */
+import type { KubeClient, KubeRequest } from '../../kube-client/client.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import { lockApiLocation, lockResources } from '../../kube-client/lock-resources.ts';
+import type { Lease } from '../../kube-client/objects.ts';
+import { collectionPath, objectPath } from '../../kube-client/paths.ts';
+import { dryRunHolderIdentity as identity } from '../../core/canary.ts';
+import { expiryOf } from '../../core/expiry.ts';
+import { emptyLockMemory, nextLockMemory } from '../../core/lock-memory.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { monotonicMs, oneSecondIntervalFrom } from '../../core/time.ts';
+import { protectionWhileWebhookIsCalled } from '../../features/protection/protection.ts';
+import type { TheftTarget } from '../../features/protection/thefts.ts';
+import { formatMicroTime } from '../../core/locks/recorded-time.ts';
+import { readLock } from '../../core/locks/registry.ts';
+import { groupNamespacesByWebhookSettings } from '../../policy/classes.ts';
+import type { EffectivePolicy } from '../../policy/effective.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { readServerTimeMs } from '../../inspect/cluster/installation.ts';
+import { warningIfForbidden, forEachListedObject } from '../../inspect/cluster/read.ts';
+
+export interface TheftDryRun {
+  readonly lock: LockRef;
+  readonly request: KubeRequest;
+  /** Whether lockwarden would reject this dry-run write, or warn about it, when it is not suspended. */
+  readonly isViolation: boolean;
+}
+
+export type RejectingLockwardenComponent = 'replica' | 'closed entry' | 'stand-in';
+
+export interface TheftDryRunResult extends TheftDryRun {
+  /** The part of lockwarden that rejected the dry run, or `passed`. `failed`: an unrelated error, such as an RBAC denial. */
+  readonly outcome: RejectingLockwardenComponent | 'passed' | 'failed';
+  readonly message: string;
+}
+
+/**
+ * LIMIT: at most this many dry-run takeovers are sent, one for each distinct set of policies. Locks with the same policies get the same
+ * checks, and a few sets cover each kind of webhook that lockwarden registers.
+ */
+const takeoversMax = 6;
+
+const query = { dryRun: 'All', fieldManager: identity };
+
+/**
+ * Chooses the dry-run writes that test a suspension: takeovers of unexpired Leases, and creations of a Lease with a renew time in the past,
+ * which work even if no lock exists. @throws KubeError
+ */
+export async function chooseTheftDryRuns(
+  client: KubeClient,
+  store: PolicyStore,
+  ownNamespace: string,
+): Promise<readonly TheftDryRun[]> {
+  const nowMs = await readServerTimeMs(client);
+  const byPolicies = new Map<EffectivePolicy, TheftDryRun>();
+  const listed = forEachListedObject(client, lockResources.Lease, ({ namespace, name, object }) => {
+    const lock = { kind: 'Lease', namespace, name } as const;
+    const effective = store.effectiveFor(lock);
+    if (effective === null || byPolicies.has(effective)) return;
+    const state = readLock('Lease', object);
+    const isLive =
+      expiryOf(state, null, oneSecondIntervalFrom(nowMs), effective.settings.toleranceMs).verdict === 'live';
+    const memory = nextLockMemory(emptyLockMemory, {
+      kind: 'shown',
+      state,
+      source: 'list',
+      at: monotonicMs(0),
+      serverNow: null,
+    });
+    if (isLive && rejectsTakeovers({ lock, memory, now: oneSecondIntervalFrom(nowMs) }, effective))
+      byPolicies.set(effective, takeover(lock, nowMs));
+  });
+  await warningIfForbidden('', listed);
+  const closed = groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace).special.filter(
+    ({ failurePolicy }) => failurePolicy === 'Fail',
+  );
+  const namespaces = new Set(['default', ...closed.flatMap(({ namespaces }) => namespaces.slice(0, 1))]);
+  const creations = [...namespaces].map((namespace) => staleCreation(namespace, store));
+  return [...[...byPolicies.values()].slice(0, takeoversMax), ...creations];
+}
+
+function rejectsTakeovers(target: TheftTarget, { settings }: EffectivePolicy): boolean {
+  return protectionWhileWebhookIsCalled(target, settings).gaps.every(({ ways }) => !ways.includes('Take'));
+}
+
+function takeover(lock: LockRef, nowMs: number): TheftDryRun {
+  const path = objectPath(lockApiLocation(lock));
+  const body: Lease = {
+    spec: {
+      holderIdentity: identity,
+      acquireTime: formatMicroTime(nowMs),
+      renewTime: formatMicroTime(nowMs),
+    },
+  };
+  const contentType = 'application/merge-patch+json';
+  return { lock, isViolation: true, request: { method: 'PATCH', path, query, body, contentType } };
+}
+
+function staleCreation(namespace: string, store: PolicyStore): TheftDryRun {
+  const lock = { kind: 'Lease', namespace, name: identity } as const;
+  const spec: Lease['spec'] = {
+    holderIdentity: identity,
+    leaseDurationSeconds: 15,
+    renewTime: '2020-01-01T00:00:00.000000Z',
+  };
+  const path = collectionPath(lockApiLocation(lock));
+  const effective = store.resolve(lock);
+  const isEnforced =
+    effective !== null && rejectsTakeovers({ lock, memory: emptyLockMemory, now: null }, effective);
+  const isViolation = isEnforced && effective.settings.enforcement.StaleRenewTime !== 'Audit';
+  return {
+    lock,
+    isViolation,
+    request: { method: 'POST', path, query, body: { metadata: { name: identity }, spec } },
+  };
+}
+
+/** Patterns that tell which part of lockwarden rejected a write. The API server's message names the webhook or policy. */
+const rejecters: readonly (readonly [RegExp, RejectingLockwardenComponent])[] = [
+  [/admission webhook "[\w.-]+\.lockwarden\.dev" denied/u, 'replica'],
+  [/failed calling webhook "[\w.-]+\.lockwarden\.dev"/u, 'closed entry'],
+  [/ValidatingAdmissionPolicy 'lockwarden-switch'/u, 'stand-in'],
+];
+
+/** Sends all dry-run thefts at once, because a replica that hangs makes each wait for the webhook's timeout. */
+export function sendTheftDryRuns(
+  client: KubeClient,
+  probes: readonly TheftDryRun[],
+): Promise<readonly TheftDryRunResult[]> {
+  return Promise.all(
+    probes.map(async (probe): Promise<TheftDryRunResult> => {
+      try {
+        const { warnings } = await client.request(probe.request);
+        // Count a warning from lockwarden like a rejection. The dry-run creation of a Lease only gets a warning, but a suspended replica
+        // would not warn either.
+        const warning = warnings.find((each) => each.includes('[lockwarden '));
+        return { ...probe, outcome: warning === undefined ? 'passed' : 'replica', message: warning ?? '' };
+      } catch (error) {
+        if (!(error instanceof KubeError)) throw error;
+        const { message } = error;
+        return {
+          ...probe,
+          outcome: rejecters.find(([pattern]) => pattern.test(message))?.[1] ?? 'failed',
+          message,
+        };
+      }
+    }),
+  );
+}

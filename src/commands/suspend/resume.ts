@@ -1,0 +1,39 @@
+/** `lockwarden resume`: undoes `lockwarden suspend`, and waits until dry-run writes show that locks are protected again. */
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { readStatusReport } from '../status/read-status.ts';
+import { endSuspension, readWhatResumeWaitsFor } from './suspension.ts';
+import { showProgress } from '../../text/print/progress.ts';
+import { printable } from '../../text/print/text.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
+
+export interface ResumeOptions extends KubeconfigFlags {
+  /** The namespace in which lockwarden is installed. */
+  readonly namespace: string;
+  readonly timeout: string;
+}
+
+const lineMax = 1_024;
+
+/** Resolves to the exit code: 0 once dry-run writes show that locks are protected, 1 at the timeout or without an installation. */
+export async function runResumeCommand(options: ResumeOptions, io: CommandIo = processIo()): Promise<number> {
+  const timeoutMs = parseTimeoutFlagMs(options.timeout);
+  const namespace = parseNamespace(options.namespace);
+  const say = (line: string): unknown => io.stdout.write(`${printable(line, lineMax)}\n`);
+  return withKubeClient(kubeconfigOf(options), async (client) => {
+    const scope = { client, clock: io.clock, namespace: null, ownNamespace: namespace };
+    const wasSuspended = await endSuspension(client, namespace);
+    if (wasSuspended) say('The suspension has ended.');
+    const shown = showProgress(io.stderr);
+    const waiting = waitUntil(() => readWhatResumeWaitsFor(scope), { ...io, shown, timeoutMs });
+    const missing = await waiting.finally(shown.done);
+    const status = await readStatusReport(scope);
+    const { headline, next } = status.summary;
+    const isUnproven = missing !== null && status.called;
+    say(isUnproven ? `Protection is not proven: gave up waiting for ${missing}.` : headline);
+    if (!wasSuspended) say('There was no suspension to end.');
+    say(isUnproven ? 'To look again: lockwarden status' : next);
+    return missing === null && status.state !== 'NotInstalled' ? 0 : 1;
+  });
+}

@@ -1,0 +1,58 @@
+/** `lockwarden suspend`: turns off all of lockwarden's rejections in an emergency, and confirms that with dry-run writes. */
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { verifySuspensionTookEffect, recordSuspensionEvent, storeSuspension } from './suspension.ts';
+import { describeSuspension, suspensionTextLengthMax } from '../../webhook/judge/suspension.ts';
+import { parseDurationToMs } from '../../policy/duration.ts';
+import { printable } from '../../text/print/text.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
+
+export interface SuspendOptions extends KubeconfigFlags {
+  /** The namespace in which lockwarden is installed. */
+  readonly namespace: string;
+  readonly reason: string;
+  readonly for?: string;
+}
+
+/** LIMIT: the longest value of `suspend --for`. A longer suspension is in effect endless, which users get by omitting the flag. */
+const durationMaxMs = 365 * 86_400_000;
+const lineMax = 1_024;
+
+/** Turns off lockwarden's rejections. Resolves to the exit code: 0, or 3 if a dry-run theft is still rejected or could not be sent. */
+export async function runSuspendCommand(
+  options: SuspendOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const namespace = parseNamespace(options.namespace);
+  const reason = reasonOf(options.reason);
+  const forMs = options.for === undefined ? null : lengthOf(options.for);
+  const say = (line: string): unknown => io.stdout.write(`${printable(line, lineMax)}\n`);
+  return withKubeClient(kubeconfigOf(options), async (client) => {
+    const suspension = await storeSuspension(client, namespace, reason, forMs);
+    say(`lockwarden is ${describeSuspension(suspension)}`);
+    const { problems, passed } = await verifySuspensionTookEffect(client, namespace, io);
+    await recordSuspensionEvent(client, namespace, suspension);
+    for (const problem of problems) say(`But ${problem}`);
+    if (problems.length === 0) say(`Nothing rejects any more: ${countWithNoun(passed, 'dry run')} passed.`);
+    say('To end the suspension: lockwarden resume');
+    return problems.length === 0 ? 0 : exitCodeForFindings;
+  });
+}
+
+function reasonOf(text: string): string {
+  const reason = text.trim();
+  if (reason === '') throw usageError('--reason is empty: say why lockwarden is suspended');
+  if (reason.length > suspensionTextLengthMax)
+    throw usageError(`--reason has more than ${suspensionTextLengthMax} characters`);
+  return reason;
+}
+
+function lengthOf(text: string): number {
+  const ms = parseDurationToMs(text) ?? 0;
+  if (ms >= 1_000 && ms <= durationMaxMs) return ms;
+  throw usageError(
+    `--for does not take \`${text}\`: give a duration between 1s and a year, such as 30m or 48h`,
+  );
+}

@@ -1,0 +1,166 @@
+/** Suspends and resumes all of lockwarden's rejections in a cluster, and verifies that the change has taken effect. */
+import { randomBytes } from 'node:crypto';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { isKubeErrorOfKind, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
+import { eventName, buildEventObject, eventCollectionFor } from '../../kube-client/event.ts';
+import { readOwnUsername } from '../../kube-client/own-user.ts';
+import { create, remove, update } from '../../kube-client/requests.ts';
+import { roles } from '../../kube-client/resources.ts';
+import type { MonotonicClock } from '../../runtime/ports.ts';
+import { describeLock } from '../../core/lock.ts';
+import {
+  readSuspension,
+  suspensionEvent,
+  suspensionRoleBinding,
+  suspensionRoleBindingPlace,
+  suspensionRole,
+  type Suspension,
+} from '../../webhook/judge/suspension.ts';
+import { formatRfc3339Seconds } from '../../text/print/words.ts';
+import { readServerTimeMs } from '../../inspect/cluster/installation.ts';
+import { requireOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
+import { readPolicies } from '../../inspect/cluster/policies.ts';
+import { readHealthOnlySnapshot } from '../../inspect/cluster/read-cluster.ts';
+import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import { objectsIgnoringSuspension, describeRejectionsWhileSuspended } from './leftovers.ts';
+import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './probes.ts';
+
+/**
+ * LIMIT: `lockwarden suspend` waits this long for the suspension to take effect, which is the documented maximum. Replicas and the API
+ * servers' RBAC caches usually need a tenth of it.
+ */
+const settleMs = 3_000;
+const retryMs = 200;
+
+/** Creates the RoleBinding that marks a suspension, or replaces its annotations. @throws KubeError, LockwardenError */
+export async function storeSuspension(
+  client: KubeClient,
+  namespace: string,
+  reason: string,
+  forMs: number | null,
+): Promise<Suspension> {
+  const [by, nowMs] = await Promise.all([
+    readOwnUsername(client),
+    readServerTimeMs(client),
+    requireOwnNamespace(client, namespace),
+  ]);
+  const until = forMs === null ? null : formatRfc3339Seconds(nowMs + forMs + 999);
+  const place = suspensionRoleBindingPlace(namespace);
+  const body = suspensionRoleBinding(namespace, { by, reason, until });
+  try {
+    // Create the Role that the suspension's RoleBinding refers to, in case lockwarden was installed without its manifests.
+    await create(client, { ...roles, namespace }, suspensionRole)
+      .catch(nullOnErrorKind('already-exists'))
+      .catch(nullOnErrorKind('forbidden'));
+    const created = await create(client, place, body).catch(nullOnErrorKind('already-exists'));
+    return readSuspension(created ?? (await update(client, place, body)));
+  } catch (error) {
+    if (isKubeErrorOfKind(error, 'forbidden'))
+      throw new KubeError('forbidden', `nothing was suspended: ${error.message}`);
+    if (!isKubeErrorOfKind(error, 'not-found')) throw error;
+    const why = `the namespace \`${namespace}\` does not exist; if it runs in another, name that with -n`;
+    throw new KubeError('not-found', `nothing was suspended, because lockwarden is not installed: ${why}`);
+  }
+}
+
+export interface SuspensionVerificationResult {
+  /** One message for each part of lockwarden that still rejects writes despite the suspension, or that could not be checked. */
+  readonly problems: readonly string[];
+  /** The number of dry-run thefts that were allowed, as they should be during a suspension. */
+  readonly passed: number;
+}
+
+/**
+ * Repeats dry-run thefts until no part of lockwarden rejects them, or the time is up. An API error is returned as a problem instead of
+ * being thrown, because the suspension is already stored.
+ */
+export async function verifySuspensionTookEffect(
+  client: KubeClient,
+  namespace: string,
+  { clock, sleep }: { readonly clock: MonotonicClock; readonly sleep: (ms: number) => Promise<unknown> },
+): Promise<SuspensionVerificationResult> {
+  const deadline = clock.monotonicMs() + settleMs;
+  try {
+    const { store } = await readPolicies(client, null, namespace);
+    const probes = await chooseTheftDryRuns(client, store, namespace);
+    for (;;) {
+      const isLast = clock.monotonicMs() >= deadline;
+      const [results, deaf] = await Promise.all([
+        sendTheftDryRuns(client, probes),
+        objectsIgnoringSuspension(client, namespace),
+      ]);
+      const rejections = describeRejectionsWhileSuspended(results);
+      const passed = results.filter(({ outcome }) => outcome === 'passed').length;
+      if (isLast || rejections.length + deaf.length === 0)
+        return { problems: [...rejections, ...deaf, ...unchecked(results)], passed };
+      await sleep(retryMs);
+    }
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    return { problems: [`its effect could not be checked: ${error.message}`], passed: 0 };
+  }
+}
+
+function unchecked(results: readonly TheftDryRunResult[]): readonly string[] {
+  const isInconclusive = results.every(({ outcome }) => outcome === 'failed');
+  return isInconclusive ? [`no dry run was possible: ${results[0]?.message ?? ''}`] : [];
+}
+
+/**
+ * Records an Event about the suspension. Replicas record one too, but perhaps none is running. A failure is ignored, because the suspension
+ * does not depend on the Event.
+ */
+export async function recordSuspensionEvent(
+  client: KubeClient,
+  namespace: string,
+  suspension: Suspension,
+): Promise<void> {
+  const content = suspensionEvent(namespace, suspension);
+  const name = eventName(content, randomBytes(8).toString('hex'));
+  const record = async (): Promise<unknown> => {
+    const atMs = await readServerTimeMs(client);
+    const body = buildEventObject(
+      { content, name, count: 1, firstMs: atMs, lastMs: atMs },
+      'lockwarden-suspend',
+    );
+    return create(client, eventCollectionFor(content), body);
+  };
+  await record().catch(() => undefined);
+}
+
+/** Deletes the RoleBinding that marks a suspension. Resolves to whether there was one. @throws KubeError, LockwardenError */
+export async function endSuspension(client: KubeClient, namespace: string): Promise<boolean> {
+  await requireOwnNamespace(client, namespace);
+  try {
+    return (
+      (await remove(client, suspensionRoleBindingPlace(namespace)).catch(nullOnErrorKind('not-found'))) !==
+      null
+    );
+  } catch (error) {
+    throw isKubeErrorOfKind(error, 'forbidden')
+      ? new KubeError('forbidden', `nothing was resumed: ${error.message}`)
+      : error;
+  }
+}
+
+/**
+ * Describes what `lockwarden resume` still waits for, or returns null once thefts are rejected again, or if lockwarden is not installed. It
+ * tries dry-run thefts of real locks, because the webhook objects to thefts of its own test Lease even during a suspension. @throws
+ * KubeError
+ */
+export async function readWhatResumeWaitsFor(scope: ClientAndNamespaces): Promise<string | null> {
+  const { client, ownNamespace: namespace } = scope;
+  const { store } = await readPolicies(client, null, namespace);
+  const { obstacle, suspension } = (await readHealthOnlySnapshot(scope)).own;
+  if (suspension !== null) return `the end of a new suspension by ${suspension.by}`;
+  if (obstacle !== null) return obstacle.kind === 'NotInstalled' ? null : obstacle.awaited;
+  const thefts = (await chooseTheftDryRuns(client, store, namespace)).filter(
+    ({ isViolation }) => isViolation,
+  );
+  const results = await sendTheftDryRuns(client, thefts);
+  const [first] = results;
+  // One rejected dry run proves that the suspension has ended. The others may have passed because the user is exempt.
+  if (first === undefined || results.some(({ outcome }) => outcome === 'replica')) return null;
+  const why = first.outcome === 'failed' ? ` (${first.message})` : '';
+  return `lockwarden to object to a dry run on ${describeLock(first.lock)}${why}`;
+}

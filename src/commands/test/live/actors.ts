@@ -1,0 +1,113 @@
+/**
+ * Creates the identities that write to the lock when a policy test runs on a real cluster: ServiceAccounts, pods that never run, tokens
+ * bound to those pods, and impersonated users.
+ */
+import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
+import {
+  createServiceAccount,
+  createUnscheduledPod,
+  grantRole,
+  requestToken,
+  waitUntilRbacAllows,
+  kubeConfigWithToken,
+  type RbacSubject,
+} from '../../../kube-client/login/identity.ts';
+import { objectPath } from '../../../kube-client/paths.ts';
+import { pods, roleBindings, roles, serviceAccounts } from '../../../kube-client/resources.ts';
+import { lockKindApiInfo } from '../../../core/lock.ts';
+import type { Actor, UserOrServiceAccount, Test } from '../test-case.ts';
+import { CreatedObjectTracker } from './created.ts';
+import type { TestClusterConnection } from './session.ts';
+
+/** LIMIT: the ServiceAccount tokens that a test requests are valid for longer than any test runs. */
+const tokenSeconds = 3_600;
+const verbs = ['get', 'update', 'patch', 'delete'];
+
+export class LiveActors {
+  readonly #session: TestClusterConnection;
+  readonly #created: CreatedObjectTracker;
+  /** The API clients, keyed by the JSON of their user or ServiceAccount, which several actors of a test may share. */
+  readonly #clients = new Map<string, KubeClient>();
+
+  constructor(session: TestClusterConnection) {
+    this.#session = session;
+    this.#created = new CreatedObjectTracker(session.admin);
+  }
+
+  /**
+   * Creates the ServiceAccounts, pods, Role and RoleBinding that a test's clients need, and waits until the API server authenticates and
+   * authorizes each client.
+   */
+  async create(test: Test, roleName: string): Promise<void> {
+    const { admin, signal } = this.#session;
+    const { namespace, kind, name } = test.lock;
+    const { group, resource } = lockKindApiInfo[kind];
+    const principals = usersAndAccountsOfTest(test);
+    for (const account of principals.filter((as) => as.kind === 'account')) {
+      const path = objectPath({ ...serviceAccounts, namespace: account.namespace, name: account.name });
+      await this.#created.createIfAbsent(path, () => createServiceAccount(admin, account));
+    }
+
+    const role = { namespace, name: roleName };
+    const locks = { apiGroups: [group], resources: [resource] };
+    // Limit the Role to the test's lock, because a test may act as a real user or ServiceAccount, which must gain no access to other locks.
+    // `create` needs its own rule, because RBAC cannot limit that verb to a name.
+    const rules = [
+      { ...locks, verbs, resourceNames: [name] },
+      { ...locks, verbs: ['create'] },
+    ];
+    const access = { namespace, group, resource, name, verb: 'delete' };
+    this.#created.track(objectPath({ ...roles, ...role }), objectPath({ ...roleBindings, ...role }));
+    await grantRole(admin, role, { rules, subjects: principals.map(subjectOf) });
+
+    await Promise.all(
+      principals.map(async (as) => {
+        const client = await this.#connect(as);
+        this.#clients.set(JSON.stringify(as), client);
+        await waitUntilRbacAllows(client, access, describe(as), signal);
+      }),
+    );
+  }
+
+  clientOf({ as, name }: Actor): KubeClient {
+    const client = this.#clients.get(JSON.stringify(as));
+    if (client === undefined) throw new Error(`the actor ${name} has not been created`);
+    return client;
+  }
+
+  /** Deletes the ServiceAccounts, pods and RBAC objects of the test. Returns the API paths that could not be deleted. */
+  remove(): Promise<readonly string[]> {
+    for (const client of this.#clients.values()) client.close();
+    return this.#created.removeAll();
+  }
+
+  async #connect(as: UserOrServiceAccount): Promise<KubeClient> {
+    const { admin, config } = this.#session;
+    if (as.kind === 'user')
+      return createKubeClient(config, { impersonate: { user: as.name, groups: as.groups } });
+    const { namespace, pod: name } = as;
+    let pod = null;
+    if (name !== null) {
+      const path = objectPath({ ...pods, namespace, name });
+      pod = await this.#created.create(path, () => createUnscheduledPod(admin, { namespace, name }, as.name));
+    }
+    const token = await requestToken(admin, as, { pod, expirationSeconds: tokenSeconds });
+    return createKubeClient(kubeConfigWithToken(config, token));
+  }
+}
+
+export function usersAndAccountsOfTest({ start, steps }: Test): readonly UserOrServiceAccount[] {
+  const all = [start, ...steps].flatMap((each) => each?.actor.as ?? []);
+  return [...new Map(all.map((as) => [JSON.stringify(as), as])).values()];
+}
+
+function subjectOf(as: UserOrServiceAccount): RbacSubject {
+  return as.kind === 'user'
+    ? { kind: 'User', apiGroup: 'rbac.authorization.k8s.io', name: as.name }
+    : { kind: 'ServiceAccount', namespace: as.namespace, name: as.name };
+}
+
+function describe(as: UserOrServiceAccount): string {
+  if (as.kind === 'user') return `the user \`${as.name}\``;
+  return as.pod === null ? `the ServiceAccount \`${as.name}\`` : `the pod \`${as.pod}\``;
+}

@@ -1,0 +1,179 @@
+/** Runs the steps of a policy test against a lock on a real API server, with real identities and in real time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KubeClient, KubeRequest } from '../../../kube-client/client.ts';
+import { KubeError } from '../../../kube-client/errors.ts';
+import { lockApiLocation, type LockObject } from '../../../kube-client/lock-resources.ts';
+import { collectionPath, objectPath, type ObjectApiLocation } from '../../../kube-client/paths.ts';
+import { patch } from '../../../kube-client/requests.ts';
+import { pods } from '../../../kube-client/resources.ts';
+import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { isObject } from '../../../core/locks/json.ts';
+import {
+  lockObjectWithRecord,
+  newLock,
+  releasedLock,
+  storedRecordOf,
+  type ClientElectionRecord,
+} from '../../../core/locks/lock-object.ts';
+import { readLock } from '../../../core/locks/registry.ts';
+import type { SimulatedLockRequest } from '../model/api-server.ts';
+import type { WriteResponse } from '../outcome.ts';
+import type { TestCluster } from '../play.ts';
+import type { Actor } from '../test-case.ts';
+import type { LiveActors } from './actors.ts';
+import { testSetupError, type TestClusterConnection } from './session.ts';
+
+const mergePatchType = 'application/merge-patch+json';
+
+export class LiveCluster implements TestCluster {
+  readonly seesAudit = false;
+  /** The longest delay from a write's scheduled time to its response. The API server processed the write somewhere in between. */
+  delayMs = 0;
+  /** Whether the test's lock turned out to exist without the test having created it, so that it may be in real use. */
+  isForeign = false;
+  readonly #lock: LockRef;
+  readonly #session: TestClusterConnection;
+  readonly #actors: Pick<LiveActors, 'clientOf'>;
+  readonly #container: string;
+  readonly #place: ObjectApiLocation<LockObject>;
+  #dueMs = Infinity;
+  /** The actor that last took the lock, and the record that it wrote. Null if none has, or if that actor has released it. */
+  #holder: { readonly actor: Actor; readonly record: ClientElectionRecord } | null = null;
+
+  /** @param container the name of the pod's container that is reported as terminated when a test step simulates a crash */
+  constructor(
+    lock: LockRef,
+    session: TestClusterConnection,
+    actors: Pick<LiveActors, 'clientOf'>,
+    container = 'main',
+  ) {
+    this.#lock = lock;
+    this.#session = session;
+    this.#actors = actors;
+    this.#container = container;
+    this.#place = lockApiLocation(lock);
+  }
+
+  nowMs(): number {
+    return this.#session.nowMs();
+  }
+
+  until(ms: number): Promise<void> {
+    this.#dueMs = ms;
+    return this.#session.sleep(ms - this.nowMs());
+  }
+
+  /**
+   * Reads the test's lock; null if it does not exist.
+   *
+   * @throws LockwardenError if the test did not create the lock, so that no test step writes to a lock in real use
+   */
+  async read(): Promise<LockObject | null> {
+    const object = await this.#session.get(this.#place);
+    if (object === null || this.#isOwn(object)) return object;
+    this.isForeign = true;
+    throw testSetupError(`${describeLock(this.#lock)} is in the cluster already, and may be in use`);
+  }
+
+  async write(actor: Actor, request: SimulatedLockRequest): Promise<WriteResponse> {
+    this.#session.signal.throwIfAborted();
+    const answer = await this.#send(actor, request);
+    this.delayMs = Math.max(this.delayMs, this.nowMs() - this.#dueMs);
+    return answer;
+  }
+
+  /** Simulates an actor's crash. Test pods never run, so this writes the container status that a kubelet would report. */
+  async crash({ as }: Actor): Promise<void> {
+    if (as.kind === 'user' || as.pod === null) return;
+    const { admin, signal } = this.#session;
+    const finishedAt = new Date(this.nowMs()).toISOString();
+    const terminated = { containerID: 'locktest://crashed', exitCode: 137, reason: 'Error', finishedAt };
+    const name = this.#container;
+    const status = { name, image: '', imageID: '', ready: false, restartCount: 0, state: { terminated } };
+    const place = { ...pods, namespace: as.namespace, name: as.pod, subresource: 'status' };
+    await patch(admin, place, { status: { containerStatuses: [status] } }, { signal });
+  }
+
+  /**
+   * Releases the test's lock and then deletes it. lockwarden remembers the lease of a lock that is deleted while held, which would affect
+   * the next test of the same lock. If the release is rejected, waits for the lease to expire before deleting. Also works after the test
+   * run was aborted.
+   *
+   * @param isReused false if no later test uses this lock, which skips the wait
+   */
+  async removeLock(isReused = true): Promise<void> {
+    const { admin } = this.#session;
+    const path = objectPath(this.#place);
+    await this.#releaseAsHolder();
+    const object = await this.#session.get(this.#place, new AbortController().signal);
+    if (object === null || !this.#isOwn(object)) return;
+    const record = storedRecordOf(this.#lock.kind, object);
+    if (record !== null && record.holder !== '') {
+      const body = releasedLock(this.#lock.kind, object, this.nowMs());
+      const query = { fieldManager: 'lockwarden-test' };
+      const { status } = await send(admin, { method: 'PUT', path, query, body });
+      if (status >= 300 && isReused) await sleep(record.leaseDurationMs);
+    }
+    const preconditions = { uid: object.metadata?.uid };
+    await send(admin, {
+      method: 'DELETE',
+      path,
+      body: { apiVersion: 'v1', kind: 'DeleteOptions', preconditions },
+    });
+  }
+
+  /**
+   * Releases the test's lock with its holder's identity, because lockwarden lets only the holder end a lease early. If another actor has
+   * deleted or released the lock, the holder first takes the lock back.
+   */
+  async #releaseAsHolder(): Promise<void> {
+    if (this.#holder === null) return;
+    const { actor, record } = this.#holder;
+    const { kind } = this.#lock;
+    const nowMs = this.nowMs();
+    const stored = await this.#session.get(this.#place, new AbortController().signal);
+    let object: unknown = stored;
+    if (stored === null)
+      object = (await this.#send(actor, { method: 'POST', body: newLock(this.#lock, record, nowMs) })).body;
+    else if (!this.#isOwn(stored)) return;
+    else if (storedRecordOf(kind, stored)?.holder !== record.holder)
+      object = (
+        await this.#send(actor, { method: 'PUT', body: lockObjectWithRecord(kind, stored, record, nowMs) })
+      ).body;
+    if (isObject(object)) await this.#send(actor, { method: 'PUT', body: releasedLock(kind, object, nowMs) });
+  }
+
+  /** Writes the lock as `actor`, and tracks its holder. An abort does not cancel the write: the cleanup needs its result. */
+  async #send(actor: Actor, request: SimulatedLockRequest): Promise<Reply> {
+    const reply = await send(this.#actors.clientOf(actor), {
+      ...request,
+      path: request.method === 'POST' ? collectionPath(this.#place) : objectPath(this.#place),
+      query: request.method === 'DELETE' ? {} : { fieldManager: actor.fieldManager },
+      contentType: request.method === 'PATCH' ? mergePatchType : 'application/json',
+    });
+    if (!isObject(reply.body) || request.method === 'DELETE') return reply;
+    if (request.method === 'POST') this.#session.ownLocks.add(readLock(this.#lock.kind, reply.body).uid);
+    const record = storedRecordOf(this.#lock.kind, reply.body);
+    if (record === null || record.holder === this.#holder?.record.holder) return reply;
+    if (record.holder !== '') this.#holder = { actor, record };
+    else if (actor.name === this.#holder?.actor.name) this.#holder = null;
+    return reply;
+  }
+
+  #isOwn({ metadata }: LockObject): boolean {
+    return this.#session.ownLocks.has(metadata?.uid ?? '');
+  }
+}
+
+/** The API server's response to a test's write, with the response body if the write succeeded. */
+type Reply = WriteResponse & { readonly body?: unknown };
+
+/** Sends an API request, and returns an HTTP error status as a result. The promise rejects only if no response arrives. */
+async function send(client: KubeClient, request: KubeRequest): Promise<Reply> {
+  try {
+    return await client.request(request);
+  } catch (error) {
+    if (!(error instanceof KubeError) || error.status === null) throw error;
+    return { status: error.status, message: error.message };
+  }
+}

@@ -1,0 +1,59 @@
+/** Tracks the objects that tests create on a cluster, to delete them afterwards. */
+import type { KubeClient } from '../../../kube-client/client.ts';
+import { isKubeErrorOfKind, KubeError } from '../../../kube-client/errors.ts';
+
+export class CreatedObjectTracker {
+  readonly #admin: KubeClient;
+  readonly #paths: string[] = [];
+
+  constructor(admin: KubeClient) {
+    this.#admin = admin;
+  }
+
+  /** Registers API paths to delete at cleanup. The objects need not ever exist, but their names must be unique to this run. */
+  track(...paths: readonly string[]): void {
+    this.#paths.push(...paths);
+  }
+
+  /** Takes back the last registration of an API path, so that the cleanup does not delete the object. */
+  untrack(path: string): void {
+    this.#paths.splice(this.#paths.lastIndexOf(path), 1);
+  }
+
+  /** Creates an object and registers it for deletion at cleanup, unless the API server rejects the creation. */
+  async create<T>(path: string, send: () => Promise<T>): Promise<T> {
+    // Register the object before sending the request, because it may be created even if the response is lost.
+    this.#paths.push(path);
+    try {
+      return await send();
+    } catch (error) {
+      if (error instanceof KubeError && error.status !== null) this.untrack(path);
+      throw error;
+    }
+  }
+
+  /** Creates an object and registers it for cleanup, unless it exists already. Returns whether it was created. */
+  async createIfAbsent(path: string, send: () => Promise<unknown>): Promise<boolean> {
+    try {
+      await this.create(path, send);
+      return true;
+    } catch (error) {
+      if (isKubeErrorOfKind(error, 'already-exists')) return false;
+      throw error;
+    }
+  }
+
+  /** Deletes all registered objects, the newest first. Returns the API paths of those that could not be deleted. */
+  async removeAll(): Promise<readonly string[]> {
+    const body = { apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 0 };
+    const leftovers: string[] = [];
+    for (let path = this.#paths.pop(); path !== undefined; path = this.#paths.pop()) {
+      try {
+        await this.#admin.request({ method: 'DELETE', path, body });
+      } catch (error) {
+        if (!isKubeErrorOfKind(error, 'not-found')) leftovers.push(path);
+      }
+    }
+    return leftovers;
+  }
+}

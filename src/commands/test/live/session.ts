@@ -1,0 +1,100 @@
+/** The connection to the real cluster on which policy tests run: an API client, and an estimate of the API server's clock. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KubeConfig } from '@kubernetes/client-node';
+import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../../kube-client/errors.ts';
+import { listPages } from '../../../kube-client/list.ts';
+import { lockResources, type LockObject } from '../../../kube-client/lock-resources.ts';
+import type { ObjectApiLocation } from '../../../kube-client/paths.ts';
+import { get, getApiResources } from '../../../kube-client/requests.ts';
+import type { WatchedObject, WatchedResource } from '../../../kube-client/resource.ts';
+import { sampleServerTime } from '../../../kube-client/server-time.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { lockKinds, type LockRef } from '../../../core/lock.ts';
+import { withDateHeaderSample, serverTimeAt, unknownApiServerClock } from '../../../core/server-clock.ts';
+import { serverMs } from '../../../core/time.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+
+/**
+ * LIMIT: the API server's clock is estimated from the `Date` headers of this many responses. The header has whole seconds, so eight samples
+ * spread over a second reduce the error to an eighth of a second.
+ */
+const samples = 8;
+const sampleIntervalMs = 130;
+
+export class TestClusterConnection {
+  readonly config: KubeConfig;
+  /** An API client with the credentials of the user who runs the tests. The caller must close it. */
+  readonly admin: KubeClient;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** Aborts the test run. The objects that the tests have created are still deleted. */
+  readonly signal: AbortSignal;
+  /** The uids of the locks that the tests have created, to tell them from locks in real use. */
+  readonly ownLocks = new Set<string>();
+  #serverClock = unknownApiServerClock;
+
+  constructor(config: KubeConfig, clock: TestClusterConnection['clock'], signal: AbortSignal) {
+    this.config = config;
+    this.admin = createKubeClient(config);
+    this.clock = clock;
+    this.signal = signal;
+  }
+
+  /** Estimates the API server's clock from the `Date` headers of several requests. Takes about a second. */
+  async measureTime(): Promise<void> {
+    for (let count = 0; count < samples; count += 1) {
+      const sample = await sampleServerTime(this.admin, this.clock, { signal: this.signal });
+      if (sample !== null) {
+        const { sentAt, receivedAt, dateMs } = sample;
+        this.#serverClock = withDateHeaderSample(this.#serverClock, sentAt, receivedAt, serverMs(dateMs));
+      }
+      await this.sleep(sampleIntervalMs);
+    }
+  }
+
+  /** The API server's time, in Unix milliseconds. */
+  nowMs(): number {
+    const now = serverTimeAt(this.#serverClock, this.clock.monotonicMs());
+    if (now === null) throw new Error('the API server’s time has not been measured');
+    return (now.min + now.max) / 2;
+  }
+
+  async sleep(ms: number): Promise<void> {
+    this.signal.throwIfAborted();
+    if (ms > 0) await sleep(ms, undefined, { signal: this.signal });
+  }
+
+  /** Reads an object from the cluster. Resolves to null if it does not exist. */
+  get<T>(place: ObjectApiLocation<T>, signal = this.signal): Promise<T | null> {
+    return get(this.admin, place, { signal });
+  }
+
+  async serves(apiVersion: string): Promise<boolean> {
+    const resources = getApiResources(this.admin, apiVersion, { signal: this.signal });
+    return (await resources.catch(nullOnErrorKind('not-found'))) !== null;
+  }
+
+  async list<T>(resource: WatchedResource<T>, signal = this.signal): Promise<readonly WatchedObject<T>[]> {
+    const objects: WatchedObject<T>[] = [];
+    const passes = ({ object }: WatchedObject<T>): boolean => resource.passes?.(object) ?? true;
+    await listPages(this.admin, resource, (page) => objects.push(...page.filter(passes)), signal);
+    return objects;
+  }
+
+  /** Lists the locks in a namespace that the tests did not create, and that may be in real use. Also works after an abort. */
+  async otherLocksIn(namespace: string): Promise<readonly LockRef[]> {
+    const { signal } = new AbortController();
+    const lists = lockKinds.map(async (kind) => {
+      const objects = await this.list<LockObject>({ ...lockResources[kind], namespace }, signal);
+      return objects
+        .filter(({ uid }) => !this.ownLocks.has(uid))
+        .map(({ name }) => ({ kind, namespace, name }));
+    });
+    return (await Promise.all(lists)).flat();
+  }
+}
+
+/** The error for a cluster whose state keeps policy tests from running. */
+export function testSetupError(message: string): LockwardenError {
+  return new LockwardenError('ScenarioFailed', message);
+}

@@ -1,0 +1,265 @@
+/**
+ * The simulated cluster on which one policy test runs offline: a virtual clock, a simulated API server, and lockwarden replicas. The
+ * replicas run the real webhook code, from parsing the AdmissionReview to building the response.
+ */
+import { formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
+import { isAdmissionPolicy } from '../../../webhook/registration/admission-paths.ts';
+import { createAdmissionRequestHandler } from '../../../webhook/judge/handler.ts';
+import { resolvedHolderProcessLookup, Judge } from '../../../webhook/judge/judge.ts';
+import { LockMemories } from '../../../webhook/judge/lock-memories.ts';
+import { parseReview } from '../../../webhook/judge/review.ts';
+import type { LockRef } from '../../../core/lock.ts';
+import { holderProcessStateOf, type PodProcessStatus } from '../../../core/process.ts';
+import { isSameRenewal } from '../../../core/stored.ts';
+import { monotonicMs, serverMs, type MonotonicMs } from '../../../core/time.ts';
+import {
+  intervalsAfterRenewal,
+  watchedRenewalOf,
+  type RecentRenewalIntervals,
+} from '../../../features/failover/rhythm.ts';
+import { fencePolicyAndBindings } from '../../../features/fences/objects.ts';
+import type { JsonObject } from '../../../core/locks/json.ts';
+import { mayBeLock, readLock } from '../../../core/locks/registry.ts';
+import { defaultDeadHolderSettings } from '../../../policy/policy.ts';
+import { admissionPolicyRejection } from '../../../inspect/admission/admission-policy.ts';
+import { ApiServerModel, type SimulatedLockRequest, type WebhookResponses } from '../model/api-server.ts';
+import { matchingWebhooks, type SimulatedAdmissionRequest } from '../../../inspect/admission/webhooks.ts';
+import type { WriteResponse } from '../outcome.ts';
+import type { TestCluster } from '../play.ts';
+import type { Suite } from '../suite.ts';
+import type { Actor, UserOrServiceAccount } from '../test-case.ts';
+import { podStatusAfterCrash, earlyReleaseAfterCrash, type ScheduledEarlyRelease } from './early-release.ts';
+
+/**
+ * The timing and number of replicas for one offline run of a test. A test that is not flaky has the same result with every such variation.
+ */
+export interface TimingVariation {
+  /** How long after a whole second the test starts. This matters because managedFields timestamps are rounded down to seconds. */
+  readonly phaseMs: number;
+  /** The simulated latencies of the test's successive requests. After the last value, the list starts again. */
+  readonly delaysMs: readonly number[];
+  /**
+   * Whether to simulate two replicas, and send each write to the replica that did not allow the previous write. That replica knows the time
+   * of the last renewal only from `managedFields`, which has whole seconds. Default: one replica.
+   */
+  readonly isSplit?: boolean;
+}
+
+interface Replica {
+  readonly memories: LockMemories;
+  readonly review: ReturnType<typeof createAdmissionRequestHandler>;
+}
+
+/** LIMIT: the virtual clock starts at an arbitrary whole second, fixed so that times in messages are reproducible. */
+const epochMs = Date.parse('2026-01-01T00:00:00Z');
+/** LIMIT: simulated replicas are told the API server's time as often as a real replica asks for it. */
+const sampleIntervalMs = 10_000;
+const releaser = { username: 'system:serviceaccount:lockwarden-system:lockwarden', groups: [], extra: {} };
+
+export class OfflineCluster implements TestCluster {
+  readonly seesAudit = true;
+  readonly #lock: LockRef;
+  readonly #suite: Suite;
+  readonly #variation: TimingVariation;
+  readonly #replicas: readonly [Replica, ...Replica[]];
+  #lastAllowedBy: Replica | null = null;
+  readonly #apiServer: ApiServerModel;
+  #nowMs: number;
+  #nextSampleMs: number;
+  #requests = 0;
+  /**
+   * Whether the object counted as a lock in the last simulated watch event. If so, replicas also get the next event, even if the object is
+   * then no longer a lock.
+   */
+  #isWatched = false;
+  /** lockwarden's scheduled early release of a crashed leader's lock; null if there is none. */
+  #release: ScheduledEarlyRelease | null = null;
+  /** The simulated status of each pod that crashed while it held the lock, by pod uid. */
+  readonly #crashed = new Map<string, PodProcessStatus>();
+  #rhythm: RecentRenewalIntervals | null = null;
+
+  constructor(lock: LockRef, suite: Suite, variation: TimingVariation) {
+    this.#lock = lock;
+    this.#suite = suite;
+    this.#variation = variation;
+    this.#nowMs = epochMs + variation.phaseMs;
+    this.#nextSampleMs = this.#nowMs;
+    const others = variation.isSplit === true ? [this.#createReplica()] : [];
+    this.#replicas = [this.#createReplica(), ...others];
+    this.#replicas[0].memories.onShown((_, before, after) => {
+      if (before !== null && after !== null && isSameRenewal(before, after)) return;
+      const earlier = before?.holder === after?.holder ? this.#rhythm : null;
+      this.#rhythm =
+        after && intervalsAfterRenewal(earlier, { ...watchedRenewalOf(after), shownAt: this.#nowMs });
+    });
+    this.#apiServer = new ApiServerModel(lock, {
+      nowMs: () => this.#nowMs,
+      admit: (review) => this.#admit(review),
+      onEvent: (type, object) => this.#watch(type, object),
+    });
+  }
+
+  nowMs(): number {
+    return this.#nowMs;
+  }
+
+  async until(ms: number): Promise<void> {
+    const { delaysMs } = this.#variation;
+    const untilMs = Math.max(this.#nowMs, ms + (delaysMs[this.#requests % delaysMs.length] ?? 0));
+    this.#requests += 1;
+    if (this.#release !== null && this.#release.atMs <= untilMs) {
+      const { atMs, patch } = this.#release;
+      this.#release = null;
+      this.#advanceTo(atMs);
+      // lockwarden's patch that releases a crashed holder's lock is conditional on the resourceVersion, so it fails if the lock was written
+      // since the crash.
+      const caller = { userInfo: releaser, fieldManager: 'lockwarden' };
+      await this.#apiServer.handle({ method: 'PATCH', body: patch }, caller);
+    }
+    this.#advanceTo(untilMs);
+  }
+
+  crash({ as, clockMs }: Actor): void {
+    const { memories } = this.#replicas[0];
+    const state = memories.shown(this.#lock, this.#monotonicMs())?.state ?? null;
+    const deadHolder = this.#suite.store.effectiveFor(this.#lock)?.deadHolder ?? defaultDeadHolderSettings;
+    const pod = memories.holderPod(this.#lock);
+    const { kind } = this.#lock;
+    const rhythm = this.#rhythm;
+    if (pod?.uid === podUidOf(as))
+      this.#crashed.set(pod.uid, podStatusAfterCrash(pod, 'main', this.#nowMs + clockMs));
+    if (state === null || rhythm === null || pod?.uid !== podUidOf(as)) return;
+    this.#release = earlyReleaseAfterCrash(state, {
+      kind,
+      pod,
+      deadHolder,
+      rhythm,
+      nowMs: this.#nowMs,
+      clockMs,
+    });
+  }
+
+  read(): Promise<JsonObject | null> {
+    return Promise.resolve(this.#apiServer.object);
+  }
+
+  write({ as, fieldManager }: Actor, request: SimulatedLockRequest): Promise<WriteResponse> {
+    return this.#apiServer.handle(request, { userInfo: userInfoOf(as), fieldManager });
+  }
+
+  /**
+   * Simulates an actor's write to an object that a fence protects, by evaluating the fence's admission policy against the current lock.
+   * Null if the suite has no fence for the lock.
+   */
+  writeProtected(actor: Actor): WriteResponse | null {
+    const { namespace, name } = this.#lock;
+    const fence = this.#suite.fences.find((each) => each.lock === name && each.namespace === namespace);
+    if (fence === undefined || this.#lock.kind !== 'Lease') return null;
+    const writtenAt = (ms: number): JsonObject => ({
+      metadata: { managedFields: [{ manager: actor.fieldManager, time: formatMetaV1Time(ms) }] },
+    });
+    const rejection = admissionPolicyRejection(fencePolicyAndBindings(fence).find(isAdmissionPolicy) ?? {}, {
+      request: { userInfo: userInfoOf(actor.as) },
+      object: writtenAt(this.#nowMs),
+      oldObject: writtenAt(0),
+      params: this.#apiServer.object,
+    });
+    if (rejection === null) return { status: 200 };
+    if (fence.enforcement === 'Audit') return { status: 200, audited: ['NotTheHolder'] };
+    if (fence.enforcement === 'Warn') return { status: 200, warnings: [rejection] };
+    return { status: 403, message: rejection };
+  }
+
+  /**
+   * Advances the virtual clock, and gives the simulated replicas the samples of the API server's time that they would have taken meanwhile.
+   */
+  #advanceTo(ms: number): void {
+    this.#nowMs = ms;
+    for (; this.#nextSampleMs <= ms; this.#nextSampleMs += sampleIntervalMs) {
+      const at = monotonicMs(this.#nextSampleMs - epochMs);
+      const date = serverMs(Math.floor(this.#nextSampleMs / 1_000) * 1_000);
+      for (const { memories } of this.#replicas)
+        memories.addClockSample({ sentAt: at, receivedAt: at, dateMs: date });
+    }
+  }
+
+  #createReplica(): Replica {
+    const { store } = this.#suite;
+    const memories = new LockMemories();
+    memories.onFacts((lock, facts) => {
+      const others = this.#replicas.filter((each) => each.memories !== memories);
+      for (const other of others) other.memories.addSharedFacts(lock, facts, this.#monotonicMs());
+    });
+    const judge = new Judge({
+      memories,
+      monotonicNow: () => this.#monotonicMs(),
+      settingsFor: (lock) => store.effectiveFor(lock)?.settings ?? null,
+      // In an offline test, a holder's pod is never deleted: it counts as running unless a test step has crashed it.
+      processOf: ({ pod, tenancy }) => {
+        const report = this.#crashed.get(pod.uid);
+        return resolvedHolderProcessLookup(
+          report === undefined ? 'running' : holderProcessStateOf(report, tenancy),
+        );
+      },
+      isReleaser: ({ requester }) => requester.username === releaser.username,
+    });
+    return { memories, review: createAdmissionRequestHandler(judge) };
+  }
+
+  async #admit(review: SimulatedAdmissionRequest): Promise<WebhookResponses> {
+    const { store, webhooks } = this.#suite;
+    const matching = matchingWebhooks(webhooks, review, store.labelsOf(this.#lock.namespace));
+    if (matching.length === 0) return [];
+    const envelope = { apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request: review };
+    const parsed = parseReview(JSON.stringify(envelope));
+    if (!parsed.ok) throw new Error(`a review of the model cannot be read: ${parsed.message}`);
+    const [first, second = first] = this.#replicas;
+    const replica = this.#lastAllowedBy === second ? first : second;
+    const responses = await Promise.all(
+      matching.map(async () => (await replica.review(parsed.request)).response),
+    );
+    if (responses.every(({ allowed }) => allowed)) this.#lastAllowedBy = replica;
+    return responses;
+  }
+
+  #watch(type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject): void {
+    const { kind } = this.#lock;
+    const isLock = mayBeLock(kind, object);
+    if (!isLock && !this.#isWatched) return;
+    const state = readLock(kind, object);
+    for (const { memories } of this.#replicas) {
+      if (type === 'DELETED') memories.deleted(this.#lock, state, this.#monotonicMs());
+      else memories.stored(this.#lock, state, this.#monotonicMs(), true);
+    }
+    this.#isWatched = isLock && type !== 'DELETED';
+  }
+
+  #monotonicMs(): MonotonicMs {
+    return monotonicMs(this.#nowMs - epochMs);
+  }
+}
+
+function podUidOf(as: UserOrServiceAccount): string {
+  return as.kind === 'account' && as.pod !== null ? `${as.namespace}/${as.pod}` : '';
+}
+
+/**
+ * The `userInfo` that the API server would put into an admission request of a test's user or ServiceAccount.
+ * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/service-accounts-admin/#bound-service-account-tokens
+ */
+function userInfoOf(as: UserOrServiceAccount): JsonObject {
+  const username = as.kind === 'user' ? as.name : `system:serviceaccount:${as.namespace}:${as.name}`;
+  const groups = new Set(as.kind === 'user' ? as.groups : []);
+  // Give a user named `system:serviceaccount:...` the groups of that ServiceAccount, as the API server does when a client impersonates a
+  // ServiceAccount without naming groups.
+  const namespace = /^system:serviceaccount:([^:]+):[^:]+$/.exec(username)?.[1];
+  if (namespace !== undefined && groups.size === 0)
+    groups.add('system:serviceaccounts').add(`system:serviceaccounts:${namespace}`);
+  groups.add('system:authenticated');
+  if (as.kind === 'user' || as.pod === null) return { username, groups: [...groups], extra: {} };
+  const extra = {
+    'authentication.kubernetes.io/pod-name': [as.pod],
+    'authentication.kubernetes.io/pod-uid': [podUidOf(as)],
+  };
+  return { username, groups: [...groups], extra };
+}

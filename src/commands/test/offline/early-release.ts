@@ -1,0 +1,71 @@
+/** Computes, for offline policy tests, when and with which patch lockwarden would release a crashed leader's lock early. */
+import type { PodRef } from '../../../core/facts.ts';
+import type { LockKind, LockState } from '../../../core/lock.ts';
+import {
+  proveHolderProcessEnded,
+  holderAcquireAndRenewTimesOf,
+  type PodProcessStatus,
+} from '../../../core/process.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
+import { emptyDeadHolderEvidence, planRelease } from '../../../features/failover/plan.ts';
+import { leaseReleasePatch } from '../../../features/failover/release.ts';
+import type { RecentRenewalIntervals } from '../../../features/failover/rhythm.ts';
+import type { JsonObject } from '../../../core/locks/json.ts';
+import type { DeadHolderSettings } from '../../../policy/policy.ts';
+
+export interface ScheduledEarlyRelease {
+  readonly atMs: number;
+  readonly patch: JsonObject;
+}
+
+/** A simulated crash of the process that holds the lock. */
+interface Crash {
+  readonly kind: LockKind;
+  readonly pod: PodRef;
+  readonly deadHolder: DeadHolderSettings;
+  /** The timing of the holder's renewals before the crash, by the API server's clock. */
+  readonly rhythm: RecentRenewalIntervals;
+  /** The time of the crash by the API server's clock, and how far the clock of the holder's node is ahead of that. */
+  readonly nowMs: number;
+  readonly clockMs: number;
+}
+
+/** LIMIT: the simulated kubelet reports a container's exit after this delay, which was the median of 69 measured crashes. */
+const kubeletMs = 1_000;
+
+/**
+ * The time and patch with which lockwarden would release a crashed holder's lock; null if lockwarden would let the lease expire instead.
+ * Assumes that the kubelet restarts the crashed container.
+ */
+export function earlyReleaseAfterCrash(state: LockState, crash: Crash): ScheduledEarlyRelease | null {
+  const { kind, pod, deadHolder, rhythm, nowMs, clockMs } = crash;
+  const tenancy = holderAcquireAndRenewTimesOf(state);
+  if (
+    kind !== 'Lease' ||
+    !deadHolder.action.startsWith('Release') ||
+    tenancy === null ||
+    state.version === null
+  )
+    return null;
+  const report = podStatusAfterCrash(pod, deadHolder.container ?? 'main', nowMs + clockMs);
+  if (proveHolderProcessEnded(report, tenancy).proof === null) return null;
+  const leaseMs = lockRecordOf(state)?.leaseDurationMs ?? 0;
+  const situation = { ...emptyDeadHolderEvidence, report, deadHolder, pod, tenancy, leaseMs, rhythm };
+  for (let atMs = nowMs + kubeletMs; ;) {
+    const step = planRelease(situation, atMs);
+    if (step.kind === 'expired') return null;
+    if (step.kind === 'release') return { atMs, patch: leaseReleasePatch(state.version, atMs) };
+    atMs = step.until;
+  }
+}
+
+/** The pod status that lockwarden would see after the pod's container has crashed at the time `endedAt`. */
+export function podStatusAfterCrash(
+  { name, uid }: PodRef,
+  container: string,
+  endedAt: number,
+): PodProcessStatus {
+  const containers = [{ name: container, endedAt, isOver: true, runningSince: null }];
+  const flags = { isDeleted: false, isLast: false, isScheduled: true, restartsAll: false };
+  return { name, uid, createdAt: null, ...flags, containers, uuids: [], hostNames: [] };
+}

@@ -1,0 +1,274 @@
+/** Parses a `*.locktest.yaml` file into a runnable suite, or into errors with line numbers. */
+import { readFileSync, statSync } from 'node:fs';
+import { basename, dirname, join, relative, resolve } from 'node:path';
+import type { Webhook } from '../../kube-client/objects.ts';
+import type { LockFence } from '../../features/fences/api.ts';
+import { readFences } from '../../features/fences/parse.ts';
+import { decodeText } from '../../text/input/decode.ts';
+import { whyFileIsUnreadable } from '../../text/input/files.ts';
+import { filesBelow, hasYamlOrJsonExtension } from '../../text/input/folders.ts';
+import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
+import { unknownFieldErrors } from '../../text/input/unknown-fields.ts';
+import {
+  reportedYamlErrorsMax,
+  readYaml,
+  type YamlErrorAtPosition,
+  type YamlFieldPath,
+  type YamlDocument,
+} from '../../text/input/yaml.ts';
+import { isPolicy, readPolicy } from '../../features/lint/read-policy.ts';
+import { textAt, type JsonObject } from '../../core/locks/json.ts';
+import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
+import type { Labels } from '../../policy/selector.ts';
+import { PolicyStore } from '../../policy/store.ts';
+import { describeSchemaIssues } from './faults.ts';
+import { hasSuiteFileName } from './find.ts';
+import { suiteJsonSchema, suiteSchema, type SuiteFile } from './format.ts';
+import { webhooksForPolicies } from '../../inspect/admission/webhooks.ts';
+import { defaultTestNamespace, resolveTestDefaults, type Test } from './test-case.ts';
+
+export interface SuitePolicy {
+  readonly ref: PolicyRef;
+  /**
+   * Whether the policy is a LockPolicy whose manifest names a namespace. A LockPolicy without a namespace applies to the tests that name
+   * none either.
+   */
+  readonly hasNamespace: boolean;
+  readonly spec: unknown;
+}
+
+export interface Suite {
+  readonly name: string;
+  readonly path: string;
+  readonly policies: readonly SuitePolicy[];
+  readonly fences: readonly LockFence[];
+  readonly namespaces: ReadonlyMap<string, Labels>;
+  readonly tests: readonly Test[];
+  /** The suite's policies and namespace labels, held as a real replica holds them to look up which settings apply to a lock. */
+  readonly store: PolicyStore;
+  /** The admission webhooks that lockwarden would register for the suite's policies and namespaces. */
+  readonly webhooks: readonly Webhook[];
+}
+
+type FileFault = YamlErrorAtPosition & { readonly file: string };
+
+export interface SuiteParseResult {
+  /** The runnable test suite; null if the suite's file or one of its policy files has errors. */
+  readonly suite: Suite | null;
+  readonly faults: readonly FileFault[];
+  /** The paths of the suite's file and of the policy files that it refers to, for `--watch` to follow. */
+  readonly files: readonly string[];
+}
+
+const ownNamespace = 'lockwarden-system';
+const firstLine = { line: 1, column: 1 };
+
+/**
+ * Parses the text of a test suite, and reads its policy files relative to `path`. Never throws: any text gives either a suite or at least
+ * one error with its position.
+ */
+export function readSuite(path: string, text: string): SuiteParseResult {
+  const invalid = (faults: readonly YamlErrorAtPosition[]): SuiteParseResult =>
+    failure(inFile(path, faults), [path]);
+  const yaml = readYaml(text);
+  if ('faults' in yaml) return invalid(yaml.faults);
+  const [document, second] = yaml.documents;
+  if (document === undefined) return invalid([{ ...firstLine, message: 'the file is empty' }]);
+  if (textAt(document.value, 'kind').endsWith('LockPolicy')) {
+    const message =
+      'this is a policy and not a LockTest; give the test that names it, or check it with `lockwarden lint`';
+    return invalid([{ ...document.placeOf(['kind']), message }]);
+  }
+  if (second !== undefined)
+    return invalid([{ ...second.placeOf([]), message: 'a file holds one suite; move this to its own file' }]);
+
+  const { value, placeOf } = document;
+  const parsed = suiteSchema.safeParse(value);
+  const faults = [
+    ...unknownFieldErrors(value, suiteJsonSchema),
+    ...describeSchemaIssues(parsed.error?.issues ?? [], value),
+  ];
+  // A test step's `expect` can fail schema validation although each of its fields is valid, for example with both `deny` and `warn`.
+  // Neither the check for unknown fields nor `describeSchemaIssues` gives a message for that case, so add one.
+  if (!parsed.success && faults.length === 0)
+    for (const { path } of parsed.error.issues)
+      faults.push({ path, message: 'these fields cannot be used together' });
+  if (parsed.success && faults.length === 0) return new SuiteReader(path, document).read(parsed.data);
+  return invalid(faults.map((fault) => ({ ...placeOf(fault.path), message: fault.message })));
+}
+
+/** Builds a runnable suite from a file that matches the schema, and collects the errors that the schema cannot detect. */
+class SuiteReader {
+  readonly #path: string;
+  readonly #document: YamlDocument;
+  readonly #files: string[];
+  readonly #faults: FileFault[] = [];
+  readonly #policies: SuitePolicy[] = [];
+  readonly #fences: LockFence[] = [];
+
+  constructor(path: string, document: YamlDocument) {
+    this.#path = path;
+    this.#document = document;
+    this.#files = [path];
+  }
+
+  read(file: SuiteFile): SuiteParseResult {
+    file.policies?.forEach((entry, index) => this.#addEntry(entry, ['policies', index]));
+    const tests = file.tests.map((test, index) =>
+      resolveTestDefaults(file, test, {
+        lineOf: (path) => this.#document.placeOf(['tests', index, ...path]).line,
+        report: (path, message) => this.#report(['tests', index, ...path], message),
+      }),
+    );
+    this.#checkUniqueNames(file);
+    if (this.#faults.length > 0) return failure(this.#faults, this.#files);
+
+    const namespaces = new Map(file.namespaces?.map(({ name, labels = {} }) => [name, labels]));
+    const store = new PolicyStore(ownNamespace);
+    for (const { ref, spec } of this.#policies) store.put({ ref, generation: 1, spec });
+    for (const name of [...namespaces.keys(), ...tests.map(({ lock }) => lock.namespace)])
+      store.putNamespace(name, { ...namespaces.get(name), 'kubernetes.io/metadata.name': name });
+    const suite = {
+      name: file.metadata?.name ?? defaultName(this.#path),
+      path: this.#path,
+      policies: this.#policies,
+      fences: this.#fences,
+      namespaces,
+      tests,
+      store,
+      webhooks: webhooksForPolicies(store, ownNamespace),
+    };
+    return { suite, faults: [], files: this.#files };
+  }
+
+  #checkUniqueNames({ namespaces = [], tests }: SuiteFile): void {
+    for (const [name] of duplicates(this.#policies.map(({ ref }) => describePolicy(ref))))
+      this.#report(['policies'], `the policy \`${name}\` appears twice`);
+    for (const [name, index] of duplicates(namespaces.map((each) => each.name)))
+      this.#report(['namespaces', index], `the namespace \`${name}\` appears twice`);
+    for (const [name, index] of duplicates(tests.map((each) => each.name)))
+      this.#report(['tests', index, 'name'], `the name \`${name}\` appears twice`);
+  }
+
+  #addEntry(entry: JsonObject | string, path: YamlFieldPath): void {
+    if (typeof entry !== 'string') {
+      const { placeOf } = this.#document;
+      this.#addPolicy({ file: this.#path, value: entry, placeOf: (inner) => placeOf([...path, ...inner]) });
+      return;
+    }
+    const name = resolve(dirname(this.#path), entry);
+    this.#reading(name, path, () => {
+      if (statSync(name).isDirectory()) this.#addFolder(name, path);
+      else this.#addFile({ name, text: decodeText(readFileSync(name)) });
+    });
+  }
+
+  #addFolder(folder: string, path: YamlFieldPath): void {
+    // `--watch` watches the parent folder of each file that the suite lists as an input. List a made-up file name, so that this policy
+    // folder is watched even if it is empty.
+    this.#files.push(join(folder, '*'));
+    const count = (): number => this.#policies.length + this.#fences.length + this.#faults.length;
+    const before = count();
+    for (const name of [...filesBelow(folder)].filter(
+      (each) => hasYamlOrJsonExtension(each) && !hasSuiteFileName(each),
+    ))
+      this.#reading(name, path, () => {
+        const file = { name, text: decodeText(readFileSync(name)) };
+        if (mayHavePolicies(file)) this.#addFile(file);
+      });
+    if (count() === before)
+      this.#report(path, `there is no policy in the folder \`${this.#relative(folder)}\``);
+  }
+
+  /**
+   * Runs `read` for a policy file or folder. If that throws, reports an error at the entry of the suite's `policies` list that refers to
+   * the file or folder.
+   */
+  #reading(name: string, path: YamlFieldPath, read: () => void): void {
+    this.#files.push(name);
+    try {
+      read();
+    } catch (error) {
+      this.#report(path, `\`${this.#relative(name)}\` cannot be read: ${whyFileIsUnreadable(error)}`);
+    }
+  }
+
+  #relative(name: string): string {
+    return relative(dirname(this.#path), name) || '.';
+  }
+
+  #addFile(file: SourceFile): void {
+    const read = readManifests(file);
+    if ('faults' in read) {
+      this.#faults.push(...inFile(file.name, read.faults));
+      return;
+    }
+    const policies = read.manifests.filter(isPolicy);
+    const found = readFences(file);
+    const fences = 'fences' in found ? found.fences : [];
+    if (policies.length + fences.length === 0)
+      this.#faults.push({ ...firstLine, file: file.name, message: 'there is no policy in it' });
+    for (const { manifest, parsed } of fences) {
+      if ('fence' in parsed) this.#fences.push(parsed.fence);
+      else for (const { path, message } of parsed.faults) this.#faults.push(faultIn(manifest, path, message));
+    }
+    for (const manifest of policies) this.#addPolicy(manifest);
+  }
+
+  #addPolicy(manifest: Manifest): void {
+    const { policy, remarks } = readPolicy(manifest, defaultTestNamespace);
+    for (const { path, message, suggestion } of remarks)
+      this.#faults.push(faultIn(manifest, path, `${message}; ${suggestion}`));
+    if (policy === null) return;
+    const { ref, spec } = policy;
+    const hasNamespace = ref.kind === 'LockPolicy' && textAt(manifest.value, 'metadata', 'namespace') !== '';
+    this.#policies.push({ ref, hasNamespace, spec });
+  }
+
+  /** Records an error at a field of the suite's own file, unless that line already has the same message. */
+  #report(path: YamlFieldPath, message: string): void {
+    const place = this.#document.placeOf(path);
+    if (!this.#faults.some((known) => known.line === place.line && known.message === message))
+      this.#faults.push({ ...place, file: this.#path, message });
+  }
+}
+
+/**
+ * Whether a file in a policy folder seems to contain lockwarden policies or fences. The folder may also hold unrelated files, whose syntax
+ * errors must not fail the suite.
+ */
+function mayHavePolicies(file: SourceFile): boolean {
+  const read = readManifests(file);
+  if ('faults' in read) return /lockwarden\.dev\/v|Lock(?:Policy|Fence)\b/.test(file.text);
+  return read.manifests.some((manifest) => isPolicy(manifest) || manifest.value['kind'] === 'LockFence');
+}
+
+/**
+ * The name of a test suite without `metadata.name`: its file name, or its folder's name if the file is `suite.locktest.yaml`. For example,
+ * `x/orders.locktest.yaml` is called `orders`.
+ */
+function defaultName(path: string): string {
+  const name = basename(path).replace(/\.locktest\.ya?ml$/, '');
+  return name === 'suite' ? basename(dirname(resolve(path))) : name;
+}
+
+function* duplicates(names: readonly string[]): Generator<[name: string, index: number]> {
+  const seen = new Set<string>();
+  for (const [index, name] of names.entries()) {
+    if (seen.has(name)) yield [name, index];
+    seen.add(name);
+  }
+}
+
+function faultIn({ file, placeOf }: Manifest, path: YamlFieldPath, message: string): FileFault {
+  return { ...placeOf(path), file, message };
+}
+
+function inFile(file: string, faults: readonly YamlErrorAtPosition[]): readonly FileFault[] {
+  return faults.map((fault) => ({ ...fault, file }));
+}
+
+function failure(faults: readonly FileFault[], files: readonly string[]): SuiteParseResult {
+  const sorted = faults.toSorted((a, b) => a.line - b.line || a.column - b.column);
+  return { suite: null, faults: sorted.slice(0, reportedYamlErrorsMax), files };
+}

@@ -1,0 +1,177 @@
+/** `lockwarden test`: runs suites of policy tests, offline or on a cluster. */
+import { statSync } from 'node:fs';
+import { systemClock, type Clock } from '../../runtime/clock.ts';
+import { LockwardenError, messageOf, misusedFlagError, usageError } from '../../runtime/errors.ts';
+import { readText } from '../../text/input/files.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { findSuites } from './find.ts';
+import { LiveSuiteRunner } from './live/run.ts';
+import { TestClusterConnection } from './live/session.ts';
+import { runSuiteOffline } from './offline/run.ts';
+import { jsonReportOf } from './report/json.ts';
+import { junitReportOf } from './report/junit.ts';
+import { treeReportOf } from './report/tree.ts';
+import { countPassedAndFailedTests, invalidSuiteResult, type SuiteResult } from './result.ts';
+import { readSuite, type Suite } from './suite.ts';
+import { FileWatch } from './watch-files.ts';
+import { createTextStyler, supportsColour, type TextOutputStream } from '../../text/print/terminal.ts';
+import { printable } from '../../text/print/text.ts';
+import { showProgress } from '../../text/print/progress.ts';
+import { abortOnSignal } from '../cli/signals.ts';
+import { readInstallationUnderTest } from './installation.ts';
+
+const reports = { tree: treeReportOf, json: jsonReportOf, junit: junitReportOf };
+
+export interface TestCommandOptions extends KubeconfigFlags {
+  readonly paths: readonly string[];
+  /** `--run`: a regular expression that selects the policy tests to run by `SUITE/NAME`. */
+  readonly run?: string;
+  readonly output: keyof typeof reports;
+  readonly watch: boolean;
+  readonly cluster: boolean;
+  readonly scale: string;
+}
+
+export interface TestCommandIo {
+  readonly stdin: AsyncIterable<string | Uint8Array>;
+  readonly stdout: TextOutputStream;
+  readonly stderr: TextOutputStream;
+  readonly env: NodeJS.ProcessEnv;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** Aborts at Ctrl-C, so that `lockwarden test --watch` or a test run on a cluster ends gracefully. */
+  readonly signal: AbortSignal;
+}
+
+type Settings = Omit<TestCommandOptions, 'scale'> & { readonly scale: number; readonly pattern: RegExp };
+
+/**
+ * Runs the policy tests. Resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a test suite is invalid.
+ * @throws LockwardenError for invalid flags, or a file that cannot be read
+ */
+export async function runTestCommand(
+  options: TestCommandOptions,
+  io: TestCommandIo = processIo(),
+): Promise<number> {
+  const settings = settingsOf(options);
+  if (settings.watch) return runOnChanges(settings, io);
+  try {
+    return await runOnce(settings, io);
+  } catch (error) {
+    if (!io.signal.aborted) throw error;
+    io.stderr.write('lockwarden: interrupted before all tests had run; their objects were removed\n');
+    return 1;
+  }
+}
+
+function processIo(): TestCommandIo {
+  const { stdin, stdout, stderr, env } = process;
+
+  return { stdin, stdout, stderr, env, clock: systemClock(), signal: abortOnSignal() };
+}
+
+function settingsOf(options: TestCommandOptions): Settings {
+  const { paths, watch, cluster } = options;
+  const pattern = patternOf(options.run);
+  const scale = /^(?:\d*\.)?\d+$/.test(options.scale) ? Number(options.scale) : 0;
+  if (scale <= 0 || scale > 1)
+    throw usageError(`--scale does not take \`${options.scale}\`: give a number above 0 and at most 1`);
+  if (watch && paths.includes('-')) throw misusedFlagError('--watch', 'standard input cannot be watched');
+  if (watch && cluster)
+    throw misusedFlagError('--watch', 'suites are run on a cluster once; leave out --cluster');
+  if (!cluster && options.kubeconfig !== undefined)
+    throw misusedFlagError('--kubeconfig', 'it needs --cluster');
+  if (!cluster && options.context !== undefined) throw misusedFlagError('--context', 'it needs --cluster');
+  if (!cluster && scale !== 1) throw misusedFlagError('--scale', 'it needs --cluster');
+  return { ...options, paths: paths.length === 0 ? ['.'] : paths, scale, pattern };
+}
+
+function patternOf(run = ''): RegExp {
+  try {
+    return new RegExp(run, 'u');
+  } catch (error) {
+    throw usageError(`--run does not take \`${run}\`: ${messageOf(error)}`);
+  }
+}
+
+async function runOnChanges(settings: Settings, io: TestCommandIo): Promise<number> {
+  const watch = new FileWatch(io.signal);
+  for (const path of settings.paths)
+    if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) watch.followFolder(path);
+  for (let isFirst = true; ; isFirst = false) {
+    // With `--watch`, an error in a test run is only printed, because the user's next edit may fix it.
+    const code = await runOnce(settings, io, watch).catch((error: unknown) => {
+      if (!(error instanceof LockwardenError)) throw error;
+      io.stderr.write(`lockwarden: ${printable(error.message)}\n`);
+      return 2;
+    });
+    if (isFirst) io.stderr.write('lockwarden: watching for changes; Ctrl-C ends it\n');
+    if (!(await watch.changed())) return code;
+    io.stdout.write('\n');
+  }
+}
+
+async function runOnce(settings: Settings, io: TestCommandIo, watch?: FileWatch): Promise<number> {
+  const { valid, invalid } = await readSuites(settings, io, watch);
+  const suites = valid
+    .map((suite) => selectTests(suite, settings.pattern))
+    .filter(({ tests }) => tests.length > 0);
+  // An invalid test suite stops an offline run, which is quick to repeat. With `--cluster` the valid suites still run, because the cluster
+  // may have been created for this run alone.
+  if (invalid.length > 0 && (!settings.cluster || suites.length === 0)) return 2;
+  if (suites.length === 0) throw misusedFlagError('--run', `\`${settings.run ?? ''}\` matches no test name`);
+
+  const startedMs = io.clock.monotonicMs();
+  const results: SuiteResult[] = [...invalid];
+  if (settings.cluster) results.push(...(await runOnCluster(suites, settings, io)));
+  else for (const suite of suites) results.push(await runSuiteOffline(suite, io.clock));
+  const paint = createTextStyler(supportsColour(io.stdout, io.env));
+  io.stdout.write(reports[settings.output](results, io.clock.monotonicMs() - startedMs, paint));
+  if (invalid.length > 0) return 2;
+  return countPassedAndFailedTests(results).failed === 0 ? 0 : 1;
+}
+
+async function readSuites(
+  { paths, cluster }: Settings,
+  io: TestCommandIo,
+  watch?: FileWatch,
+): Promise<{ valid: Suite[]; invalid: SuiteResult[] }> {
+  const warn = (message: string): unknown => io.stderr.write(`lockwarden: ${printable(message)}\n`);
+  const valid: Suite[] = [];
+  const invalid: SuiteResult[] = [];
+  for (const path of new Set(paths.flatMap((each) => findSuites(each, warn)))) {
+    const text = await readText(path, () => io.stdin).catch((error: unknown) => {
+      if (!cluster || !(error instanceof LockwardenError)) throw error;
+      warn(error.message);
+      invalid.push(invalidSuiteResult(path, error.message));
+    });
+    if (text === undefined) continue;
+    const { suite, faults, files } = readSuite(path, text);
+    watch?.followFiles(files);
+    const lines = faults.map(({ file, line, column, message }) => `${file}:${line}:${column}: ${message}`);
+    for (const line of lines) io.stderr.write(`${printable(line)}\n`);
+    if (suite === null) invalid.push(invalidSuiteResult(path, lines.join('; ')));
+    else valid.push(suite);
+  }
+  return { valid, invalid };
+}
+
+function selectTests(suite: Suite, pattern: RegExp): Suite {
+  return { ...suite, tests: suite.tests.filter(({ name }) => pattern.test(`${suite.name}/${name}`)) };
+}
+
+async function runOnCluster(
+  suites: Suite[],
+  settings: Settings,
+  io: TestCommandIo,
+): Promise<readonly SuiteResult[]> {
+  const session = new TestClusterConnection(kubeconfigOf(settings), io.clock, io.signal);
+  const output = showProgress(io.stderr);
+  const runner = new LiveSuiteRunner(session, output, () => readInstallationUnderTest(session.admin));
+  try {
+    return await runner.run(suites, settings.scale);
+  } finally {
+    session.admin.close();
+    output.done();
+    for (const note of runner.notes) io.stderr.write(`lockwarden: ${printable(note)}\n`);
+  }
+}

@@ -1,0 +1,25 @@
+/** The flags and help of `lockwarden ui`. */
+import type { CliCommand } from '../cli/command.ts';
+import { allNamespacesFlag, addReplicaReadApiFlags } from '../cli/live-flags.ts';
+
+const uiHelp = `
+Examples:
+  lockwarden ui
+  lockwarden ui -n team --port 8080
+  lockwarden ui -n team --live --service-account reader
+                                                     if you may not read lockwarden’s logs
+
+It uses your permissions, installs nothing and writes nothing. Only this machine can open the page. The exit code is 0 after Ctrl-C,
+1 if no locks can be watched, 2 for wrong usage.`;
+
+export function addUiCommand(program: CliCommand): void {
+  addReplicaReadApiFlags(program.command('ui').clusterFlags())
+    .description('Show all locks on a live page: holders, handovers, gaps and rejections.')
+    .argument('[files...]', 'log files to read instead of the logs of lockwarden’s pods')
+    .option('-n, --namespace <name>', 'show one namespace; by default all')
+    .addOption(allNamespacesFlag())
+    .option('--port <port>', 'port on 127.0.0.1; by default any free one', '0')
+    .lockwardenNamespaceFlag()
+    .addHelpText('after', uiHelp)
+    .runs(async () => (await import('./ui.ts')).runUiCommand);
+}

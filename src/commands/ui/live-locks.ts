@@ -1,0 +1,312 @@
+/** Supplies the web page of `lockwarden ui` with the current locks and the last day's log records. It writes nothing. */
+import { Backoff } from '../../runtime/backoff.ts';
+import { createKubeClient } from '../../kube-client/client.ts';
+import { isTransientError, KubeError } from '../../kube-client/errors.ts';
+import type { LockRef } from '../../core/lock.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import type { LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
+import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
+import type { TimePeriod } from '../../features/summary/coverage.ts';
+import { recordTextFieldMaxLength } from '../../webhook/log/record-schema.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { printable } from '../../text/print/text.ts';
+import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
+import type { ObservedLockWrite } from '../../inspect/locks/seen-write.ts';
+import {
+  assessCluster,
+  protectedLockCountCaveat,
+  worstNonTheftProblem,
+  type ClusterAssessment,
+  type ProtectionVerdict,
+} from '../../inspect/cluster/assessment.ts';
+import { readPermissionDeniedMessage } from '../../inspect/cluster/causes.ts';
+import { kubeconfigOf } from '../../inspect/cluster/connect.ts';
+import { unreadDataWarningLines, type UnreadData } from '../../inspect/cluster/limits.ts';
+import type { LockWithRejectedCandidates } from '../../inspect/cluster/lockouts.ts';
+import { readClusterSnapshot, type SnapshotWithLockLoader } from '../../inspect/cluster/read-cluster.ts';
+import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { unreadDataOfSnapshot, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { WatchedCluster } from '../../inspect/cluster/watched-cluster.ts';
+import {
+  loggedLockKey,
+  parseLoggedHolderChange,
+  type LoggedHolderChange,
+  type LockLogEntry,
+  type LoggedLockName,
+} from '../../inspect/logs/entry.ts';
+import { NewestLogEntries } from '../../inspect/logs/newest.ts';
+import { isChangeLogged, withoutFailedCreations } from '../../inspect/logs/sightings.ts';
+import { LogCollector } from '../../inspect/logs/collector.ts';
+import type { LogSourceOptions, LogReaderIo } from '../../inspect/logs/source.ts';
+import { followLogs } from '../../inspect/logs/read.ts';
+import type { CurrentHolder } from '../../inspect/logs/timeline.ts';
+
+/** A lock that the web page shows, because it exists in the cluster or appears in lockwarden's logs. */
+export interface LockShownInUi extends LoggedLockName {
+  /** The lock's table row, as in `lockwarden locks`. Null if the lock does not exist any more. */
+  readonly row: LockRow | null;
+  readonly now: CurrentHolder;
+  readonly createdMs?: number | null;
+  readonly entries: readonly LockLogEntry[];
+  /** The cases in which this lock lost its leader, as lockwarden's replicas have logged them. */
+  readonly observed?: readonly LockLossWithFacts[] | undefined;
+}
+
+export interface ProtectionStatusShownInUi {
+  readonly verdict: Pick<ProtectionVerdict, 'answer' | 'sentence'> &
+    Partial<Pick<ProtectionVerdict, 'locks' | 'leftOut' | 'isCertain'>>;
+  /** A caveat that the page shows after the number of protected locks, if a problem puts that protection in doubt. */
+  readonly countsCaveat?: string;
+  readonly lockedOut: readonly LockWithRejectedCandidates[];
+  /** The headline of the cluster's worst problem that is not about theft, as in the first line of `lockwarden status`. */
+  readonly notice?: string | null;
+}
+
+export interface UiPageContent {
+  /** The name of the kubeconfig context, which the page shows so that users recognise the cluster. */
+  readonly context: string;
+  /** The current time by the API server's clock, in Unix milliseconds. */
+  readonly nowMs: number;
+  /** Set while the connection to the cluster is lost. The page then shows the locks as they were last seen. */
+  readonly isOutdated?: boolean;
+  readonly locks: readonly LockShownInUi[];
+  readonly protection: ProtectionStatusShownInUi;
+  /** The periods that lockwarden's logs cover, and for which the page therefore knows all rejections. */
+  readonly seen: readonly TimePeriod[];
+  readonly caveats: readonly string[];
+}
+
+/**
+ * LIMIT: the page's data is cached for a second, which feels immediate. It is cached for longer if building it would take more than a tenth
+ * of the time; 10,000 locks take half a second.
+ */
+const contentMs = 1_000;
+const contentPart = 0.1;
+/** LIMIT: the page's longest time window is one day, so logs are read only that far back. */
+export const uiLogHistoryWindowMs = 86_400_000;
+/** LIMIT: at most this many changes of holder from the watch are kept: a busy cluster's day. Older ones are in the log. */
+const changesMax = 10_000;
+/** LIMIT: when to retry reading logs after a permanent error: lockwarden may be installed, or a permission granted, later. */
+const logRetryMs = 15_000;
+/** LIMIT: the back-off after a transient error. Each attempt asks for a day of logs, so a busy API server should get few. */
+const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
+
+/**
+ * LIMIT: how often the page reads lockwarden's health again, which takes a dozen small requests. A suspension of lockwarden takes effect
+ * within the same time.
+ */
+const objectsEveryMs = 3_000;
+
+export class LiveUiDataSource {
+  readonly #context: string;
+  readonly #scope: ClientAndNamespaces;
+  readonly #store: LockHistoryStore;
+  readonly #cluster: WatchedCluster;
+  readonly #io: LogReaderIo;
+  readonly #stopping = new AbortController();
+  readonly #logs = new NewestLogEntries();
+  readonly #observed: LockLossWithFacts[] = [];
+  #watchedChanges: readonly LoggedHolderChange[] = [];
+  readonly #logErrors = new Map<LogSourceOptions, UnreadData>();
+  readonly #collectors = new Map<LogSourceOptions, LogCollector>();
+  #content: Promise<UiPageContent> | null = null;
+  #contentUntil = Infinity;
+
+  /** @throws KubeError if no kind of lock can be listed */
+  static async start(options: LogSourceOptions, io: LogReaderIo): Promise<LiveUiDataSource> {
+    const { namespace = null, lockwardenNamespace: ownNamespace } = options;
+    const config = kubeconfigOf(options);
+    const client = createKubeClient(config);
+    const scope = { client, clock: io.clock, namespace, ownNamespace };
+    try {
+      return new LiveUiDataSource(
+        config.currentContext,
+        scope,
+        await readClusterSnapshot(scope),
+        options,
+        io,
+      );
+    } catch (error) {
+      client.close();
+      throw error;
+    }
+  }
+
+  private constructor(
+    context: string,
+    scope: ClientAndNamespaces,
+    read: SnapshotWithLockLoader,
+    options: LogSourceOptions,
+    io: LogReaderIo,
+  ) {
+    this.#context = context;
+    this.#scope = scope;
+    this.#store = read.loader.locks;
+    this.#io = io;
+    this.#cluster = new WatchedCluster(scope, read, { objectsEveryMs, wrote: (seen) => this.#onWrite(seen) });
+    // Follow each log file separately, so that retrying a file that fails does not open the other files again.
+    for (const file of new Set(options.files)) void this.#followLogs({ ...options, files: [file] });
+    if (options.files.length === 0) void this.#followLogs(options);
+  }
+
+  /** A promise that rejects when the watches of all kinds of lock have failed for good. */
+  get watching(): Promise<unknown> {
+    return this.#cluster.failed;
+  }
+
+  /** The current data for the page. Concurrent callers share one read, so that requests do not pile up if the API server hangs. */
+  content(): Promise<UiPageContent> {
+    if (this.#content === null || this.#io.clock.monotonicMs() >= this.#contentUntil) {
+      this.#contentUntil = Infinity;
+      this.#content = this.#readContent();
+      this.#content.catch(() => (this.#content = null));
+    }
+    return this.#content;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#cluster.stop();
+    this.#scope.client.close();
+  }
+
+  async #readContent(): Promise<UiPageContent> {
+    const { clock } = this.#io;
+    const snapshot = await this.#cluster.next();
+    const atMs = clock.monotonicMs();
+    const assessment = assessCluster(snapshot);
+    const nowMs = this.#serverMs();
+    const question = { fromMs: nowMs - uiLogHistoryWindowMs, nowMs, namespace: null };
+    const content = {
+      context: this.#context,
+      nowMs,
+      isOutdated: !this.#cluster.isLive,
+      seen: [...this.#collectors.values()].flatMap((each) => each.coverage(question).seen),
+      locks: this.#locks(snapshot, assessment.rows),
+      protection: protectionStatusForUi(snapshot, assessment),
+      caveats: unreadDataWarningLines([...unreadDataOfSnapshot(snapshot), ...this.#logErrors.values()]),
+    };
+    this.#contentUntil = atMs + Math.max(contentMs, (clock.monotonicMs() - atMs) / contentPart);
+    return content;
+  }
+
+  #locks({ seenAt }: ClusterSnapshot, rows: readonly LockRow[]): readonly LockShownInUi[] {
+    const byLock = Map.groupBy([...this.#logs.entries(), ...this.#watchedChanges], ({ record }) =>
+      loggedLockKey(record),
+    );
+    const observed = Map.groupBy(this.#observed, ({ loss }) => loss.lock);
+    const existing = rows.map((row): LockShownInUi => {
+      const lock = { lockKind: row.kind, namespace: row.namespace, name: row.name };
+      const entries = withoutDuplicateChanges(byLock.get(loggedLockKey(lock)) ?? []);
+      byLock.delete(loggedLockKey(lock));
+      const createdMs = this.#store.get(row)?.last?.state.createdAt ?? null;
+      return {
+        ...lock,
+        row,
+        createdMs,
+        now: { ...this.#currentHolder(row), expiredMs: this.#expiredMs(row, seenAt[row.kind]) },
+        entries,
+        observed: observed.get(lockNameInLogRecord(lock)),
+      };
+    });
+    const now = { holder: null, sinceMs: null, expiredMs: null };
+    const deleted = [...byLock.values()].map((entries): LockShownInUi => {
+      const [{ record }] = entries as [LockLogEntry];
+      const { lockKind, namespace, name } = record;
+      return { lockKind, namespace, name, row: null, now, entries: withoutDuplicateChanges(entries) };
+    });
+    return [...existing, ...deleted];
+  }
+
+  #currentHolder(lock: LockRef): Omit<CurrentHolder, 'expiredMs'> {
+    const record = this.#store.get(lock)?.record ?? null;
+    const holder = record?.holder ?? null;
+    return {
+      holder: holder === null ? null : printable(holder, recordTextFieldMaxLength),
+      sinceMs: holder === null ? null : (record?.acquireTime?.at ?? null),
+    };
+  }
+
+  #expiredMs({ lease, leaseDurationMs, renewedAgoMs }: LockRow, seenAt: MonotonicMs): number | null {
+    if (lease !== 'expired' || leaseDurationMs === null || renewedAgoMs === null) return null;
+    return this.#serverMs(seenAt) - renewedAgoMs.min + leaseDurationMs;
+  }
+
+  /**
+   * Applies a watched write to the lock store, and records any change of holder. lockwarden's logs have those changes too, with the writer,
+   * but they omit excluded locks, and not every user may read them.
+   */
+  #onWrite(seen: ObservedLockWrite): void {
+    const { kind, namespace, name } = seen.lock;
+    const { holder } = this.#currentHolder(seen.lock);
+    this.#store.wrote(seen);
+    const { holder: newHolder } = this.#currentHolder(seen.lock);
+    if (holder === newHolder) return;
+    const change = parseLoggedHolderChange(
+      { lockKind: kind, namespace, name, holder, newHolder },
+      this.#serverMs(),
+    );
+    if (change !== null) this.#watchedChanges = [...this.#watchedChanges.slice(1 - changesMax), change];
+  }
+
+  async #followLogs(options: LogSourceOptions): Promise<void> {
+    const { signal } = this.#stopping;
+    const { namespace } = this.#scope;
+    const onEntry = (entry: LockLogEntry): void => {
+      if (namespace === null || entry.record.namespace === namespace) this.#logs.add(entry);
+    };
+    const onLoss = (loss: LockLossWithFacts): void => {
+      if (this.#observed.push(loss) > changesMax) this.#observed.shift();
+    };
+    const backoff = new Backoff(logRetries);
+    while (!signal.aborted) {
+      try {
+        this.#logErrors.delete(options);
+        const collector = new LogCollector({ onEntry, onLoss });
+        this.#collectors.set(options, collector);
+        await followLogs({ ...options, sinceMs: uiLogHistoryWindowMs }, this.#io, collector, signal);
+        return;
+      } catch (error) {
+        if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
+        this.#collectors.delete(options);
+        const consequence = 'rejections are not known';
+        this.#logErrors.set(
+          options,
+          error instanceof KubeError
+            ? { consequence, error }
+            : { consequence: `${consequence}: ${error.message}`, error: null },
+        );
+        await this.#io.sleep(isTransientError(error) ? backoff.nextMs() : logRetryMs, signal);
+      }
+    }
+  }
+
+  #serverMs(at = this.#io.clock.monotonicMs()): number {
+    const now = this.#store.serverTimeAt(at);
+    return now === null ? this.#io.clock.wallMs() : Math.round((now.min + now.max) / 2);
+  }
+}
+
+export function protectionStatusForUi(
+  { own }: ClusterSnapshot,
+  { verdict, lockedOut, causes }: ClusterAssessment,
+): ProtectionStatusShownInUi {
+  // If RBAC denials make the protection unknown, a short sentence is enough: the page's warnings list all missing permissions.
+  const isDenied = verdict.answer === 'not known' && own.doubt?.kind === 'Denied';
+  const notable = worstNonTheftProblem(causes);
+  return {
+    verdict: isDenied ? { ...verdict, sentence: readPermissionDeniedMessage } : verdict,
+    countsCaveat: protectedLockCountCaveat(causes, verdict.locks),
+    lockedOut,
+    notice: notable?.kind === 'LockedOut' ? null : (notable?.headline ?? null),
+  };
+}
+
+/** Drops a change of holder from the watch if lockwarden's log has the same change, because the log also names the writer. */
+function withoutDuplicateChanges(entries: readonly LockLogEntry[]): readonly LockLogEntry[] {
+  const logged = withoutFailedCreations(entries).filter(({ record }) => record.reviewUid !== '');
+  return entries.filter(
+    (entry) => entry.kind === 'rejection' || entry.record.reviewUid !== '' || !isChangeLogged(logged, entry),
+  );
+}

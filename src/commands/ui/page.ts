@@ -1,0 +1,350 @@
+/**
+ * Renders the HTML pages of `lockwarden ui`: the list of all locks, and the page of a single lock. It does no I/O.
+ *
+ * INVARIANT: every text goes through `escapeHtml`, because lock names and holder identities are untrusted.
+ */
+import { formatTimeSpan } from '../../core/span.ts';
+import { findingCodes, findingNeedsAttention } from '../../inspect/locks/finding-codes.ts';
+import { problemsOfLockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
+import {
+  renderLogCoverageHtml,
+  renderTimelineSvgFigure,
+  renderTimelineLegend,
+  renderOneRowTimelineSvg,
+  escapeHtml,
+  renderHolderHistoryTable,
+} from '../review/drawing/html.ts';
+import { timelineLanesByHolder, rejectionsInDrawnPeriod } from '../review/drawing/layout.ts';
+import type { LoggedLockName, LoggedViolation } from '../../inspect/logs/entry.ts';
+import { describeOutcome, outcomeLabels, describeWriter } from '../../inspect/logs/rejections.ts';
+import { explainRejection } from '../review/story.ts';
+import type { LockTimeline } from '../../inspect/logs/timeline.ts';
+import { computeReportTimeCoverage, type TimePeriod } from '../../features/summary/coverage.ts';
+import { renderProtectionBanner, backticksToHtmlCode } from './banner.ts';
+import type { LockShownInUi, UiPageContent } from './live-locks.ts';
+import {
+  periodToDraw,
+  redrawEveryMs,
+  lockTimelineForPeriod,
+  defaultTimeWindow,
+  timeWindowLengthMs,
+  selectableTimeWindows,
+} from './period.ts';
+
+/** LIMIT: the list of locks is split into pages of this many locks, which fill a few screens. */
+const pageLength = 50;
+/** LIMIT: the web page of a lock lists at most this many of its newest rejections. `lockwarden review` shows the older ones. */
+const rejectionsMax = 100;
+
+/** LIMIT: a shortened holder name keeps this many final characters, because the pods of one application differ only in the last 5. */
+const tailLength = 8;
+
+/** The filters and the page number from the query string of a page's URL. Unknown values are ignored. */
+interface Query {
+  readonly lock: string;
+  readonly holder: string;
+  readonly problem: string;
+  readonly window: string;
+  readonly page: number;
+}
+
+function parseQuery(params: URLSearchParams): Query {
+  const text = (key: string): string => (params.get(key) ?? '').trim();
+  return {
+    lock: text('lock').toLowerCase(),
+    holder: text('holder').toLowerCase(),
+    problem: text('problem'),
+    window: Object.hasOwn(selectableTimeWindows, text('for')) ? text('for') : defaultTimeWindow,
+    page: Math.max(1, Math.floor(Number(text('page'))) || 1),
+  };
+}
+
+function urlOf(path: string, query: Query, more: Readonly<Record<string, string>> = {}): string {
+  const { window, page, ...filters } = query;
+  const when = window === defaultTimeWindow ? '' : window;
+  const all = { ...filters, for: when, page: page === 1 ? '' : String(page), ...more };
+  const params = new URLSearchParams(Object.entries(all).filter(([, value]) => value !== '')).toString();
+  return params === '' ? path : `${path}?${params}`;
+}
+
+function pathOf({ lockKind, namespace, name }: LoggedLockName): string {
+  return `/${[lockKind.toLowerCase(), namespace, name].map(encodeURIComponent).join('/')}`;
+}
+
+/** Returns the labels beside a lock in the list: the outcomes of rule violations in the chosen time window, and current problems. */
+function chipsOf({ row, entries }: LockShownInUi, { nowMs }: UiPageContent, query: Query): readonly string[] {
+  const sinceMs = nowMs - timeWindowLengthMs(query.window);
+  const found = entries.map(
+    (each) => each.kind === 'rejection' && each.lastMs >= sinceMs && outcomeLabels[each.record.enforcement],
+  );
+  const violations = Object.values(outcomeLabels).filter((each) => found.includes(each));
+  return [...violations, ...(row?.findings.map(({ code }) => code) ?? [])];
+}
+
+/** Counts a lock's problems as `lockwarden status` does. A rejected write is no problem: it shows that the protection works. */
+const countProblems = ({ lock: { row } }: LockWithProblems): number =>
+  row === null ? 0 : problemsOfLockRow(row).length;
+
+interface LockWithProblems {
+  readonly lock: LockShownInUi;
+  readonly problems: readonly string[];
+}
+
+export function renderLockListPage(content: UiPageContent, params: URLSearchParams): string {
+  const query = parseQuery(params);
+  const searched = content.locks
+    .filter((lock) => matchesSearch(lock, query))
+    .map((lock): LockWithProblems => ({ lock, problems: chipsOf(lock, content, query) }));
+  const matching = searched
+    .filter((found) => hasProblem(found, query.problem))
+    .sort(
+      (a, b) =>
+        countProblems(b) - countProblems(a) ||
+        b.problems.filter(findingNeedsAttention).length - a.problems.filter(findingNeedsAttention).length,
+    );
+  const pages = Math.max(1, Math.ceil(matching.length / pageLength));
+  const page = Math.min(query.page, pages);
+  const shown = matching.slice((page - 1) * pageLength, page * pageLength);
+  const period = periodToDraw(
+    shown.map(({ lock }) => lock),
+    query.window,
+    content.nowMs,
+  );
+  const rows = shown.map(({ lock, problems }) => lockRow(lock, problems, period, query)).join('\n');
+  const title = titleOf(searched, content);
+  return document(
+    title,
+    content,
+    `${filters(query)}
+<div id="live">
+<h1>${title}</h1>
+${problemLinks(searched, query)}
+${seenIn(content, query)}
+${notes(content)}
+<div class="scale">${renderTimelineLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${formatTimeSpan(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
+<ol class="locks">
+${rows}
+</ol>
+${matching.length === 0 ? '<p class="empty">No lock matches these filters.</p>' : ''}
+${pager(matching.length, page, pages, query)}
+</div>
+<footer><kbd>/</kbd> search <kbd>j</kbd> <kbd>k</kbd> next and previous <kbd>Enter</kbd> open <kbd>Esc</kbd> back</footer>`,
+  );
+}
+
+/** Returns the title of the list of locks. It says "no problems" only if the banner above it also reports full protection. */
+function titleOf(found: readonly LockWithProblems[], { protection, isOutdated }: UiPageContent): string {
+  const locks = found.filter(({ lock }) => lock.row !== null).length;
+  const problems = found.reduce((sum, each) => sum + countProblems(each), 0);
+  if (locks === 0) return 'No locks';
+  if (problems > 0) return `${countWithNoun(locks, 'lock')}, ${countWithNoun(problems, 'problem')}`;
+  const { verdict, lockedOut, notice } = protection;
+  const isWell = verdict.answer === 'yes' && lockedOut.length === 0 && notice == null && isOutdated !== true;
+  return `${countWithNoun(locks, 'lock')}${isWell ? ', no problems' : ''}`;
+}
+
+function matchesSearch({ namespace, name, now, entries }: LockShownInUi, query: Query): boolean {
+  if (!`${namespace}/${name}`.toLowerCase().includes(query.lock)) return false;
+  if (query.holder === '') return true;
+  const holders = entries.flatMap(({ kind, record }) => [
+    record.holder,
+    kind === 'rejection' ? record.wouldBeHolder : null,
+  ]);
+  return [now.holder, ...holders].some((each) => each?.toLowerCase().includes(query.holder));
+}
+
+function hasProblem(found: LockWithProblems, problem: string): boolean {
+  if (problem === '') return true;
+  return problem === 'any' ? countProblems(found) > 0 : found.problems.includes(problem);
+}
+
+function filters({ lock, holder, problem, window }: Query): string {
+  const input = (label: string, name: string, value: string, example: string): string =>
+    `<label>${label} <input name="${name}" type="search" value="${escapeHtml(value)}" placeholder="${example}" autocomplete="off" spellcheck="false"></label>`;
+  const times = Object.entries(selectableTimeWindows).map(
+    ([key, [, name]]) => `<option value="${key}"${key === window ? ' selected' : ''}>${name}</option>`,
+  );
+  return `<form role="search">
+${input('Namespace or lock', 'lock', lock, 'team/orders')}
+${input('Holder', 'holder', holder, 'orders-0')}
+<label>Time <select name="for">${times.join('')}</select></label>
+<input name="problem" type="hidden" value="${escapeHtml(problem)}">
+<button>Show</button>
+</form>`;
+}
+
+function problemLinks(found: readonly LockWithProblems[], query: Query): string {
+  const links = ['', 'any', ...Object.values(outcomeLabels), ...findingCodes].map((problem) => {
+    const name = problem === 'any' ? 'any problem' : problem || 'all';
+    const count = found.filter((each) => hasProblem(each, problem)).length;
+    const current = problem === query.problem;
+    if (count === 0 && !current && problem !== '') return '';
+    const address = urlOf('/', { ...query, problem, page: 1 });
+    return `<a class="${problem}" href="${escapeHtml(address)}"${current ? ' aria-current="true"' : ''}>${name} <b>${count}</b></a>`;
+  });
+  return `<nav class="problems" aria-label="Problems">${links.join('')}</nav>`;
+}
+
+/** Says for which part of the chosen time window lockwarden's logs, and so its rejections, are available. */
+function seenIn({ seen, nowMs }: UiPageContent, { window }: Query): string {
+  const toMs = nowMs - (nowMs % redrawEveryMs);
+  return renderLogCoverageHtml(
+    computeReportTimeCoverage({ fromMs: toMs - timeWindowLengthMs(window), toMs }, seen),
+  );
+}
+
+function notes({ caveats }: UiPageContent): string {
+  if (caveats.length === 0) return '';
+  const items = caveats.map((caveat) => `<li>${escapeHtml(caveat)}</li>`).join('');
+  return `<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details>`;
+}
+
+function lockRow(lock: LockShownInUi, problems: readonly string[], period: TimePeriod, query: Query): string {
+  const { lockKind, namespace, name, now, row } = lock;
+  const holder = now.holder ?? (row === null ? 'deleted' : 'nobody');
+  const chips = problems.map((each) => `<i class="${each}">${each}</i>`).join(' ');
+  return `<li><a href="${escapeHtml(urlOf(pathOf(lock), query))}">
+<span class="name"><b>${escapeHtml(name)}</b><small>${escapeHtml(lockKind.toLowerCase())} in ${escapeHtml(namespace)}</small></span>
+<span class="holder${now.holder === null ? ' none' : ''}" title="${escapeHtml(holder)}"><span>${escapeHtml(holder.slice(0, -tailLength))}</span><span>${escapeHtml(holder.slice(-tailLength))}</span></span>
+<span class="chips">${chips}</span>
+${renderOneRowTimelineSvg(lockTimelineForPeriod(lock, period))}</a></li>`;
+}
+
+function pager(count: number, page: number, pages: number, query: Query): string {
+  if (pages === 1) return '';
+  const link = (to: number, text: string, rel: string): string =>
+    to < 1 || to > pages
+      ? ''
+      : `<a rel="${rel}" href="${escapeHtml(urlOf('/', { ...query, page: to }))}">${text}</a>`;
+  const first = (page - 1) * pageLength + 1;
+  const last = Math.min(count, page * pageLength);
+  return `<nav class="pages">${link(page - 1, 'Previous', 'prev')}<span>${first} to ${last} of ${count}</span>${link(page + 1, 'Next', 'next')}</nav>`;
+}
+
+/** Renders the page of one lock, which explains the selected rejection (by default the newest). Null if there is no such lock. */
+export function renderLockDetailPage(
+  content: UiPageContent,
+  path: string,
+  params: URLSearchParams,
+): string | null {
+  const lock = content.locks.find((each) => pathOf(each) === path);
+  if (lock === undefined) return null;
+  const query = parseQuery(params);
+  const history = lockTimelineForPeriod(lock, periodToDraw([lock], query.window, content.nowMs));
+  const linkTo = (refusal: string): string => `${urlOf(path, query, { refusal })}#story`;
+  const newestFirst = history.rejections.toReversed();
+  const selected =
+    newestFirst.find(({ record }) => record.reviewUid === params.get('refusal')) ?? newestFirst[0];
+  return document(
+    `${lock.name} in ${lock.namespace}`,
+    content,
+    `<p class="back"><a rel="up" href="${escapeHtml(urlOf('/', query))}">All locks</a></p>
+<div id="live">
+<h1>${escapeHtml(lock.name)} <small>${escapeHtml(lock.lockKind.toLowerCase())} in ${escapeHtml(lock.namespace)}</small></h1>
+<p class="state">${stateOf(lock, content)}</p>
+${findings(lock)}
+${seenIn(content, query)}
+${notes(content)}
+<div class="wide">${renderTimelineSvgFigure(history, linkTo)}</div>
+${narrowFigure(history)}
+${selected === undefined ? '<p class="none">No rejections in the time that was seen.</p>' : rejectionSection(newestFirst, selected, lock, linkTo)}
+<h2>Holders</h2>
+${renderHolderHistoryTable(history)}
+</div>`,
+  );
+}
+
+/** Renders a lock's timeline for a phone: each holder's name stands above its row, so that nothing scrolls out of view. */
+function narrowFigure(history: LockTimeline): string {
+  const lanes = timelineLanesByHolder(history).map(
+    ({ label, spans }) => [label, { ...history, spans, rejections: [] }] as const,
+  );
+  const rejectionLanes =
+    rejectionsInDrawnPeriod(history).length === 0 ? [] : [['rejections', { ...history, spans: [] }] as const];
+  const items = [...lanes, ...rejectionLanes].map(
+    ([label, lane]) => `<li><small>${escapeHtml(label)}</small>${renderOneRowTimelineSvg(lane)}</li>`,
+  );
+  const scale = `<p><span>${formatTimeSpan(history.toMs - history.fromMs)} ago</span><span>now</span></p>`;
+  return `<div class="narrow"><ol>${items.join('')}</ol>${scale}</div>`;
+}
+
+function stateOf({ now: { holder, sinceMs }, row }: LockShownInUi, { nowMs }: UiPageContent): string {
+  if (row === null) return 'This lock does not exist any more.';
+  if (holder === null) return 'Nobody holds this lock.';
+  if (row.findings.some(({ code }) => code === 'expired'))
+    return `Nobody leads. The last holder was <b>${escapeHtml(holder)}</b>.`;
+  const since =
+    sinceMs === null
+      ? ''
+      : ` since ${formatRfc3339Seconds(sinceMs)}, for ${formatTimeSpan(Math.max(0, nowMs - sinceMs))}`;
+  const lease =
+    row.leaseDurationMs === null ? '' : ` Its lease lasts ${formatTimeSpan(row.leaseDurationMs)}.`;
+  return `Held by <b>${escapeHtml(holder)}</b>${since}.${lease}`;
+}
+
+function findings({ row }: LockShownInUi): string {
+  const items = row?.findings.map(({ code, message, remedy, policy }) => {
+    const advice = remedy === undefined ? '' : `<p>${backticksToHtmlCode(remedy)}</p>`;
+    const yaml = policy === undefined ? '' : `<pre>${escapeHtml(policy)}</pre>`;
+    return `<li><i class="${code}">${code}</i> ${escapeHtml(message)}${advice}${yaml}</li>`;
+  });
+  return items === undefined || items.length === 0 ? '' : `<ul class="findings">${items.join('')}</ul>`;
+}
+
+function rejectionSection(
+  newestFirst: readonly LoggedViolation[],
+  selected: LoggedViolation,
+  { entries }: LockShownInUi,
+  linkTo: (reviewUid: string) => string,
+): string {
+  const items = newestFirst.slice(0, rejectionsMax).map((each) => {
+    const { record, atMs } = each;
+    const current = each === selected ? ' aria-current="true"' : '';
+    const times = record.count === 1 ? '' : `, ${record.count} times`;
+    return `<li><a href="${escapeHtml(linkTo(record.reviewUid))}"${current}><b class="${record.enforcement}">${escapeHtml(record.reason)}</b><small>${formatRfc3339Seconds(atMs)}<br>${escapeHtml(`${describeOutcome(each)}${times}, by ${describeWriter(record)}`)}</small></a></li>`;
+  });
+  const { chapters } = explainRejection(selected, entries);
+  const definitions = chapters.map(({ title, sentences, lines = [] }) => {
+    // The page shows only the first sentence about the violated rule. The rest quotes docs/semantics.md and repeats earlier sections.
+    const text =
+      title === 'Rule'
+        ? `${backticksToHtmlCode(sentences[0] ?? '')} (${escapeHtml(selected.record.rule)})`
+        : sentences.map(backticksToHtmlCode).join(' ');
+    return `<dt>${title}</dt><dd>${text}${lines.map((line) => `<pre>${escapeHtml(line)}</pre>`).join('')}</dd>`;
+  });
+  return `<section class="rejections"><ol>${items.join('')}</ol>
+<article id="story"><h2>${escapeHtml(selected.record.reason)} <small>${describeOutcome(selected)}, ${formatRfc3339Seconds(selected.atMs)}</small></h2><dl>${definitions.join('')}</dl></article></section>`;
+}
+
+const logo =
+  '<svg xmlns="http://www.w3.org/2000/svg" class="logo" viewBox="0 0 24 24" aria-hidden="true"><path d="M7 11V8a5 5 0 0 1 10 0v3" fill="none" stroke="#2f7d5b" stroke-width="2.6"/><rect x="4" y="10.5" width="16" height="11" rx="2.5" fill="#2f7d5b"/></svg>';
+
+function document(title: string, { context, protection, isOutdated }: UiPageContent, body: string): string {
+  const status = isOutdated === true ? ' class="lost">no connection to the cluster' : '>';
+  return `<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark">
+<title>${escapeHtml(title)} - lockwarden</title>
+<link rel="icon" href="data:image/svg+xml,${encodeURIComponent(logo)}">
+<link rel="stylesheet" href="/style.css">
+<script src="/live.js" defer></script>
+</head>
+<body>
+<header><a href="/">${logo}lockwarden</a><span class="context">${escapeHtml(context)}</span><span id="status" role="status"${status}</span></header>
+<main>
+${renderProtectionBanner(protection)}
+${body}
+</main>
+</body>
+</html>
+`;
+}
+
+export function notFoundPage(content: UiPageContent): string {
+  const body = '<h1>There is no such lock, or not any more</h1><p><a href="/">All locks</a></p>';
+  return document('Not found', content, body);
+}

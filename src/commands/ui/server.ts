@@ -1,0 +1,92 @@
+/** The local HTTP server for the page of `lockwarden ui` and `lockwarden start`. It reads the cluster with the user's kubeconfig. */
+import { createServer, type IncomingMessage } from 'node:http';
+import { parsePort } from '../../webhook/replica/config.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { printable } from '../../text/print/text.ts';
+import { listenOn } from '../../webhook/https/listen.ts';
+import {
+  logReaderIoPrintingCaveats,
+  logSourcesFromFlags,
+  type ReviewCommandIo,
+  type ReviewCommandSourceFlags,
+} from '../cli/review-io.ts';
+import { uiPageRefreshScript, uiPageCss } from './assets.ts';
+import { LiveUiDataSource } from './live-locks.ts';
+import { renderLockDetailPage, renderLockListPage, notFoundPage } from './page.ts';
+
+export interface UiOptions extends Omit<ReviewCommandSourceFlags, 'cluster' | 'previous' | 'since'> {
+  readonly port: string;
+}
+
+export interface RunningUiServer {
+  readonly url: string;
+  /** This promise stays pending while the server watches the cluster's locks, and rejects when none can be watched any more. */
+  readonly watching: Promise<unknown>;
+  stop(): Promise<void>;
+}
+
+/** Serves the page on 127.0.0.1. Rejections come from the logs of lockwarden's pods, unless the options name files or `--live`. */
+export async function serveUi(
+  { port, ...options }: UiOptions,
+  io: ReviewCommandIo,
+): Promise<RunningUiServer> {
+  const portNumber = parsePort('--port', port);
+  const cluster = options.files.length === 0 && options.live !== true;
+  const locks = await LiveUiDataSource.start(
+    logSourcesFromFlags({ ...options, cluster, previous: false }),
+    logReaderIoPrintingCaveats(io),
+  );
+  const server = createServer((request, response) => {
+    answer(locks, request).then(
+      ([status, type, body]) =>
+        response.writeHead(status, { ...headers, 'Content-Type': `text/${type}; charset=utf-8` }).end(body),
+      (error: unknown) => {
+        io.stderr.write(`lockwarden: ${printable(messageOf(error))}\n`);
+        response.writeHead(500, headers).end();
+      },
+    );
+  });
+  const stop = async (): Promise<void> => {
+    server.close();
+    server.closeAllConnections();
+    await locks.stop();
+  };
+  try {
+    const url = `http://${loopback}:${await listenOn(server, portNumber, loopback, '--port')}/`;
+    return { url, watching: locks.watching, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+const loopback = '127.0.0.1';
+
+/** Only loopback names are accepted as Host headers, which prevents DNS rebinding. Any port is accepted, to allow tunnels. */
+const ownHosts = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i;
+
+const headers = {
+  'Cache-Control': 'no-store',
+  'Content-Security-Policy':
+    "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+  'Cross-Origin-Opener-Policy': 'same-origin',
+  'Cross-Origin-Resource-Policy': 'same-origin',
+  'Referrer-Policy': 'no-referrer',
+  'X-Content-Type-Options': 'nosniff',
+};
+
+type Answer = readonly [status: number, type: string, body: string];
+
+async function answer(locks: LiveUiDataSource, request: IncomingMessage): Promise<Answer> {
+  if (!ownHosts.test(request.headers.host ?? ''))
+    return [403, 'plain', 'this page is for the machine that serves it: open it by a loopback address\n'];
+  if (request.method !== 'GET' && request.method !== 'HEAD') return [405, 'plain', 'use GET\n'];
+  const [path = '/', query = ''] = (request.url ?? '/').split('?', 2);
+  if (path === '/style.css') return [200, 'css', uiPageCss];
+  if (path === '/live.js') return [200, 'javascript', uiPageRefreshScript];
+  const params = new URLSearchParams(query);
+  const content = await locks.content();
+  const page =
+    path === '/' ? renderLockListPage(content, params) : renderLockDetailPage(content, path, params);
+  return page === null ? [404, 'html', notFoundPage(content)] : [200, 'html', page];
+}

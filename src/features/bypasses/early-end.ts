@@ -1,0 +1,128 @@
+/**
+ * Detects stored writes that ended a holder's lease before it expired. The detection does not use the webhook's rules, so a mistake in
+ * those rules cannot hide a theft from it. Pure.
+ */
+import {
+  isDeletionOfLease,
+  mergeEndedLeaseWithSharedFact,
+  type EndedLeaseWithSharedFacts,
+} from '../../core/ending.ts';
+import type { LockMemory } from '../../core/lock-memory.ts';
+import type { LockState } from '../../core/lock.ts';
+import { isByAnotherFieldManager, lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import { lockWriteKindOf } from '../../core/transition.ts';
+import type { LeaseEndingWriteKind } from './bypass.ts';
+import { classifyNonHolderFieldManager } from '../history/event.ts';
+import {
+  remainingLeaseAtWrite,
+  managedFieldsTimeOfWrite,
+  type WatchEventArrivalTime,
+} from '../history/watched-write.ts';
+
+export interface EarlyLeaseEnd {
+  readonly change: LeaseEndingWriteKind;
+  readonly holder: string;
+  /** How much longer the holder's lease would have lasted without the write. */
+  readonly leftMs: number;
+  /** When the write that ended the lease was made, in Unix milliseconds by the API server's clock. */
+  readonly atMs: number;
+  /**
+   * Whether the write that ended the lease is known to come from somebody other than the holder. False if a holder that steps down would
+   * have left the same versions of the object.
+   */
+  readonly isForeign: boolean;
+}
+
+/** One watch event, as the state of the lock before and after the write. A null state means that the object does not exist. */
+export interface LockBeforeAndAfterWrite {
+  readonly before: ObservedStoredLock | null;
+  readonly after: LockState | null;
+  /**
+   * The lock's last lease and who ended that lease before its expiry, as the replica remembers them. Set if an earlier write, such as a
+   * deletion or a release, has already removed that lease from the lock object.
+   */
+  readonly ending: EndedLeaseWithSharedFacts | null;
+}
+
+/**
+ * Returns the lease that was ended before its expiry according to this replica's watch; null if there is no such lease. For a deletion, the
+ * information that replicas share with each other may tell who deleted the lock.
+ */
+export function earlyLeaseEndSeenByWatch(
+  { ending, known: { deleted } }: LockMemory,
+  { at }: WatchEventArrivalTime,
+): EndedLeaseWithSharedFacts | null {
+  return (
+    ending &&
+    mergeEndedLeaseWithSharedFact(
+      ending,
+      deleted && isDeletionOfLease(deleted, ending.promise.state) ? deleted : null,
+      at,
+    )
+  );
+}
+
+export function detectEarlyLeaseEnd(
+  stored: LockBeforeAndAfterWrite,
+  arrival: WatchEventArrivalTime,
+): EarlyLeaseEnd | null {
+  const { before, after, ending } = stored;
+  const change = ending === null ? changeOf(stored) : secondStepOf(stored, ending);
+  const promise = ending?.promise ?? before;
+  if (change === null || promise?.holder == null) return null;
+  const stamp = managedFieldsTimeOfWrite(before?.state ?? null, after);
+  const { isLive, leftMs } = remainingLeaseAtWrite(promise, after, stamp, arrival);
+  if (!isLive) return null;
+  const isForeign =
+    change === 'takeover' || ending?.by === 'other' || isWriteByForeignFieldManager(promise.state, after);
+  const atMs = Math.floor(Math.max(0, Math.min(stamp ?? Infinity, arrival.serverMs)));
+  return { change, holder: promise.holder, leftMs, atMs, isForeign };
+}
+
+/**
+ * Classifies how a write ended the lease that the lock had before, such as by a takeover, release or deletion. Null if the write leaves
+ * that lease intact, or if the lock had no lease.
+ */
+function changeOf({ before, after }: LockBeforeAndAfterWrite): LeaseEndingWriteKind | null {
+  // The final removal of a terminating lock does not count as ending its lease: with a finalizer, the DELETE request was checked when the
+  // deletion began, perhaps by a lockwarden replica that no longer runs.
+  if (before === null || (after === null && before.state.terminating)) return null;
+  if (lockRecordOf(after) === null) return 'delete';
+  const transition = lockWriteKindOf({ operation: 'UPDATE', before: before.state, after });
+  switch (transition) {
+    case 'takeover':
+    case 'release':
+    case 'shorten':
+    case 'strip-timing':
+      return transition;
+    default:
+      return null;
+  }
+}
+
+/**
+ * Detects a write that takes a lock after an earlier write, such as a deletion, ended the holder's unexpired lease. Null if the holder
+ * itself ended the lease, or takes the lock back. The write is detected even if replicas attribute the deletion to Kubernetes itself
+ * (`system`), because a faster replica publishes that attribution as soon as it has seen this very write.
+ */
+function secondStepOf(
+  { before, after }: LockBeforeAndAfterWrite,
+  { promise, by }: EndedLeaseWithSharedFacts,
+): LeaseEndingWriteKind | null {
+  const record = lockRecordOf(after);
+  if (record === null || record.holder === promise.holder || by === 'holder') return null;
+  if (lockRecordOf(before?.state ?? null) === null) return 'create';
+  return by === 'other' && record.holder !== null ? 'takeover' : null;
+}
+
+/**
+ * Whether managedFields show that a field manager other than the holder's made the write. False when lockwarden itself released the lock
+ * early, because that is an intended handover.
+ */
+export function isWriteByForeignFieldManager(promised: LockState, after: LockState | null): boolean {
+  const isOwnRelease = after?.stamps.entries.some(
+    ({ manager, ownsHolder }) => ownsHolder && classifyNonHolderFieldManager(manager) === 'lockwarden',
+  );
+  return isOwnRelease !== true && isByAnotherFieldManager(promised, after);
+}

@@ -1,0 +1,39 @@
+/** Reports a write that ended a lease without passing the webhook: in the log, an Event, the metrics and the summary ConfigMap. */
+import { createHash } from 'node:crypto';
+import { parseLockRef } from '../../core/lock.ts';
+import { apiVersionOf } from '../../core/locks/lock-object.ts';
+import {
+  webhookBypassEventAnnotation,
+  webhookBypassLogMessage,
+  webhookBypassEventReason,
+  webhookBypassAdvice,
+  describeWebhookBypass,
+} from './bypass.ts';
+import type { KubernetesEventSink, PickDependencies } from '../../webhook/replica/context.ts';
+import type { ActivitySummaryConfigMapWriter } from '../summary/writer.ts';
+import type { WebhookBypassCallback } from './bypass-check.ts';
+
+export function createWebhookBypassReporter(
+  { logger, metrics }: PickDependencies<'logger' | 'metrics'>,
+  events: KubernetesEventSink,
+  summary: Pick<ActivitySummaryConfigMapWriter, 'bypassed'>,
+): WebhookBypassCallback {
+  return (bypass, { uid, id }) => {
+    const lock = parseLockRef(bypass.lock);
+    metrics.protection.bypasses.inc({ kind: lock.kind });
+    // The keys of the log line are listed one by one, so that the test that tracks lockwarden's public log fields finds them in the source.
+    const { change, holder, newHolder, atMs, unconfirmedBy } = bypass;
+    const fields = { lock: bypass.lock, change, holder, newHolder, atMs, unconfirmedBy };
+    logger.warn({ ...fields, remedy: webhookBypassAdvice }, webhookBypassLogMessage);
+    summary.bypassed(bypass.atMs);
+    events.record({
+      regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
+      type: 'Warning',
+      reason: webhookBypassEventReason,
+      action: 'Update',
+      note: describeWebhookBypass(bypass),
+      annotations: { [webhookBypassEventAnnotation]: JSON.stringify(bypass) },
+      id: createHash('sha256').update(`${id} bypass`).digest('hex').slice(0, 16),
+    });
+  };
+}

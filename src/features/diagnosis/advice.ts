@@ -1,0 +1,242 @@
+/**
+ * The advice for each cause of a lost lock: what the user should change or, if the cause is unknown, which evidence would reveal it. Pure.
+ */
+import { lockKindPatterns } from '../../core/kind-names.ts';
+import { annotationLockKinds } from '../../core/lock.ts';
+import { leaderAnnotation } from '../../core/locks/annotation.ts';
+import { commandToEndLockout, ruleProtectsOnlyLastHolder } from '../lockouts/lockout.ts';
+import { quoteForShell } from '../../text/print/shell.ts';
+import { joinAsEnglishList } from '../../text/print/words.ts';
+import { mayHaveReleased, type Circumstances } from './circumstances.ts';
+import { hasGivenUpOnlyAfterTakeover, type LockLossCause, type LockLoss } from './evidence.ts';
+import { isUnanswered, errorBehindTimeouts, clearestFailure, controlPlaneSign } from './failed-requests.ts';
+import { wasContainerKilledBySignal } from './pod-facts.ts';
+import { webhookOrPolicyNamedInError, connectFailureMessagePattern } from './failure.ts';
+import { isLockNameIncomplete, describePartlyNamedLock } from './lock-names.ts';
+import { slowEtcdReadThresholdMs } from './meanwhile.ts';
+
+/** Extra advice for Apache Camel's Leases, which are recognised by their default name, because the evidence has no labels. */
+function ifCamel({ lock }: LockLoss): string {
+  return /^lease\/[^/]+\/leaders-/.test(lock)
+    ? ' Camel does this on purpose if the holder is not ready.'
+    : '';
+}
+
+export const uniqueIdentityAdvice =
+  'Give each process an identity of its own, such as its pod’s name and a random suffix. With one identity, all of them lead.';
+
+export const adviceByLockLossCause: Readonly<Record<LockLossCause, (around: Circumstances) => string>> = {
+  Released: () => 'Nothing: this was an orderly handover.',
+  PodDeleted: (around) =>
+    (around.mayBeUninstalled
+      ? 'Nothing, if the workload was uninstalled: that may remove the pod’s permissions before it can release the lock. '
+      : '') +
+    (mayHaveReleased(around) ? 'Nothing, if the pod released its lock; that was not seen. ' : '') +
+    'If you can change the program, release the lock at shutdown (client-go: ReleaseOnCancel; controller-runtime: LeaderElectionReleaseOnCancel), so that the next leader need not wait.',
+  OutOfMemory: (around) =>
+    `Raise the memory limit${around.end?.memoryLimit == null ? '' : ` of ${around.end.memoryLimit}`}, or find what uses the memory.`,
+  Crashed: (around) => {
+    const isKilled = around.end?.exitCode === 137;
+    return `${isKilled ? 'Find what killed the process; a liveness probe leaves an Event on the pod' : `Read why it ended${previousLog(around)}`}.`;
+  },
+  HolderStalled: ({ failures, meanwhile }) => {
+    if (meanwhile?.peers.areLateOnNode === true)
+      return 'Check the load and the network of this pod’s node: other leaders there were late too.';
+    return failures.length > 0
+      ? 'Check the network between this pod and the API server: its requests did not arrive.'
+      : 'Look for CPU throttling, long pauses and a broken network of this pod. Its log shows whether it tried to renew.';
+  },
+  NodeLost: ({ nodeSilence }) =>
+    `Check the node ${nodeSilence?.node ?? ''}, and spread the candidates over several nodes.`,
+  ControlPlaneUnavailable: checkControlPlane,
+  Throttled: (around) =>
+    clearestFailure(around)?.error === 'limiter'
+      ? 'Give the election a client of its own, or raise the QPS of the one that it shares.'
+      : 'Give the elections of workloads a priority level of their own: manifests/examples/election-level.yaml is an example. Do not use the level `leader-election`: slow writes there cost the control plane its leaders.',
+  Forbidden: (around) =>
+    around.rejections.length > 0 || (around.loss.ending === 'blocked' && around.loss.next !== null)
+      ? `${grant(around)} The lock was taken afterwards, so this may have been done.`
+      : grant(around),
+  BlockedByAdmission: (around) => {
+    if (clearestFailure(around)?.message.includes('exceeded quota') === true)
+      return 'Raise the ResourceQuota that the error names, or delete objects that count against it, so that the lock can be created.';
+    const admitter = blockerOf(around);
+    if (admitter === null)
+      return 'Find the slow webhook: `lockwarden locks` lists those that intercept this lock. Exclude Leases from it.';
+    return admitter.includes('lockwarden')
+      ? endLockout(admitter, around)
+      : `Repair ${admitter}, or exclude Leases from it.`;
+  },
+  TakenEarly: ({ loss }) =>
+    `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}.${ifCamel(loss)} lockwarden rejects such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
+  NoCandidate: () =>
+    'Restart the pods. Make the program exit, or stand again, when it loses the lock. Its log shows whether it tries and is rejected.',
+  ProbeFailed: () =>
+    'The probe killed the leader. Find out why it failed (`kubectl describe pod`), and give it a longer timeout or more attempts if the program was only busy. A probe that depends on the API server fails in every outage.',
+  BadCertificate: (around) =>
+    /expired|not yet valid/.test(clearestFailure(around)?.message ?? '')
+      ? 'A certificate has expired, or the clock of this node is wrong. Check the clock, and renew the certificates of the control plane.'
+      : 'The client does not trust the API server. Check the CA that it uses, and that the certificate covers the address that it calls.',
+  NamespaceMissing: (around) =>
+    /empty namespace|leader election namespace|not running in-cluster/.test(
+      clearestFailure(around)?.message ?? '',
+    )
+      ? 'The program does not know the namespace of its lock. Give it one in its flags, or in the variable that it reads, often POD_NAMESPACE from the field metadata.namespace.'
+      : 'The namespace of the lock is missing or being deleted. Create it, or configure the program to keep its lock in its own namespace.',
+  LockMissing: () =>
+    'This client does not create its lock. Create it, and check that your deployment tool does not leave it out or prune it.',
+  LockDeleted: () =>
+    'Find what deletes the lock, such as a cleanup job or a deployment tool that prunes. A policy with `deletion: Deny` rejects the deletion of a live lock.',
+  SharedIdentity: () => uniqueIdentityAdvice,
+  BrokenRecord: ({ loss }) => unparsableLeaderAnnotationAdvice(loss.lock),
+  InvalidLock: (around) => correctSetting(clearestFailure(around)?.message ?? ''),
+  Unknown: missing,
+};
+
+/** Names the admission webhook or admission policy that blocked requests for the lock; null if no error or log line names any. */
+export function blockerOf(around: Circumstances): string | null {
+  const witnesses = [clearestFailure(around), errorBehindTimeouts(around), controlPlaneSign(around)];
+  return witnesses.flatMap((each) => webhookOrPolicyNamedInError(each?.message ?? '') ?? [])[0] ?? null;
+}
+
+function endLockout(admitter: string, around: Circumstances): string {
+  const { lock, next } = around.loss;
+  const why = `\`lockwarden review\` and \`lockwarden status\` show why ${admitter} rejected.`;
+  if (next !== null) return why;
+  const words = (clearestFailure(around)?.message ?? '').split(/\W+/);
+  const isReleasable = !isLockNameIncomplete(lock) && words.some(ruleProtectsOnlyLastHolder);
+  return `${why} Only if no other pod leads, let this candidate in: ${commandToEndLockout({ lock, isReleasable })}`;
+}
+
+function grant(around: Circumstances): string {
+  const { error, message = '' } = clearestFailure(around) ?? {};
+  if (around.signs.some(({ about }) => about === 'expiredClient'))
+    return 'The client certificate has expired, or a clock is wrong. Renew it, and restart the program.';
+  if (error === 'unauthorized')
+    return 'The credentials were not accepted. Check that the token or the client certificate has not expired, that the ServiceAccount exists, and that the program reads the token file again.';
+  if (message.includes('managed-namespaces-limitation'))
+    return 'GKE Autopilot manages this namespace, and no role helps. Configure the program to keep its lock in its own namespace.';
+  const { lock } = around.loss;
+  // The advice names the resource from the Forbidden error, because a client may keep one election in two objects (a ConfigMap and a Lease)
+  // and lack permissions for only one of them.
+  const [, verb = '', resource] =
+    new RegExp(String.raw`cannot (\w+) (?:resource ")?(${lockKindPatterns.resource})`).exec(message) ?? [];
+  const verbs = [...new Set(['get', 'create', 'update', verb || 'get'])].join(', ');
+  if (resource === undefined) return `Grant the candidates ${verbs} on ${describePartlyNamedLock(lock)}.`;
+  const namespace = lock.split('/')[1] ?? '';
+  return `Grant the candidates ${verbs} on ${resource} in ${isLockNameIncomplete(namespace) ? 'the namespace of the lock' : `the namespace ${namespace}`}.`;
+}
+
+function correctSetting(message: string): string {
+  if (/name may not be empty|LeaderElectionID|name: Required value/.test(message))
+    return 'The program does not know the name of its lock. Give it one in its flags.';
+  if (/metadata\.name|invalid resource name/.test(message))
+    return 'Give the lock a valid name in the program’s flags or code: lower-case letters, digits, dashes and dots, with a letter or digit at both ends and beside each dot.';
+  if (/leaseDuration|renewDeadline/.test(message))
+    return 'Correct the durations: the lease must be at least a second, and longer than the renew deadline, which must be more than 1.2 times the retry period.';
+  if (message.includes('lock is removed'))
+    return 'This client no longer has that kind of lock. Configure it to use `leases`.';
+  return 'Correct the setting that the error names. No pod with that setting can lead.';
+}
+
+function previousLog({ loss, end }: Circumstances): string {
+  const [namespace, name] = loss.pod?.split('/') ?? [];
+  if (name === undefined || end === null) return '';
+  return `: \`kubectl logs --previous -n ${namespace ?? ''} ${name} -c ${end.container}\``;
+}
+
+/** Whether the only evidence of an API server outage is a pause in an audit log, which may just be a missing piece of the log. */
+export function mayBeAuditGap({ outage, failures, othersFailed, signs, loss }: Circumstances): boolean {
+  const hasWitness = failures.length + othersFailed.length + signs.length > 0 || loss.gaveUpMs !== null;
+  return outage?.isAudited === true && !hasWitness;
+}
+
+function checkControlPlane(around: Circumstances): string {
+  const { outage, loss, meanwhile } = around;
+  if (clearestFailure(around)?.message.includes('database space exceeded') === true)
+    return 'etcd is full. Compact and defragment it, and then disarm its alarm.';
+  if (loss.ending === 'blocked')
+    return 'Check the API server and etcd at that time, and the address that the candidate calls.';
+  if (mayBeAuditGap(around))
+    return 'Either the API server was away, or a piece of the audit log is missing. If the log is complete, check the API server and etcd at that time.';
+  const isEtcd =
+    controlPlaneSign(around)?.about === 'etcd' ||
+    (meanwhile?.server != null && meanwhile.answerMs >= slowEtcdReadThresholdMs);
+  return outage === null && isEtcd
+    ? 'etcd was slow: check its disk, its CPU and its network.'
+    : 'Check the API server and etcd at that time.';
+}
+
+/** Returns the advice to remove a leader annotation that cannot be parsed, which frees the lock for the next candidate. */
+export function unparsableLeaderAnnotationAdvice(lock: string): string {
+  const [kind = '', namespace = '', name = ''] = lock.split('/');
+  const object = annotationLockKinds.some((each) => each.toLowerCase() === kind) ? kind : 'configmap';
+  const [where, which] = [
+    isLockNameIncomplete(namespace) ? 'NAMESPACE' : namespace,
+    isLockNameIncomplete(name) ? 'NAME' : name,
+  ];
+  const command = `kubectl -n ${quoteForShell(where)} annotate ${quoteForShell(`${object}/${which}`)} ${leaderAnnotation}-`;
+  const other =
+    object === kind
+      ? ''
+      : ' (or endpoints/NAME; if the lock is only a Lease, something garbles the API server’s answers)';
+  return `Nobody can lead until the record is removed: \`${command}\`${other}. Find what wrote it, such as a deployment tool or a restore.`;
+}
+
+/** Returns the advice for a lock that was lost for an unknown reason: which further evidence would reveal the reason. */
+function missing(around: Circumstances): string {
+  const { loss, end } = around;
+  if (loss.owner !== undefined) return waitForOwner(loss.owner);
+  if (loss.ending === 'waiting')
+    return 'Nobody seems to renew this lock. `lockwarden locks` shows whether it has expired; if so, update the candidate’s client.';
+  if (clearestFailure(around) !== null) return behindFailures(around);
+  if (hasGivenUpOnlyAfterTakeover(loss))
+    return `The holder gave up only after another had taken the lock, so two may have led at once. It was frozen, or the lock was taken early. ${wouldTell(around, 'lockwarden’s log', auditLog)}`;
+  if (loss.gaveUpMs !== null)
+    return `No error is known to belong to this loss: a request may have hung, the process may have been paused, or another candidate had the lock. ${wouldTell(around, 'lockwarden’s log', auditLog)}`;
+  if (loss.ending === 'silent')
+    return `It may have released the lock. ${wouldTell(around, holderLog, 'lockwarden’s log')}`;
+  if (end !== null && !wasContainerKilledBySignal(end) && loss.isLastRenewal)
+    return `A leader exits like this when it misses its renew deadline. Its log would tell why${previousLog(around)}.`;
+  if (around.isKilledNearDeletion)
+    return 'Its pod was deleted within seconds of that end, and the clocks cannot tell which came first. The end of the holder’s log shows whether it crashed.';
+  if (loss.ending === 'replaced' && !around.isAudited)
+    return 'The audit log (diagnose --audit-log) would tell, and so would lockwarden’s log if it ran at that time.';
+  return wouldTell(around, holderLog, 'the status of its pod', auditLog);
+}
+
+// These phrases name the command `diagnose` and not only its flag, because the advice also appears in Events and in the output of
+// `lockwarden replay` and `lockwarden review`.
+const holderLog = 'the holder’s log (diagnose --log)';
+const auditLog = 'the audit log (diagnose --audit-log)';
+
+/** Returns a sentence that names the sources that would reveal why the lock was lost, except logs that were read already. */
+function wouldTell({ isAudited, loss }: Circumstances, ...sources: readonly string[]): string {
+  const read = [isAudited && auditLog, loss.process !== null && holderLog];
+  const unread = sources.filter((each) => !read.includes(each));
+  return `${joinAsEnglishList(unread, 'or').replace(/^the/, 'The')} would tell.`;
+}
+
+function waitForOwner(owner: string): string {
+  const pod = owner === '' ? 'POD' : quoteForShell(owner);
+  return `A healthy standby waits like this too, so look at the owner: \`kubectl get pod ${pod}\`. If it was evicted or has ended, it keeps the lock until you run \`kubectl delete pod ${pod}\`.`;
+}
+
+function behindFailures(around: Circumstances): string {
+  const { error, message = '' } = clearestFailure(around) ?? {};
+  if (error === 'conflict')
+    return 'Another client wrote the lock, or a write that had timed out was stored. Look for a second process with the same identity; the audit log (diagnose --audit-log) names the writer.';
+  if (error === 'other')
+    return 'The error above is incomplete, or none of the usual ones. The lines around it in the log may say more.';
+  if (connectFailureMessagePattern.test(message))
+    return 'The pod could not connect. Check its network (NetworkPolicies, DNS, kube-proxy); the logs of other leaders would tell whether the API server was away.';
+  // A slow webhook is a suspect only if a write timed out: admission never sees a read, nor a request that the client's rate limiter held
+  // back.
+  const hasWritten = around.failures.some(
+    (each) => !each.isRead && isUnanswered(each) && !each.message.includes('rate limiter'),
+  );
+  const suspects = hasWritten
+    ? 'The network, a slow webhook and a busy API server all'
+    : 'The network and a busy API server both';
+  return `${suspects} look like this. ${wouldTell(around, 'lockwarden’s log', auditLog, 'the logs of other leaders')}`;
+}

@@ -1,0 +1,321 @@
+/**
+ * Finds the pods that compete for each lock: past and present holders, pods whose requests failed, pods whose logs show them waiting, and
+ * the other pods of their workloads. Pure.
+ */
+import type { Pod } from '../../kube-client/objects.ts';
+import { parseLockRef } from '../../core/lock.ts';
+import { identityContainsNodeName } from '../../core/pod-names.ts';
+import { withCandidateAddedOrUpdated, type ElectionCandidatePod } from '../history/candidates.ts';
+import { hasWorkloadMovedToOtherLock, workloadKeyFromPodName } from './abandoned.ts';
+import type {
+  LockAcquisition,
+  DiagnosisEvidence,
+  DiagnosisFact,
+  DiagnosisFactOfKind,
+  LockLoss,
+} from './evidence.ts';
+import { wasRejectedForDuplicateIdentity } from './failure.ts';
+import { evidenceWithPodNamesCorrected } from './known-pods.ts';
+import { evidenceWithLockNamesCompleted } from './lock-names.ts';
+import { mergeDuplicateLockLosses } from './merge.ts';
+import { namespacedPodName, defaultTerminationGracePeriodMs } from './pod-facts.ts';
+
+/** A pod that was listed in the cluster. Its state is `gone` if the pod has finished or is being deleted. */
+export interface PodWithWorkloadAndState extends Pick<ElectionCandidatePod, 'pod' | 'workload'> {
+  readonly state: 'runs' | 'gone';
+  /** The name of the pod's node; empty if it is not known. */
+  readonly node: string;
+}
+
+export function podWithWorkloadAndState(pod: Pod): PodWithWorkloadAndState {
+  const hasEnded =
+    pod.metadata?.deletionTimestamp != null || ['Succeeded', 'Failed'].includes(pod.status?.phase ?? '');
+  return {
+    pod: namespacedPodName(pod),
+    workload: ownerKeyOf(pod),
+    state: hasEnded ? 'gone' : 'runs',
+    node: pod.spec?.nodeName ?? '',
+  };
+}
+
+/** The kind and name of the workload that controls a pod, such as its Deployment; null for a bare pod or a static pod. */
+export function workloadOwningPod({
+  metadata,
+}: Pod): { readonly kind: string; readonly name: string } | null {
+  const { labels = {}, ownerReferences = [] } = metadata ?? {};
+  const { kind = 'Node', name = '' } = ownerReferences.find(({ controller }) => controller === true) ?? {};
+  // A static pod is owned by its Node, which is no workload: the static pods of one node have nothing else in common.
+  if (kind === 'Node') return null;
+  // SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/ (a ReplicaSet is named DEPLOYMENT-HASH)
+  const hash = `-${labels['pod-template-hash'] ?? ''}`;
+  return kind === 'ReplicaSet' && name.endsWith(hash)
+    ? { kind: 'Deployment', name: name.slice(0, -hash.length) }
+    : { kind, name };
+}
+
+/**
+ * Returns `KIND/NAMESPACE/NAME` of the workload in a pod's ownerReferences. The result equals the key that is guessed from the pod's name,
+ * wherever that name shows the owner.
+ */
+function ownerKeyOf(pod: Pod): string {
+  const owner = workloadOwningPod(pod);
+  if (owner === null) return `Pod/${namespacedPodName(pod)}`;
+  const { kind, name } = owner;
+  const byName = kind === 'ReplicaSet' ? workloadKeyFromPodName(namespacedPodName(pod)) : null;
+  return byName ?? `${kind === 'DaemonSet' ? 'Generated' : kind}/${pod.metadata?.namespace ?? ''}/${name}`;
+}
+
+/** Whether any candidate pod that may still exist has waited for the lock, or failed to get it, since `sinceMs`. */
+export function isLockWantedByCandidate(
+  candidates: readonly ElectionCandidatePod[],
+  sinceMs: number,
+): boolean {
+  return candidates.some(
+    ({ did, atMs, state }) => (did === 'failed' || did === 'waited') && atMs > sinceMs && state !== 'gone',
+  );
+}
+
+/**
+ * Returns the candidate that one piece of evidence reveals: a pod that waits for the lock, or whose request failed. A conflict and the
+ * rejection of a second pod with the holder's identity are ignored, because both occur in a working election.
+ */
+export function candidatePodFromDiagnosisFact(fact: DiagnosisFact): readonly ElectionCandidatePod[] {
+  if (fact.kind === 'stands')
+    return [{ ...signOf(fact.pod ?? '', 'waited', fact.atMs), waitsFor: fact.waitsFor }];
+  const hasFailed =
+    fact.kind === 'failed' && fact.error !== 'conflict' && !wasRejectedForDuplicateIdentity(fact);
+  return hasFailed ? [signOf(fact.pod ?? '', 'failed', fact.atMs)] : [];
+}
+
+function signOf(pod: string, did: ElectionCandidatePod['did'], atMs: number): ElectionCandidatePod {
+  return {
+    pod,
+    workload: workloadKeyFromPodName(pod) ?? `Pod/${pod}`,
+    did,
+    atMs,
+    state: 'unknown',
+    waitsFor: null,
+  };
+}
+
+/**
+ * Returns the candidate pods of each lock in the evidence. `isListed` tells whether `pods` contains all pods of a namespace; by default,
+ * that is assumed for every namespace that occurs in `pods`.
+ */
+export function findCandidatesByLock(
+  found: DiagnosisEvidence,
+  pods: readonly PodWithWorkloadAndState[] = [],
+  isListed?: (namespace: string) => boolean,
+): ReadonlyMap<string, readonly ElectionCandidatePod[]> {
+  const evidence = evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(found));
+  const namespaces = new Set(pods.map(({ pod }) => namespaceOf(pod)));
+  const census = new Census(evidence.facts, pods, isListed ?? ((each) => namespaces.has(each)));
+  const losses = Map.groupBy(mergeDuplicateLockLosses(evidence), ({ lock }) => lock);
+  const taken = Map.groupBy(evidence.acquisitions, ({ lock }) => lock);
+  const facts = Map.groupBy(
+    evidence.facts.filter((fact) => 'lock' in fact),
+    ({ lock }) => lock,
+  );
+  const locks = [...new Set([...losses.keys(), ...taken.keys(), ...facts.keys()])];
+  return new Map(
+    locks.map((lock) => {
+      const ofLock = {
+        lock,
+        losses: losses.get(lock) ?? [],
+        taken: taken.get(lock) ?? [],
+        facts: facts.get(lock) ?? [],
+      };
+      return [lock, candidatesOf(ofLock, census)];
+    }),
+  );
+}
+
+interface LockEvidence {
+  readonly lock: string;
+  readonly losses: readonly LockLoss[];
+  readonly taken: readonly LockAcquisition[];
+  readonly facts: readonly DiagnosisFact[];
+}
+
+/** LIMIT: caps the pods of one workload that count as a lock's candidates: a DaemonSet may have thousands, each with a lock. */
+const replicasMax = 200;
+
+function candidatesOf(evidence: LockEvidence, census: Census): readonly ElectionCandidatePod[] {
+  const { lock } = evidence;
+  const signs = signsIn(evidence)
+    .filter(({ pod }) => pod !== '')
+    .map((each) => census.placed(each))
+    .reduce<readonly ElectionCandidatePod[]>(withCandidateAddedOrUpdated, []);
+  const { moved = [], stayed = [] } = Object.groupBy(signs, (each) =>
+    census.hasMovedOn(lock, each) ? 'moved' : 'stayed',
+  );
+  const named = new Set(signs.map(({ pod }) => pod));
+  const replicas = [...new Set(stayed.map(({ workload }) => workload))]
+    .flatMap((workload) => census.podsOf(workload).slice(0, replicasMax))
+    .filter(({ pod, state }) => state === 'runs' && !named.has(pod))
+    .map(({ pod }) => census.placed(signOf(pod, 'none', 0)));
+  const all = [
+    ...signs.map((each) => (moved.includes(each) ? { ...each, state: 'gone' as const } : each)),
+    ...outsiderOf(evidence, stayed, census),
+    ...replicas,
+  ];
+  const isOfNode = signs.some(({ pod }) =>
+    identityContainsNodeName(parseLockRef(lock).name, census.nodeOf(pod)),
+  );
+  return isOfNode || isMutex(evidence, census) ? all.map((each) => ({ ...each, mayShare: true })) : all;
+}
+
+function signsIn(evidence: LockEvidence): readonly ElectionCandidatePod[] {
+  const { losses, taken, facts } = evidence;
+  const past = [
+    ...facts.flatMap(candidatePodFromDiagnosisFact),
+    ...taken.map(({ pod, atMs, untilMs }) => signOf(pod ?? '', 'held', untilMs ?? atMs)),
+    ...losses.map(({ pod, ending, atMs, next }) => {
+      const did = ending === 'blocked' ? 'failed' : ending === 'waiting' ? 'waited' : 'held';
+      // A former holder is taken to have held the lock at most until just before its successor's takeover, even if its log says otherwise,
+      // because a frozen holder notices its loss only afterwards.
+      return signOf(pod ?? '', did, Math.min(atMs, (next?.atMs ?? Infinity) - 1));
+    }),
+  ];
+  const holding = facts.find(
+    (fact): fact is DiagnosisFactOfKind<'holds'> => fact.kind === 'holds' && fact.seenMs === undefined,
+  );
+  const holder = holding?.holderPod ?? liveTermOf(evidence)?.pod ?? null;
+  if (holder === null) return past;
+  const lastMs = past.reduce((max, { atMs }) => Math.max(max, atMs), 0);
+  return [...past, { ...signOf(holder, 'held', lastMs), isHolder: true }];
+}
+
+/**
+ * Returns the acquisition by the holder that the lock object in the cluster names; null if that holder has stopped renewing, or the object
+ * was not read.
+ */
+function liveTermOf({ taken, losses }: LockEvidence): LockAcquisition | null {
+  const stored = taken.find(({ untilMs }) => untilMs !== undefined);
+  const isOver = losses.some(
+    ({ next, vacantMs }) => next === null && (vacantMs ?? 0) > (stored?.untilMs ?? 0),
+  );
+  return isOver ? null : (stored ?? null);
+}
+
+/**
+ * Returns the current holder as a candidate if the holder is no known pod, such as a program on a laptop. Many identities of pods name no
+ * pod either, so the holder counts as such an outsider only if all pods of a workload are waiting for the lock.
+ */
+function outsiderOf(
+  evidence: LockEvidence,
+  signs: readonly ElectionCandidatePod[],
+  census: Census,
+): readonly ElectionCandidatePod[] {
+  const { holder = null, untilMs = 0 } = liveTermOf(evidence) ?? {};
+  const own = signs.find(({ isHolder }) => isHolder === true);
+  if (holder === null || (own !== undefined && own.state !== 'gone')) return [];
+  const waiting = signs.filter(
+    ({ did, state, workload }) => did === 'waited' && state === 'runs' && workload !== own?.workload,
+  );
+  // The waiting pods must have run for a whole grace period, because the holder could otherwise be a terminating pod that they replace,
+  // which may renew for that long.
+  const startedMs = untilMs - defaultTerminationGracePeriodMs;
+  const isOutlasted = ({ pod }: PodWithWorkloadAndState): boolean =>
+    waiting.some((each) => each.pod === pod) && census.ranBetween(pod, startedMs, startedMs);
+  if (!waiting.some(({ workload }) => census.podsOf(workload).every(isOutlasted))) return [];
+  const workload = `Process/${parseLockRef(evidence.lock).namespace}/${holder}`;
+  return [{ ...signOf(holder, 'held', Math.max(untilMs, own?.atMs ?? 0)), workload, isHolder: true }];
+}
+
+/**
+ * Whether the lock is used as a mutex rather than for leader election. A leader renews its lock and releases it only on exit, whereas the
+ * user of a mutex releases the lock and keeps running.
+ */
+function isMutex({ losses, taken, facts }: LockEvidence, census: Census): boolean {
+  if (![...losses, ...taken].some(({ isElection }) => isElection))
+    return !facts.some(({ kind }) => kind === 'stands');
+  const releases = losses.flatMap(({ ending, pod, releasedMs, gaveUpMs, wasAskedToLeave }) =>
+    ending === 'released' && pod !== null && gaveUpMs === null && wasAskedToLeave !== true
+      ? { pod, atMs: releasedMs ?? 0 }
+      : [],
+  );
+  if (releases.some(({ pod, atMs }) => census.ranBetween(pod, atMs, atMs + defaultTerminationGracePeriodMs)))
+    return true;
+  return releases.length > 0 && !releases.some(({ pod }) => census.knowsEndOf(pod));
+}
+
+function namespaceOf(pod: string): string {
+  return pod.slice(0, Math.max(0, pod.indexOf('/')));
+}
+
+/** Looks up whether the pods and workloads of a lock's candidates still exist, and when the pods ran. */
+class Census {
+  readonly #pods: ReadonlyMap<string, PodWithWorkloadAndState>;
+  readonly #byWorkload: ReadonlyMap<string, readonly PodWithWorkloadAndState[]>;
+  /**
+   * Maps the workload that a listed pod's name suggests to the workload that really owns the pod. The two can differ, because Kubernetes
+   * truncates long names, and operators name pods as they like.
+   */
+  readonly #owners: ReadonlyMap<string | null, string>;
+  readonly #facts: ReadonlyMap<string, readonly DiagnosisFact[]>;
+  readonly #isListed: (namespace: string) => boolean;
+
+  constructor(
+    facts: readonly DiagnosisFact[],
+    pods: readonly PodWithWorkloadAndState[],
+    isListed: (namespace: string) => boolean,
+  ) {
+    this.#pods = new Map(pods.map((each) => [each.pod, each]));
+    this.#byWorkload = Map.groupBy(pods, ({ workload }) => workload);
+    const owned = pods.filter(({ workload }) => !workload.startsWith('Pod/'));
+    this.#owners = new Map(owned.map(({ pod, workload }) => [workloadKeyFromPodName(pod), workload]));
+    this.#facts = Map.groupBy(facts, (fact) =>
+      'workload' in fact ? fact.workload : fact.kind === 'running' || fact.kind === 'deleted' ? fact.pod : '',
+    );
+    this.#isListed = isListed;
+  }
+
+  placed(sign: ElectionCandidatePod): ElectionCandidatePod {
+    const listed = this.#pods.get(sign.pod);
+    if (listed !== undefined) return { ...sign, workload: listed.workload, state: listed.state };
+    const isRemoved = this.#about(sign.workload).some(({ kind }) => kind === 'gone');
+    const isGone = isRemoved || this.#isListed(namespaceOf(sign.pod));
+    return {
+      ...sign,
+      workload: this.#owners.get(sign.workload) ?? sign.workload,
+      state: isGone ? 'gone' : 'unknown',
+    };
+  }
+
+  podsOf(workload: string): readonly PodWithWorkloadAndState[] {
+    return this.#byWorkload.get(workload) ?? [];
+  }
+
+  nodeOf(pod: string): string {
+    return this.#pods.get(pod)?.node ?? '';
+  }
+
+  ranBetween(pod: string, fromMs: number, toMs: number): boolean {
+    return this.#about(pod).some(
+      (fact) => fact.kind === 'running' && fact.fromMs < fromMs && fact.toMs >= toMs,
+    );
+  }
+
+  knowsEndOf(pod: string): boolean {
+    return this.#isListed(namespaceOf(pod)) || this.#about(pod).some(({ kind }) => kind === 'deleted');
+  }
+
+  /**
+   * Whether the candidate's workload has since moved to another lock, as when a rollout renamed the lock. False for a pod that still runs
+   * and tries to get the old lock.
+   */
+  hasMovedOn(lock: string, { pod, did, atMs, state, isHolder }: ElectionCandidatePod): boolean {
+    if (isHolder === true || (state !== 'gone' && did !== 'held')) return false;
+    return this.#about(workloadKeyFromPodName(pod) ?? pod).some(
+      (fact) =>
+        fact.kind === 'holds' &&
+        fact.lock !== lock &&
+        (fact.atMs > atMs || hasWorkloadMovedToOtherLock(fact, { lock, pod, atMs, vacantMs: null })),
+    );
+  }
+
+  #about(subject: string): readonly DiagnosisFact[] {
+    return this.#facts.get(subject) ?? [];
+  }
+}

@@ -1,0 +1,207 @@
+/**
+ * Reads evidence about lost locks from lockwarden's log lines about rule violations and changes of holder. Every version of lockwarden logs
+ * these lines, including versions that do not diagnose lost locks.
+ */
+import { resolveHolderPod } from '../../core/holder-pod.ts';
+import { serviceAccountOf } from '../../core/identity.ts';
+import { identityContainsPodName, workloadOf } from '../../core/pod-names.ts';
+import { printable } from '../../text/print/text.ts';
+import { isSecondPodWithIdentityViolation } from './shared-identity.ts';
+import { leaseExpiryToleranceMs } from '../history/term.ts';
+import {
+  lockLossWithDefaults,
+  evidenceTextMaxLength,
+  type DiagnosisEvidence,
+  type DiagnosisFactOfKind,
+  type LockLoss,
+} from './evidence.ts';
+import { holderProtectingRejectionReasons } from './failure.ts';
+import { guessPodFromHolderIdentity } from './pod-facts.ts';
+
+/** The fields that name the lock and its holder in a line of lockwarden's log, as docs/review.md describes them. */
+interface Judged {
+  readonly lockKind: string;
+  readonly namespace: string;
+  readonly name: string;
+  readonly holder: string | null;
+}
+
+export interface LoggedViolatingWrite extends Judged {
+  readonly enforcement: string;
+  readonly wouldBeHolder: string | null;
+  /** The name of the pod that sent the violating write, according to its ServiceAccount token. */
+  readonly pod?: string | null;
+  readonly rule?: string;
+  readonly reason: string;
+  readonly dryRun: boolean;
+  readonly firstSeen: string;
+  readonly lastSeen: string;
+}
+
+interface Change extends Judged {
+  readonly transition: string;
+  readonly newHolder: string | null;
+  readonly requester: string;
+  readonly pod: string | null;
+  readonly releaseReason: string | null;
+  readonly evidence: string;
+  readonly elapsedMinMs: number | null;
+  readonly elapsedMaxMs: number | null;
+  readonly leaseDurationMs: number | null;
+}
+
+export function lockNameInLogRecord({ lockKind, namespace, name }: Omit<Judged, 'holder'>): string {
+  return `${lockKind.toLowerCase()}/${namespace}/${name}`;
+}
+
+/**
+ * Converts a logged rejection into evidence of failed requests, dated at the rejection's first and last occurrence. Returns an empty list
+ * unless the rejection may have kept a legitimate client from renewing or taking the lock.
+ */
+export function failedRequestsFromRejection(
+  record: LoggedViolatingWrite,
+): readonly DiagnosisFactOfKind<'failed'>[] {
+  const { holder, wouldBeHolder, reason } = record;
+  const message = printable(
+    `admission webhook "lockwarden" denied the request: ${reason}`,
+    evidenceTextMaxLength,
+  );
+  if (
+    record.enforcement !== 'Deny' ||
+    record.dryRun ||
+    wouldBeHolder === null ||
+    isStepOfTheft(record) ||
+    isSecondPodWithIdentityViolation(record) ||
+    holderProtectingRejectionReasons.includes(reason)
+  )
+    return [];
+  const how = {
+    isHolder: holder === wouldBeHolder,
+    process: null,
+    isRead: false,
+    isAfterRead: false,
+    isAudited: false,
+    message,
+  };
+  return [...new Set([record.firstSeen, record.lastSeen])].map((time) => ({
+    kind: 'failed',
+    atMs: Date.parse(time),
+    lock: lockNameInLogRecord(record),
+    pod: null,
+    error: 'admission',
+    ...how,
+  }));
+}
+
+/**
+ * Whether a rejected write came from a thief that tried to shorten the lease or remove its timestamps. Such a write leaves the holder's
+ * identity in place, so it could be mistaken for a rejected renewal.
+ */
+function isStepOfTheft(record: LoggedViolatingWrite): boolean {
+  const { holder, wouldBeHolder, reason, pod = null } = record;
+  if (holder === null || holder !== wouldBeHolder) return false;
+  if (reason === 'ForeignRelease') return true;
+  return (
+    pod !== null &&
+    resolveHolderPod(record, holder)?.certainty === 'likely' &&
+    !identityContainsPodName(holder, pod)
+  );
+}
+
+/**
+ * Tells whether a logged violation is a release (`stranger`) or a deletion (`deleter`) of another client's lock that lockwarden let
+ * through. Null for rejected writes, dry runs and other violations.
+ */
+export function classifyReleaseOrDeleteByNonHolder({
+  reason,
+  enforcement,
+  dryRun,
+}: Pick<LoggedViolatingWrite, 'reason' | 'enforcement' | 'dryRun'>): 'stranger' | 'deleter' | null {
+  if (enforcement === 'Deny' || dryRun) return null;
+  return reason === 'ForeignRelease' ? 'stranger' : reason === 'LiveLockDeleted' ? 'deleter' : null;
+}
+
+export function addEvidenceFromViolation(
+  { facts, losses }: DiagnosisEvidence,
+  record: LoggedViolatingWrite,
+): void {
+  facts.push(...failedRequestsFromRejection(record));
+  const releaser = classifyReleaseOrDeleteByNonHolder(record);
+  if (releaser === null) return;
+  const atMs = Date.parse(record.firstSeen);
+  const known = { lock: lockNameInLogRecord(record), holder: record.holder, atMs, releasedMs: atMs };
+  losses.push(lockLossWithDefaults({ ...known, ending: 'freed', releaser }));
+}
+
+/**
+ * LIMIT: the time of the last renewal counts as known if the minimum and maximum that lockwarden logged for the lease's age are at most 2.5
+ * s apart. The managedFields timestamp and the API server's current time are each known only to a second.
+ */
+const exactMs = 2_500;
+
+export function addEvidenceFromHolderChange(
+  evidence: DiagnosisEvidence,
+  change: Change,
+  changedMs: number,
+): void {
+  const { holder, newHolder, elapsedMinMs: min, elapsedMaxMs: max, leaseDurationMs: leaseMs } = change;
+  const lock = lockNameInLogRecord(change);
+  if (change.transition === 'acquire' || change.transition === 'create-held') {
+    const taken = { lock, atMs: changedMs, holder: newHolder, pod: null };
+    evidence.acquisitions.push({ ...taken, isElection: false, isLogged: false });
+  }
+  const isLastRenewal =
+    min !== null && max !== null && max - min <= exactMs && change.evidence !== 'recorded';
+  const ending = holder === null ? null : endingOf(change, isLastRenewal);
+  if (ending === null) return;
+  const atMs = isLastRenewal ? Math.max(0, changedMs - (min + max) / 2) : changedMs;
+  const end =
+    newHolder === null
+      ? { releasedMs: changedMs, releaser: releaserOf(change), releaserPod: change.pod }
+      : { isElection: true, next: { holder: newHolder, atMs: changedMs } };
+  evidence.losses.push(
+    lockLossWithDefaults({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end, ...ownPodOf(change) }),
+  );
+}
+
+/**
+ * Returns the requester's pod as the holder's pod, if the holder's identity contains that pod's name. The pod's namespace is taken from its
+ * ServiceAccount, and may differ from the lock's namespace.
+ */
+function ownPodOf({ holder, pod, requester }: Change): Partial<LockLoss> {
+  const account = serviceAccountOf({ username: requester, groups: [], pod: null });
+  if (account === null || pod === null || !identityContainsPodName(holder ?? '', pod)) return {};
+  return { pod: `${account.namespace}/${pod}`, isPodKnown: true };
+}
+
+/**
+ * Tells who released the lock if the holder did not: lockwarden, or another client (`stranger`). Another pod of the holder's workload
+ * counts as another client, even if the replica never saw a write by the holder's pod.
+ */
+function releaserOf(change: Change): LockLoss['releaser'] {
+  const { holder, pod, releaseReason, requester } = change;
+  if (releaseReason !== null || requester.endsWith(':lockwarden')) return 'lockwarden';
+  const named = resolveHolderPod(change, holder ?? '');
+  if (pod === null || named?.certainty !== 'likely' || identityContainsPodName(holder ?? '', pod))
+    return null;
+  return workloadOf(pod)?.name === workloadOf(named.name)?.name ? 'stranger' : null;
+}
+
+function endingOf(change: Change, isLastRenewal: boolean): LockLoss['ending'] | null {
+  const { holder, pod, elapsedMaxMs, leaseDurationMs } = change;
+  switch (change.transition) {
+    case 'release':
+      return releaserOf(change) === null ? 'released' : 'freed';
+    case 'delete':
+      return guessPodFromHolderIdentity(lockNameInLogRecord(change), holder ?? '') ===
+        `${change.namespace}/${pod ?? ''}`
+        ? 'released'
+        : null;
+    case 'takeover':
+      if (change.evidence === 'recorded') return 'replaced';
+      if ((elapsedMaxMs ?? Infinity) < (leaseDurationMs ?? 0) - leaseExpiryToleranceMs) return 'taken';
+      return isLastRenewal ? 'expired' : 'replaced';
+    default:
+      return null;
+  }
+}

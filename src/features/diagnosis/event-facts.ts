@@ -1,0 +1,96 @@
+/**
+ * Reads evidence about lost locks from Kubernetes Events: lockwarden's own reports, client-go's "became leader", and the kubelet's Events
+ * about killed containers and evicted pods.
+ */
+import type { CoreEvent } from '../../kube-client/objects.ts';
+import { parseJson } from '../../core/locks/json.ts';
+import { printable } from '../../text/print/text.ts';
+import { webhookBypassEventAnnotation, parseWebhookBypass } from '../bypasses/bypass.ts';
+import { sharedIdentityEvidenceAnnotation, sharedIdentityEventReason } from './shared-identity.ts';
+import {
+  lockLossWithDefaults,
+  lockLossSchema,
+  evidenceTextMaxLength,
+  type DiagnosisEvidence,
+} from './evidence.ts';
+import { addLockLossToEvidence, lockLossEventAnnotation, parseLockLossWithFacts } from './incident-record.ts';
+import {
+  parseOptionalTimestampMs,
+  guessPodFromHolderIdentity,
+  defaultTerminationGracePeriodMs,
+} from './pod-facts.ts';
+
+/** Adds the evidence in a Kubernetes Event. `isGone` tells from a pod's uid whether the pod is known to be deleted. */
+export function addEvidenceFromKubernetesEvent(
+  evidence: DiagnosisEvidence,
+  event: CoreEvent,
+  isGone: (uid: string) => boolean = () => false,
+): void {
+  const { kind = '', namespace = '', name = '', uid = '' } = event.involvedObject ?? {};
+  // A user who may write Events in one namespace must not be able to make up incidents about objects in another.
+  if (namespace !== (event.metadata?.namespace ?? '')) return;
+  const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
+  const observed = parseLockLossWithFacts(
+    parseJson(event.metadata?.annotations?.[lockLossEventAnnotation] ?? ''),
+  );
+  if (observed?.loss.lock === lock) addLockLossToEvidence(evidence, observed);
+  const bypass = parseWebhookBypass(
+    parseJson(event.metadata?.annotations?.[webhookBypassEventAnnotation] ?? ''),
+  );
+  if (bypass?.lock === lock) evidence.facts.push({ kind: 'bypass', ...bypass });
+
+  const { reason, message = '' } = event;
+  const atMs = parseOptionalTimestampMs(event.lastTimestamp) ?? parseOptionalTimestampMs(event.eventTime);
+  if (atMs === null) return;
+  // client-go records an Event with the message "IDENTITY became leader" when a candidate acquires a Lease.
+  // SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/resourcelock/leaselock.go (RecordEvent)
+  if (reason === 'LeaderElection' && kind === 'Lease' && message.endsWith(' became leader')) {
+    const holder = printable(message.slice(0, -' became leader'.length), evidenceTextMaxLength);
+    const pod = guessPodFromHolderIdentity(lock, holder);
+    evidence.acquisitions.push({ lock, atMs, holder, pod, isElection: true, isLogged: false });
+  }
+  if (kind === 'Pod') addStop(evidence, event, atMs, isGone(uid));
+}
+
+/**
+ * Adds to the evidence a lockwarden Event which reports that several processes renew a lock under one identity. The evidence is dated at
+ * the last time that a replica observed the sharing.
+ */
+export function addSharedIdentityFromEvent({ losses }: DiagnosisEvidence, event: CoreEvent): void {
+  const { kind = '', namespace = '', name = '' } = event.involvedObject ?? {};
+  const sharing = printable(
+    event.metadata?.annotations?.[sharedIdentityEvidenceAnnotation] ?? '',
+    evidenceTextMaxLength,
+  );
+  const atMs =
+    parseOptionalTimestampMs(event.series?.lastObservedTime) ?? parseOptionalTimestampMs(event.eventTime);
+  if (event.reason !== sharedIdentityEventReason || sharing === '' || atMs === null) return;
+  if (namespace !== (event.metadata?.namespace ?? '')) return;
+  const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
+  if (lockLossSchema.shape.lock.safeParse(lock).success)
+    losses.push(lockLossWithDefaults({ lock, ending: 'shared', atMs, sharing, isElection: true }));
+}
+
+/**
+ * Adds the evidence in the kubelet's Events about a pod: a container killed for a failed probe, a deletion, or an eviction.
+ * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kuberuntime/kuberuntime_container.go (killContainer)
+ */
+function addStop({ facts }: DiagnosisEvidence, event: CoreEvent, atMs: number, isGone: boolean): void {
+  const [reason, message] = [event.reason, printable(event.message ?? '', evidenceTextMaxLength)];
+  const pod = `${event.involvedObject?.namespace ?? ''}/${event.involvedObject?.name ?? ''}`;
+  if (reason === 'Killing' && /failed (?:liveness|startup) probe/.test(message)) {
+    // Kubernetes merges repeated kills of a container into one Event, which dates only the first and the last kill.
+    const times = [
+      atMs,
+      parseOptionalTimestampMs(event.firstTimestamp),
+      parseOptionalTimestampMs(event.series?.lastObservedTime),
+    ];
+    for (const each of new Set(times))
+      if (each !== null) facts.push({ kind: 'probeKill', atMs: each, pod, message });
+  }
+  // The kubelet also says "Stopping container" when it restarts a container, so that shows a deletion only if the pod is gone.
+  const isDeleted = isGone && reason === 'Killing' && message.startsWith('Stopping container');
+  const period = { fromMs: atMs - 1_000, toMs: atMs + defaultTerminationGracePeriodMs };
+  if (isDeleted || reason === 'Evicted')
+    facts.push({ kind: 'deleted', pod, reason: isDeleted ? '' : reason, ...period });
+}

@@ -1,0 +1,385 @@
+/**
+ * The types of evidence from which lockwarden diagnoses why a leader lost its lock. A loss is the end of one holder's term, and a fact is
+ * something that happened around that time, such as a failed request. Logs, audit logs, the cluster and the replicas all produce these
+ * types, so one classification serves them all.
+ *
+ * The types are zod schemas, because replicas write losses and facts into their logs, from which they are read again as untrusted input.
+ * Locks are named `lease/NAMESPACE/NAME` and pods `NAMESPACE/NAME`. Times are Unix milliseconds.
+ */
+import { z } from 'zod';
+import { lockKindPatterns } from '../../core/kind-names.ts';
+import type { Lockout } from '../lockouts/lockout.ts';
+import { printable } from '../../text/print/text.ts';
+import { webhookBypassSchema } from '../bypasses/bypass.ts';
+import { isPlaceholderLogTimestamp, roundingMs } from './timing.ts';
+
+export const lockLossCauses = [
+  'Released',
+  'PodDeleted',
+  'OutOfMemory',
+  'Crashed',
+  'HolderStalled',
+  'NodeLost',
+  'ControlPlaneUnavailable',
+  'Throttled',
+  'Forbidden',
+  'BlockedByAdmission',
+  'TakenEarly',
+  'NoCandidate',
+  'ProbeFailed',
+  'BadCertificate',
+  'NamespaceMissing',
+  'LockMissing',
+  'LockDeleted',
+  'SharedIdentity',
+  'BrokenRecord',
+  'InvalidLock',
+  'Unknown',
+] as const;
+
+export type LockLossCause = (typeof lockLossCauses)[number];
+
+/**
+ * LIMIT: each text in the evidence is truncated to this length, which is enough for a namespace and a name, or for an error message of the
+ * API server.
+ */
+export const evidenceTextMaxLength = 400;
+
+const text = z.string().transform((each) => printable(each, evidenceTextMaxLength));
+/** LIMIT: times are accepted up to the year 9999, so that every time can be printed as a date. */
+const ms = z.number().min(0).max(253_402_300_799_000);
+
+const period = { fromMs: ms, toMs: ms };
+/**
+ * Identifies the process from whose log a piece of evidence was read. This key, like every key with a default, is missing from the evidence
+ * that older replicas write.
+ */
+const process = text.nullable().default(null);
+
+export const lockLossSchema = z.object({
+  lock: z
+    .string()
+    .regex(new RegExp(`^(${lockKindPatterns.singular})/[^/]+/[^/]+$`))
+    .pipe(text),
+  holder: text.nullable(),
+  pod: text.nullable(),
+  /** Whether `pod` is known from a ServiceAccount token or a lookup in the cluster, and not guessed from the holder's identity. */
+  isPodKnown: z.boolean().optional(),
+  process,
+  /** The pod, or the user and address, that wrote the lock. Reports show it where an audit log lacks the holder's identity. */
+  writer: text.optional(),
+  /**
+   * The next three keys come from the process's own log: its election library (see logs/wordings.ts), its container, and whether the
+   * process tried to get the lock and never won.
+   */
+  client: text.optional(),
+  container: text.optional(),
+  isCandidate: z.boolean().optional(),
+  /** Whether the holder's log shows that the same process rejoined the election as a candidate after it lost the lock. */
+  hasStoodAgain: z.boolean().optional(),
+  /** Whether coordinated leader election had asked the holder to step down, by setting preferredHolder. */
+  wasAskedToLeave: z.boolean().optional(),
+  /** Whether coordinated leader election assigned the lock to a candidate that never renewed it, and so never led. */
+  wasOnlyGranted: z.boolean().optional(),
+  /**
+   * Set if a candidate waits for a leader-for-life lock, as with operator-lib: the pod that owns the lock for as long as that pod exists.
+   */
+  owner: text.optional(),
+  /** If two pods renewed the lock under one holder identity, the name of the second pod. */
+  otherPod: text.optional(),
+  /** The text in which a lockwarden replica described its evidence that several processes use the holder's identity. */
+  sharing: text.optional(),
+  /**
+   * How the holder's term ended, or what else went wrong with the lock.
+   * - `released`: the holder released the lock.
+   * - `freed`: somebody else released or deleted the lock.
+   * - `taken`: another identity took the lock before the lease expired.
+   * - `expired`: the lease expired.
+   * - `paused`: renewals were late, but the lease did not expire.
+   * - `gaveUp`: the holder logged that it could not renew.
+   * - `replaced`: somebody took the lock, and it is not known how the previous term ended.
+   * - `failing`: the evidence ends while renewals fail.
+   * - `blocked`: a candidate's requests for the lock kept failing.
+   * - `waiting`: a candidate waits for a holder that does not renew.
+   * - `silent`: the holder's writes stopped, and their content is not known.
+   * - `shared`: two pods renewed under one identity.
+   *
+   * INVARIANT: replicas write no value here that an older CLI does not know. New information goes into a new key instead.
+   */
+  ending: z.enum([
+    'released',
+    'freed',
+    'taken',
+    'expired',
+    'paused',
+    'gaveUp',
+    'replaced',
+    'failing',
+    'blocked',
+    'waiting',
+    'silent',
+    'shared',
+  ]),
+  /** The time of the holder's last renewal if that is known; otherwise the earliest evidence that the lock was lost. */
+  atMs: ms,
+  isLastRenewal: z.boolean(),
+  /** A time at which the holder is known to have still held the lock that it later lost. */
+  heldMs: ms.nullable(),
+  leaseMs: ms.nullable(),
+  /** The usual interval between the holder's renewals of the lock; null if it is not known. */
+  everyMs: ms.nullable(),
+  /**
+   * Whether the Lease is known to be used for leader election, because its holder renews it. A Lease that is written only once is a mutex
+   * or a timer, and may expire by design.
+   */
+  isElection: z.boolean(),
+  /** Whether the holder's clock disagrees with the API server's, so that the times in its pod's status may be wrong too. */
+  isClockOff: z.boolean(),
+  releasedMs: ms.nullable(),
+  /**
+   * `releaserPod` is the pod that released the lock. `releaser` is set if the lock was not freed by its holder, but by lockwarden, by
+   * another client (`stranger`), or by a deletion (`deleter`).
+   */
+  releaserPod: text.nullable().default(null),
+  releaser: z.enum(['lockwarden', 'stranger', 'deleter']).nullable().default(null),
+  gaveUpMs: ms.nullable(),
+  /** The period from the first to the last of the consecutive failed requests that the process logged. */
+  failing: z.object(period).nullable().default(null),
+  /** Whether the holder's own log was read, so that the evidence has every one of the holder's failed requests. */
+  isLogged: z.boolean(),
+  next: z
+    .object({
+      holder: text.nullable(),
+      atMs: ms,
+      process: text.nullable().optional(),
+      writer: text.optional(),
+    })
+    .nullable(),
+  /** The latest time at which the lost lock was observed to be still without a leader. */
+  vacantMs: ms.nullable(),
+});
+
+export type LockLoss = Readonly<z.infer<typeof lockLossSchema>>;
+
+/** Builds the record of a lost lock. Holder identities are truncated here, because any tenant can make them arbitrarily long. */
+export function lockLossWithDefaults(
+  known: Pick<LockLoss, 'lock' | 'ending' | 'atMs'> & Partial<LockLoss>,
+): LockLoss {
+  const { holder = null, next = null } = known;
+  return {
+    pod: null,
+    process: null,
+    isLastRenewal: false,
+    heldMs: null,
+    leaseMs: null,
+    everyMs: null,
+    isElection: false,
+    isClockOff: false,
+    releasedMs: null,
+    releaserPod: null,
+    releaser: null,
+    gaveUpMs: null,
+    failing: null,
+    isLogged: false,
+    vacantMs: null,
+    ...known,
+    holder: truncatedIdentity(holder),
+    next: next && { ...next, holder: truncatedIdentity(next.holder) },
+  };
+}
+
+/**
+ * Whether the holder logged that it gave up only after its successor had taken the lock. A running leader gives up before its lease
+ * expires, so such a holder was frozen, or its lock was stolen.
+ */
+export function hasGivenUpOnlyAfterTakeover({ gaveUpMs, next }: LockLoss): boolean {
+  return (
+    gaveUpMs !== null &&
+    !isPlaceholderLogTimestamp(gaveUpMs) &&
+    gaveUpMs > (next?.atMs ?? Infinity) + roundingMs
+  );
+}
+
+export function truncatedIdentity(holder: string | null): string | null {
+  return holder && printable(holder, evidenceTextMaxLength);
+}
+
+export const diagnosisFactSchema = z.discriminatedUnion('kind', [
+  /**
+   * Evidence that a request for a lock failed. failure.ts explains the values of `error`. `isAfterRead` marks a write that came right after
+   * a successful read.
+   */
+  z.object({
+    kind: z.literal('failed'),
+    atMs: ms,
+    lock: text,
+    pod: text.nullable(),
+    process,
+    isHolder: z.boolean(),
+    isRead: z.boolean(),
+    isAfterRead: z.boolean().default(false),
+    isAudited: z.boolean(),
+    error: z.enum([
+      'forbidden',
+      'unauthorized',
+      'admission',
+      'throttled',
+      'limiter',
+      'unavailable',
+      'refused',
+      'noAnswer',
+      'certificate',
+      'noNamespace',
+      'noLock',
+      'brokenRecord',
+      // Replicas never log the error kind `invalid`; only the CLI produces it. So an older CLI, which could not parse it, never meets it.
+      'invalid',
+      'conflict',
+      'other',
+    ]),
+    message: text,
+  }),
+  /** Evidence from a pod's log that the pod waits for the lock, and perhaps for which holder. Only the CLI produces this evidence. */
+  z.object({
+    kind: z.literal('stands'),
+    atMs: ms,
+    lock: text,
+    pod: text.nullable(),
+    process: text.nullable().optional(),
+    waitsFor: text.nullable(),
+  }),
+  /** A log line shows a fault of etcd, a webhook or the API server (see logs/wordings.ts). `pod` is null for a log file. */
+  z.object({
+    kind: z.literal('sign'),
+    atMs: ms,
+    about: z.enum(['etcd', 'webhook', 'refused', 'expiredClient']),
+    pod: text.nullable(),
+    message: text,
+  }),
+  /**
+   * Evidence that a write ended an unexpired lease although no lockwarden replica had allowed the write. Only the CLI produces this
+   * evidence, because an older CLI could not parse it in a replica's log line or Event.
+   */
+  webhookBypassSchema.extend({ kind: z.literal('bypass') }),
+  /** The kubelet began to kill a container, because its liveness or startup probe had failed. */
+  z.object({ kind: z.literal('probeKill'), atMs: ms, pod: text, message: text }),
+  /** The control plane's health, as a lockwarden replica measured it while the renewal of `lock` was late (see meanwhile.ts). */
+  z.object({
+    kind: z.literal('meanwhile'),
+    lock: text,
+    ...period,
+    answerMs: ms,
+    peers: z.object({ onTime: ms, late: ms, areLateOnNode: z.boolean() }),
+    server: z.object({ queuedIn: text.nullable(), fullLevel: text.nullable(), writeMs: ms }).nullable(),
+  }),
+  /** A container terminated. `isOnly` means that the pod has no other container that could be running the election. */
+  z.object({
+    kind: z.literal('ended'),
+    atMs: ms,
+    pod: text,
+    container: text,
+    isOnly: z.boolean(),
+    exitCode: z.number(),
+    reason: text,
+    restarts: z.number(),
+    memoryLimit: text.nullable(),
+  }),
+  /** A pod's status shows that all its containers ran without a restart from `fromMs` to `toMs`. */
+  z.object({ kind: z.literal('running'), pod: text, ...period }),
+  /** A pod was deleted or evicted at `fromMs`, with a grace period that lasted until `toMs`. */
+  z.object({ kind: z.literal('deleted'), pod: text, reason: text, ...period }),
+  /** When the Lease of the pod's node was read at `toMs`, the kubelet had last renewed it at `fromMs`. */
+  z.object({ kind: z.literal('node'), pod: text, node: text, leaseMs: ms, ...period }),
+  /**
+   * A pod of `workload` holds an unexpired lock. `atMs` is when the lock was created (0 if unknown), and `earlierPods` are the previous
+   * holders (null if unknown).
+   */
+  z.object({
+    kind: z.literal('holds'),
+    atMs: ms,
+    workload: text,
+    lock: text,
+    holderPod: text,
+    earlierPods: z.array(text).readonly().nullable(),
+    /**
+     * When the workload was seen to hold the lock, if this evidence comes from a replica's earlier report. If absent, the workload still
+     * holds the lock at the end of the diagnosed period.
+     */
+    seenMs: ms.optional(),
+  }),
+  /** A workload was deleted or scaled to zero. `workload` is `KIND/NAMESPACE/NAME`, as abandoned.ts builds it. */
+  z.object({ kind: z.literal('gone'), atMs: ms, workload: text, isScaledDown: z.boolean() }),
+  /**
+   * The API server stored other clients' writes, or answered a lockwarden replica, during the period. `isAudited` means that an audit log
+   * covers the period, so every failed request that reached the API server is known.
+   */
+  z.object({ kind: z.literal('served'), isAudited: z.boolean(), ...period }),
+  /** During the period, the API server did not answer a lockwarden replica, or its audit log has no write to any lock. */
+  z.object({ kind: z.literal('outage'), isAudited: z.boolean(), ...period }),
+]);
+
+export type DiagnosisFact = Readonly<z.infer<typeof diagnosisFactSchema>>;
+export type DiagnosisFactOfKind<Kind extends DiagnosisFact['kind']> = Extract<DiagnosisFact, { kind: Kind }>;
+
+export function isFailedRequestOrWaitingFact(
+  fact: DiagnosisFact,
+): fact is DiagnosisFactOfKind<'failed' | 'stands'> {
+  return fact.kind === 'failed' || fact.kind === 'stands';
+}
+
+export interface LockAcquisition {
+  readonly lock: string;
+  readonly atMs: number;
+  readonly holder: string | null;
+  readonly pod: string | null;
+  readonly process?: string | null;
+  /** The time until which the new holder is known to have kept the lock. */
+  readonly untilMs?: number;
+  /** Whether the acquisition is known to be part of a leader election, as when an election library reported it. */
+  readonly isElection: boolean;
+  /** Whether the acquisition was read from the log of the process that took the lock. */
+  readonly isLogged: boolean;
+}
+
+/**
+ * Looks up in a cluster the pod that held `lock` under the identity `holder` at `heldMs`. In the result, `told` is `judged` if the webhook
+ * saw the pod's ServiceAccount token in an admission request, and `identity` if only the holder identity points to the pod.
+ */
+export type HolderPodFinder = (
+  lock: string,
+  holder: string,
+  heldMs: number,
+) => {
+  readonly namespace: string;
+  readonly name: string;
+  readonly told: 'judged' | 'identity';
+  readonly state: 'runs' | 'gone' | 'unknown';
+} | null;
+
+/** A lockout, in which lockwarden rejects candidates while nobody leads, as one replica or one candidate's log reports it. */
+export interface ObservedCandidateLockout extends Pick<
+  Lockout,
+  'lock' | 'reason' | 'isReleasable' | 'refusedAtMs'
+> {
+  readonly sinceMs: number;
+  /** The time of the lock's last renewal before lockwarden began to reject its candidates, if that is known. */
+  readonly renewedAtMs?: number | undefined;
+  /** The user or the pod that lockwarden rejected while nobody led; null if the log does not name it. */
+  readonly candidate: string | null;
+  /** When lockwarden stopped rejecting the lock's candidates; null if it still did so at the end of the log or report. */
+  readonly endedAtMs: number | null;
+}
+
+/** The evidence from logs, audit logs, Events and the cluster. The lists are unsorted and may contain duplicates. */
+export interface DiagnosisEvidence {
+  readonly losses: LockLoss[];
+  readonly facts: DiagnosisFact[];
+  readonly acquisitions: LockAcquisition[];
+  lockouts?: ObservedCandidateLockout[];
+  /** Looks up the pod that belongs to a holder identity. Absent unless the evidence was read from a cluster. */
+  findPod?: HolderPodFinder;
+}
+
+export function emptyDiagnosisEvidence(): DiagnosisEvidence {
+  return { losses: [], facts: [], acquisitions: [] };
+}

@@ -1,0 +1,100 @@
+/**
+ * Builds and parses the log line and the Event with which a replica reports that a lock lost its leader. Both carry the raw evidence as
+ * JSON, so that the CLI can combine it with evidence of its own.
+ */
+import { z } from 'zod';
+import { truncateEventNote, type EventContent } from '../../kube-client/event.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { apiVersionOf } from '../../core/locks/lock-object.ts';
+import {
+  diagnosisFactSchema,
+  lockLossSchema,
+  type DiagnosisEvidence,
+  type DiagnosisFact,
+  type LockLoss,
+} from './evidence.ts';
+import { isOnlyAbandoned, describeLeaderlessTime, type LockLossIncident } from './incident.ts';
+import { slowFailoverWarning } from './remedy/durations.ts';
+
+export const leaderLostLogMessage = 'lock lost its leader';
+/** The message that a replica logs when a lock has a leader again, after the replica reported the lock as having no leader. */
+export const leaderRegainedLogMessage = 'lock has a leader again';
+export const lockLossEventAnnotation = 'lockwarden.dev/incident';
+
+export interface LockLossWithFacts {
+  readonly loss: LockLoss;
+  readonly facts: readonly DiagnosisFact[];
+}
+
+/** Returns the fields of a lost lock's log line, except `time`. They are not nested, so that log stores can index them. */
+export function leaderLostLogFields(incident: LockLossIncident, observed: LockLossWithFacts): object {
+  const { lock, cause, time: since, holder, pod, nextHolder, leaderlessMs, ongoing, abandoned } = incident;
+  const advice = adviceOf(incident);
+  const fields = { lock, cause, since, holder, pod, nextHolder, leaderlessMs, ongoing };
+  return {
+    ...fields,
+    ...(abandoned !== undefined && { abandoned }),
+    detail: incident.evidence.join(' '),
+    advice,
+    observed: JSON.stringify(observed),
+  };
+}
+
+function adviceOf({ advice, remedy }: LockLossIncident): string {
+  return remedy?.durations == null ? advice : `${advice} ${slowFailoverWarning}`;
+}
+
+export function leaderRegainedLogFields(loss: LockLoss): object {
+  const observed = JSON.stringify({ loss, facts: [] });
+  return { lock: loss.lock, nextHolder: loss.next?.holder ?? null, observed };
+}
+
+/** Builds the Event for a lost lock. All replicas pass the same `id` for the same loss, so that only one creates the Event. */
+export function kubernetesEventForLockLoss(
+  incident: LockLossIncident,
+  observed: LockLossWithFacts,
+  lock: LockRef & { readonly uid: string },
+  id: string,
+): EventContent {
+  const isOrderly = incident.cause === 'Released' || isOnlyAbandoned(incident);
+  const advice = isOrderly ? [] : [adviceOf(incident)];
+  const leaderless = describeLeaderlessTime(incident);
+  const note = [
+    `${incident.cause}${leaderless === null ? '' : `: ${leaderless}`}.`,
+    ...incident.evidence,
+    ...advice,
+  ].join(' ');
+  return {
+    regarding: { apiVersion: apiVersionOf(lock.kind), ...lock },
+    type: isOrderly ? 'Normal' : 'Warning',
+    reason: isOrderly ? 'LeaderHandedOver' : 'LeaderLost',
+    action: 'Diagnose',
+    note: truncateEventNote(note),
+    id,
+    annotations: { [lockLossEventAnnotation]: JSON.stringify(observed) },
+  };
+}
+
+// Evidence that cannot be parsed is skipped, because a later version of lockwarden may log kinds that this one does not know.
+const observedSchema = z.object({
+  loss: lockLossSchema,
+  facts: z.array(diagnosisFactSchema.nullable().catch(null)),
+});
+
+/**
+ * Parses a lost lock and its evidence from the JSON that a replica put into the `observed` field of a log line, or into an Event's
+ * annotation. Null if the value is not valid.
+ */
+export function parseLockLossWithFacts(value: unknown): LockLossWithFacts | null {
+  const { data } = observedSchema.safeParse(value);
+  return data === undefined ? null : { loss: data.loss, facts: data.facts.filter((each) => each !== null) };
+}
+
+export function addLockLossToEvidence(
+  { losses, facts }: DiagnosisEvidence,
+  observed: LockLossWithFacts,
+): void {
+  const seenMs = observed.loss.vacantMs ?? observed.loss.atMs;
+  losses.push(observed.loss);
+  for (const fact of observed.facts) facts.push(fact.kind === 'holds' ? { ...fact, seenMs } : fact);
+}

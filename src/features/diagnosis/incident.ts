@@ -1,0 +1,313 @@
+/** Turns evidence into incidents. An incident reports one lost lock, with its cause, evidence and advice in words. Pure. */
+import { webhookBypassAdvice } from '../bypasses/bypass.ts';
+import { describeWhyLockIsAbandoned } from './abandoned.ts';
+import { adviceByLockLossCause, blockerOf, mayBeAuditGap } from './advice.ts';
+import { lockLossesFromWebhookBypasses } from './bypassed-losses.ts';
+import { circumstancesOf, earliest, type Circumstances } from './circumstances.ts';
+import { causesOfLockLoss, rootCauseOf } from './classify.ts';
+import {
+  hasGivenUpOnlyAfterTakeover,
+  type DiagnosisEvidence,
+  type DiagnosisFact,
+  type DiagnosisFactOfKind,
+  type LockLoss,
+  type LockLossCause,
+} from './evidence.ts';
+import { indexFacts } from './fact-index.ts';
+import { causeProvenBy, clearestFailure, errorBehindTimeouts, isUnanswered } from './failed-requests.ts';
+import { evidenceWithPodNamesCorrected, GuessedPodNameVerifier } from './known-pods.ts';
+import { evidenceWithLockNamesCompleted } from './lock-names.ts';
+import { mergeDuplicateLockLosses } from './merge.ts';
+import { remedyForLockLoss, type ClusterLookupsForRemedy, type LockLossRemedy } from './remedy/remedy.ts';
+import { describeLockLossEvidence, formatDiagnosisDuration } from './sentences.ts';
+import { isPlaceholderLogTimestamp, roundingMs, TimeSortedList } from './timing.ts';
+
+/** An element of `incidents` in the JSON output of `diagnose`. Times are RFC 3339; unknown values are null. */
+export interface LockLossIncident {
+  /** `lease/NAMESPACE/NAME`, with `?` for any part that the candidate's log does not name. */
+  readonly lock: string;
+  readonly cause: LockLossCause;
+  /** When the holder stopped leading: its last renewal, if it gave up or froze. In 1970 for a log without timestamps. */
+  readonly time: string;
+  readonly holder: string | null;
+  /** `NAMESPACE/NAME`, or only the name if a log file does not tell the namespace. */
+  readonly pod: string | null;
+  readonly nextHolder: string | null;
+  /** When the lock had a leader again. */
+  readonly ledAgain: string | null;
+  /** The time of the last failed request in a candidate's log. */
+  readonly failedUntil: string | null;
+  readonly leaderlessMs: number | null;
+  /** Whether the lock still had no leader when it was last observed. */
+  readonly ongoing: boolean;
+  /** Why no workload needs the lock any more, such as "the workload NAME is gone". */
+  readonly abandoned?: string;
+  /** The same for incidents with a common cause. It names an outage, a node, a webhook, a coordinated election, or else the lock. */
+  readonly group: string;
+  /** This and `advice` are for people, and their wording may change between versions. */
+  readonly evidence: readonly string[];
+  readonly advice: string;
+  /** How to prevent such an incident: `durations` (`leaseMs`, `renewDeadlineMs`, `retryPeriodMs`), and `steps` (`text`, `command`). */
+  readonly remedy: LockLossRemedy | null;
+}
+
+/** An element of `otherFailures` in the JSON output: the failed requests for one lock that belong to no incident. */
+export interface OtherFailures {
+  readonly lock: string;
+  readonly count: number;
+  readonly first: string;
+  readonly last: string;
+  /** The error of the last one. */
+  readonly message: string;
+}
+
+export interface LockLossDiagnosis {
+  /** Oldest first. */
+  readonly incidents: readonly LockLossIncident[];
+  /** The locks that have no leader only because their workload is gone or uses another lock. Nothing failed for them. */
+  readonly abandoned: readonly LockLossIncident[];
+  readonly otherFailures: readonly OtherFailures[];
+}
+
+type Failure = DiagnosisFactOfKind<'failed'>;
+
+interface Explained {
+  readonly around: Circumstances;
+  readonly incidents: readonly LockLossIncident[];
+}
+
+const unknownSite: ClusterLookupsForRemedy = {
+  ownNamespace: 'lockwarden-system',
+  candidateOf: () => null,
+  leaseMsOf: () => null,
+};
+
+/** These show no fault, only that the holder stopped. They make no incident if no workload needs the lock any more. */
+const plainEnds: readonly LockLossCause[] = ['Released', 'PodDeleted', 'NoCandidate', 'Unknown'];
+
+const iso = (ms: number) => new Date(ms).toISOString();
+
+export function lockLossIncidentsInEvidence(evidence: DiagnosisEvidence): readonly LockLossIncident[] {
+  return diagnoseLockLosses(evidence).incidents;
+}
+
+/**
+ * A candidate whose requests keep failing gets an incident too, unless another pod of its workload is known to lead. A leader that kept its
+ * lock through a fault gets none. `sinceMs` limits only `otherFailures`.
+ */
+export function diagnoseLockLosses(
+  found: DiagnosisEvidence,
+  sinceMs = 0,
+  site = unknownSite,
+): LockLossDiagnosis {
+  const evidence = evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(found));
+  const pods = new GuessedPodNameVerifier(evidence);
+  const losses = mergeDuplicateLockLosses(evidence);
+  const facts = withoutLastTimeouts(evidence.facts, losses);
+  const index = indexFacts(facts);
+  const seen = losses.map((loss) => circumstancesOf(loss, index));
+  const bypassed = lockLossesFromWebhookBypasses(facts, seen).map((loss) =>
+    circumstancesOf(pods.completed(loss), index),
+  );
+  const explained = [...seen, ...bypassed].map((around) => ({
+    around,
+    incidents: incidentsOf(around, site),
+  }));
+  const incidents = toldOnce(explained).sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
+  return {
+    incidents: withOutagesGrouped(incidents.filter((each) => !isOnlyAbandoned(each))),
+    abandoned: incidents.filter(isOnlyAbandoned),
+    otherFailures: otherFailuresOf(facts, explained, sinceMs),
+  };
+}
+
+/** A leader that is already replaced logs a timeout at its renew deadline. That is a result of the loss, and says nothing about others. */
+function withoutLastTimeouts(
+  facts: readonly DiagnosisFact[],
+  losses: readonly LockLoss[],
+): readonly DiagnosisFact[] {
+  const replaced = losses.filter((loss) => loss.process !== null && hasGivenUpOnlyAfterTakeover(loss));
+  const byProcess = Map.groupBy(replaced, ({ process }) => process);
+  const isTimeout = (failure: Failure) => isUnanswered(failure) || failure.error === 'limiter';
+  const isLast = ({ process, lock, atMs }: Failure) =>
+    byProcess
+      .get(process)
+      ?.some((loss) => loss.lock === lock && Math.abs(atMs - (loss.gaveUpMs ?? 0)) <= roundingMs);
+  return facts.filter((fact) => !(fact.kind === 'failed' && isTimeout(fact) && isLast(fact)));
+}
+
+/** If a blocked candidate's failures also explain why a lock stayed free, only the candidate's incident is kept, because it names the pod. */
+function toldOnce(all: readonly Explained[]): LockLossIncident[] {
+  const byLock = Map.groupBy(all, ({ around: { loss } }) => `${loss.lock} ${loss.ending === 'blocked'}`);
+  return all.flatMap(({ around, incidents }) => {
+    const isBlocked = around.loss.ending === 'blocked';
+    const opposite = byLock.get(`${around.loss.lock} ${!isBlocked}`) ?? [];
+    if (isBlocked) return incidents.map((each) => withVacancy(each, opposite));
+    return incidents.filter(
+      (each) => !opposite.some((other) => other.incidents.some((one) => explains(one, each, around))),
+    );
+  });
+}
+
+/** The time without a leader counts once: if the end of the previous term is an incident too, that one carries it. */
+function withVacancy(blocked: LockLossIncident, vacancies: readonly Explained[]): LockLossIncident {
+  for (const { around, incidents } of vacancies) {
+    const same = incidents.find((each) => explains(blocked, each, around));
+    if (same)
+      return {
+        ...blocked,
+        ongoing: same.ongoing,
+        leaderlessMs: incidents.length === 1 ? same.leaderlessMs : null,
+      };
+  }
+  return blocked;
+}
+
+function explains(blocked: LockLossIncident, vacancy: LockLossIncident, around: Circumstances): boolean {
+  const { cause, time, ledAgain } = vacancy;
+  const isAtOnce =
+    (blocked.failedUntil ?? blocked.time) >= time && blocked.time <= (ledAgain ?? blocked.time);
+  return blocked.cause === cause && isAtOnce && cause !== rootCauseOf(around);
+}
+
+function otherFailuresOf(
+  facts: readonly DiagnosisFact[],
+  explained: readonly Explained[],
+  sinceMs: number,
+): OtherFailures[] {
+  const all = facts.filter((fact) => fact.kind === 'failed');
+  const audited = new TimeSortedList(
+    all.filter(({ isAudited }) => isAudited),
+    ({ atMs }) => atMs,
+  );
+  // A candidate's log and the audit log may show the same request.
+  const isRepeat = ({ isAudited, lock, atMs }: Failure) =>
+    !isAudited && audited.between(atMs - roundingMs, atMs + roundingMs).some((each) => each.lock === lock);
+  const told = new Set(explained.flatMap(failuresToldBy));
+  const others = [...new Set(all)]
+    .filter((each) => !told.has(each) && !isRepeat(each))
+    .filter(({ atMs }) => atMs >= sinceMs || isPlaceholderLogTimestamp(atMs))
+    .sort((a, b) => a.atMs - b.atMs);
+  return [...Map.groupBy(others, ({ lock }) => lock)].map(([lock, failures]) => ({
+    lock,
+    count: failures.length,
+    first: iso(failures[0]?.atMs ?? 0),
+    last: iso(failures.at(-1)?.atMs ?? 0),
+    message: failures.at(-1)?.message ?? '',
+  }));
+}
+
+/** The holder's failures, and those of other candidates with the same error. */
+function failuresToldBy({ around, incidents }: Explained): readonly Failure[] {
+  if (incidents.length === 0) return [];
+  const { failures, aftermath, rejections } = around;
+  const errors = new Set([...failures, errorBehindTimeouts(around)].map((each) => each?.error));
+  const costly = rejections.filter((each) => incidents.some(({ cause }) => cause === causeProvenBy(each)));
+  return [...failures, ...aftermath.filter(({ error }) => errors.has(error)), ...costly];
+}
+
+export function incidentsOf(around: Circumstances, site = unknownSite): readonly LockLossIncident[] {
+  const { lock, holder, pod, next, vacantMs, failing, atMs } = around.loss;
+  const stoppedMs = stoppedLeadingMs(around);
+  const abandoned = around.abandonment && describeWhyLockIsAbandoned(around.abandonment);
+  const untilMs = abandoned === null ? (next?.atMs ?? vacantMs) : null;
+  const advice = 'Nothing: this is no outage, and the lock may be deleted.';
+  return causesOfLockLoss(around).map((cause) => ({
+    lock,
+    cause,
+    time: iso(stoppedMs ?? next?.atMs ?? atMs),
+    holder,
+    pod,
+    nextHolder: next?.holder ?? null,
+    ledAgain: next && iso(next.atMs),
+    failedUntil: failing && iso(failing.toMs),
+    leaderlessMs:
+      stoppedMs === null || untilMs === null ? null : Math.max(0, Math.round(untilMs - stoppedMs)),
+    ongoing: !next && untilMs !== null,
+    ...wordsOf(cause, focusOn(cause, around), site),
+    ...(abandoned !== null && { abandoned, ...(plainEnds.includes(cause) && { advice }) }),
+  }));
+}
+
+export function isOnlyAbandoned({ abandoned, cause }: LockLossIncident): boolean {
+  return abandoned !== undefined && plainEnds.includes(cause);
+}
+
+/** If only the candidates' later failures show the cause, the incident describes those instead of the holder's. */
+function focusOn(cause: LockLossCause, around: Circumstances): Circumstances {
+  const { loss, lastFailure, rejections } = around;
+  const shows = (failure: Failure | null) => failure !== null && causeProvenBy(failure) === cause;
+  const failures = (loss.vacantMs !== null && lastFailure ? [lastFailure] : rejections).filter(shows);
+  return failures.length > 0 && !shows(clearestFailure(around)) ? { ...around, failures } : around;
+}
+
+function wordsOf(cause: LockLossCause, around: Circumstances, site: ClusterLookupsForRemedy) {
+  const { loss, bypass, abandonment } = around;
+  const advice = bypass ? webhookBypassAdvice : adviceByLockLossCause[cause](around);
+  const evidence = [...describeLockLossEvidence(cause, around)];
+  const hasWorkedOn = site.hasWorkedOn?.(loss) === true;
+  if (hasWorkedOn) evidence.push('The pod went on writing after it had lost the lock: see FormerLeader.');
+  // Neither longer durations nor an early release would stop a pod that works without the lock, or help a lock that nobody needs.
+  const isFutile = bypass !== null || abandonment !== null || hasWorkedOn;
+  const isInDoubt = cause === 'ControlPlaneUnavailable' && mayBeAuditGap(around);
+  const remedy = isFutile || isInDoubt ? null : remedyForLockLoss(cause, around, site);
+  return {
+    group: groupOf(cause, around),
+    evidence,
+    // Events and log lines show only the advice, so it repeats the remedy's summary.
+    advice: [advice, remedy?.summary].filter((each) => each != null).join(' '),
+    remedy,
+  };
+}
+
+/**
+ * When the holder released the lock, lost it to a takeover, or was killed; otherwise its last renewal. The time at which it gave up counts
+ * only if that renewal is not known, so that reading the holder's log does not shorten the time without a leader.
+ */
+function stoppedLeadingMs({ loss, end, leaseMs, bypass }: Circumstances): number | null {
+  const { ending, atMs, gaveUpMs } = loss;
+  // Somebody else may have sent a release that bypassed the webhook, while the holder kept leading.
+  if (ending === 'released' && bypass && gaveUpMs === null && !end) return null;
+  if (ending === 'blocked' || ending === 'waiting') return atMs;
+  const endedMs = ending === 'released' ? loss.releasedMs : ending === 'taken' ? loss.next?.atMs : null;
+  if (loss.isLastRenewal) {
+    const firstMs = earliest(endedMs, end?.isKilled ? end.atMs : null);
+    return firstMs <= atMs + leaseMs ? Math.max(atMs, firstMs) : atMs;
+  }
+  // A leader that noticed the loss only after the takeover has stopped renewing at an unknown time.
+  const firstMs = earliest(endedMs, gaveUpMs, end?.atMs);
+  return Number.isFinite(firstMs) && !hasGivenUpOnlyAfterTakeover(loss) ? firstMs : null;
+}
+
+function groupOf(cause: LockLossCause, around: Circumstances): string {
+  const { loss, nodeSilence } = around;
+  if (cause === 'NodeLost') return `the node ${nodeSilence?.node ?? ''}`;
+  if (cause === 'Released' && loss.wasAskedToLeave) return 'on request of a coordinated election';
+  return (cause === 'BlockedByAdmission' ? blockerOf(around) : null) ?? loss.lock;
+}
+
+/** LIMIT: closer losses belong to the same outage. Leaders give up within a lease, and few leases are longer. */
+const sameOutageMs = 60_000;
+
+function withOutagesGrouped(incidents: readonly LockLossIncident[]): readonly LockLossIncident[] {
+  let [group, lastMs] = ['', -Infinity];
+  return incidents.map((incident) => {
+    const atMs = Date.parse(incident.time);
+    if (incident.cause !== 'ControlPlaneUnavailable' || isPlaceholderLogTimestamp(atMs)) return incident;
+    if (atMs - lastMs > sameOutageMs) group = `the outage at ${incident.time.slice(0, 19)}Z`;
+    lastMs = atMs;
+    return { ...incident, group };
+  });
+}
+
+/** A clause on the effect, such as "no leader for 20 s" or "two led at once"; null if it is not known. */
+export function describeLeaderlessTime(incident: LockLossIncident): string | null {
+  const { leaderlessMs, ongoing, cause, abandoned, holder } = incident;
+  if (abandoned !== undefined) return `the lock is abandoned, because ${abandoned}`;
+  if (cause === 'SharedIdentity') return holder === null ? 'two seem to have led at once' : 'two led at once';
+  if (cause === 'TakenEarly' || cause === 'LockDeleted') return 'two may have led at once';
+  // Many programs leave a released Lease behind after each task, so it is called free, not leaderless.
+  if (cause === 'Released' && ongoing && holder === null) return 'free since then';
+  if (leaderlessMs === null) return ongoing ? 'no leader now' : null;
+  return `no leader for ${formatDiagnosisDuration(leaderlessMs)}${ongoing ? ' so far' : ''}`;
+}

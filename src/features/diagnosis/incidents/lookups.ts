@@ -1,0 +1,138 @@
+/**
+ * The read-only requests with which a replica finds out why a lock's renewals have stopped: for the lock itself, the holder's pod, and the
+ * Lease of the pod's node.
+ */
+import { isObjectNotFoundError, isOutcomeUnknownError, KubeError } from '../../../kube-client/errors.ts';
+import { listWithoutPaging } from '../../../kube-client/list.ts';
+import type { LockRef, LockState } from '../../../core/lock.ts';
+import type { DiagnosisFact } from '../evidence.ts';
+import { factsFromNodeLease, lifecycleFactsOfPod } from '../pod-facts.ts';
+import { readLock } from '../../../core/locks/registry.ts';
+import { nodeLeaseNamespace } from '../../../policy/built-in.ts';
+import { lockResources } from '../../../kube-client/lock-resources.ts';
+import type { Pod } from '../../../kube-client/objects.ts';
+import type { ObjectApiLocation } from '../../../kube-client/paths.ts';
+import { watchPod } from '../../../kube-client/pod-reports.ts';
+import { getOrThrow } from '../../../kube-client/requests.ts';
+import { leases, pods } from '../../../kube-client/resources.ts';
+import type { PickDependencies } from '../../../webhook/replica/context.ts';
+
+type Options = PickDependencies<'client' | 'nowMs' | 'sleep'>;
+
+/**
+ * LIMIT: the timeout of each diagnostic read. It is in the range that a leader has for a request on its lock: client-go allows at least a
+ * second, and five by default.
+ */
+const timeoutMs = 2_000;
+/** LIMIT: a watch that replays a pod's past events is closed after this time, because the API server sends them at once. */
+const replayMs = 1_000;
+/**
+ * LIMIT: a pod younger than this may have replaced a deleted pod of the same name, so the past watch events for that name are replayed. The
+ * API server's watch history does not reach back further.
+ */
+const youngMs = 300_000;
+
+type PodPlace = ObjectApiLocation<Pod> & { readonly namespace: string };
+
+function placeOf(pod: string): PodPlace {
+  const [namespace = '', name = ''] = pod.split('/');
+  return { ...pods, namespace, name };
+}
+
+export class LockLossEvidenceReader {
+  readonly #options: Options;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** Tests whether the API server and etcd respond, by reading one of lockwarden's own Leases. Null if the result is inconclusive. */
+  async isServed(namespace: string, signal: AbortSignal): Promise<boolean | null> {
+    try {
+      await this.#get({ ...leases, namespace, name: 'lockwarden' }, signal);
+      return true;
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      return isOutcomeUnknownError(error) ? false : null;
+    }
+  }
+
+  /**
+   * Reads a lock's current state directly from the API server. It uses a list with a field selector, because replicas have no permission to
+   * `get` ConfigMaps.
+   * @throws KubeError
+   */
+  async stored({ kind, namespace, name }: LockRef, signal: AbortSignal): Promise<LockState | null> {
+    const resource = { ...lockResources[kind], namespace, fieldSelector: `metadata.name=${name}` };
+    const [object] = await listWithoutPaging(this.#options.client, resource, { timeoutMs, signal });
+    return object === undefined ? null : readLock(kind, object);
+  }
+
+  /**
+   * Collects what has happened to a holder's pod and its node since the lock had the resourceVersion `version`. In the result, `node` is
+   * empty if the pod's node is not known.
+   * @throws KubeError
+   */
+  async factsAbout(
+    pod: string,
+    version: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly facts: readonly DiagnosisFact[]; readonly node: string }> {
+    const place = placeOf(pod);
+    const seenMs = this.#options.nowMs();
+    const found = await this.#get(place, signal);
+    const facts = found === null ? [] : lifecycleFactsOfPod(found, seenMs);
+    // A StatefulSet replaces a pod with one of the same name. So if the pod is young, the holder may have been its deleted predecessor, and
+    // the past watch events are needed too.
+    const isYoung = seenMs - Date.parse(found?.metadata?.creationTimestamp ?? '') < youngMs;
+    const past = found === null || isYoung ? await this.#pastStates(place, version, signal) : [];
+    const node = found?.spec?.nodeName ?? '';
+    const lease =
+      node === '' ? null : await this.#get({ ...leases, namespace: nodeLeaseNamespace, name: node }, signal);
+    const all = [
+      ...past.flatMap((state) => lifecycleFactsOfPod(state, seenMs)).filter(({ kind }) => kind !== 'running'),
+      ...facts,
+      ...factsFromNodeLease(pod, lease, seenMs),
+    ];
+    return { facts: all, node };
+  }
+
+  /** Reads the name of the node that a pod runs on. Empty if the pod does not exist or is not scheduled. @throws KubeError */
+  async nodeOf(pod: string, signal: AbortSignal): Promise<string> {
+    return (await this.#get(placeOf(pod), signal))?.spec?.nodeName ?? '';
+  }
+
+  /**
+   * Returns the states that a pod went through after the resourceVersion `version`, by replaying a watch from there. The API server keeps
+   * that history for a minute or more. If the history is gone, it stays unknown how the pod ended.
+   */
+  async #pastStates(place: PodPlace, version: string, signal: AbortSignal): Promise<Pod[]> {
+    const { client, sleep } = this.#options;
+    const watch = await watchPod(client, place, version, { timeoutMs, signal });
+    const over = new AbortController();
+    void sleep(replayMs, over.signal).then(() => watch.close());
+    const states: Pod[] = [];
+    try {
+      for await (const { object, isDeleted } of watch.changes) {
+        states.push(object);
+        if (isDeleted) break;
+      }
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+    } finally {
+      over.abort();
+      watch.close();
+    }
+    return states;
+  }
+
+  /** Reads an object from the API server. Returns null if the object does not exist. */
+  async #get<T>(place: ObjectApiLocation<T>, signal: AbortSignal): Promise<T | null> {
+    try {
+      return await getOrThrow(this.#options.client, place, { timeoutMs, signal });
+    } catch (error) {
+      if (isObjectNotFoundError(error)) return null;
+      throw error;
+    }
+  }
+}

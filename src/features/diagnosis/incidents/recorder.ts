@@ -1,0 +1,417 @@
+/**
+ * Finds out why a leader lost its lock while the evidence still exists. When a lock's renewals stop, it measures the API server's latency,
+ * checks whether other leaders are late too, and reads the holder's pod. It reports the loss once the cause is clear.
+ *
+ * INVARIANT: while all renewals are on time, it makes no requests. Otherwise its request rate is bounded, however many locks are lost, and
+ * it pauses while the API server is overloaded.
+ */
+import { Backoff } from '../../../runtime/backoff.ts';
+import { isTransientError, KubeError } from '../../../kube-client/errors.ts';
+import { Loop } from '../../../runtime/loop.ts';
+import type { Decision } from '../../../core/decision.ts';
+import { parseLockRef, describeLock, type LockWrite } from '../../../core/lock.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
+import { holderAndRenewTimeOf, isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts';
+import { hasWorkloadMovedToOtherLock, factThatWorkloadHoldsLockFromState } from '../abandoned.ts';
+import { causesOfLockLoss, allowedLeaderlessTimeMs, isCauseFinal, takeoverDueMs } from '../classify.ts';
+import type { ApiServerAvailability } from '../contact.ts';
+import type { DiagnosisFact, LockLoss } from '../evidence.ts';
+import {
+  classifyReleaseOrDeleteByNonHolder,
+  lockNameInLogRecord,
+  failedRequestsFromRejection,
+  type LoggedViolatingWrite,
+} from '../checked-writes.ts';
+import { guessPodFromHolderIdentity } from '../pod-facts.ts';
+import { afterLeaseMs, circumstancesOf, type Circumstances } from '../circumstances.ts';
+import { indexFacts } from '../fact-index.ts';
+import { lockLossIfStillLeaderless } from '../term-losses.ts';
+import { lateRenewalThresholdMs } from '../../history/term.ts';
+import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
+import { WorkTimeSlicer } from '../../../runtime/pacer.ts';
+import type { WebhookBypassMonitor } from '../../bypasses/bypass-check.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../../../webhook/replica/context.ts';
+import type { RenewalTracker } from './renewal-tracker.ts';
+import type {
+  TrackedLockChange,
+  LockLossInvestigation,
+  TrackedLock,
+  LockLossEvidence,
+} from './tracked-lock.ts';
+import { LockLossEvidenceReader } from './lookups.ts';
+import type { LockLossReporter } from './reporter.ts';
+import {
+  lateLeaderPodLookupsMax,
+  ControlPlaneLatencySampler,
+  type OnTimeAndLateLeaderCounts,
+} from './surroundings.ts';
+
+interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs' | 'ownNamespace'> {
+  readonly renewals: RenewalTracker;
+  readonly reporter: Pick<LockLossReporter, 'lost' | 'recovered' | 'dropped'>;
+  readonly bypasses: Pick<WebhookBypassMonitor, 'recentOf' | 'wasReleasedByStranger'>;
+}
+
+/**
+ * Whether any lock's renewal is late for an unknown reason. `inLease`: the holder may still be trying to renew. `afterLease`: the holder
+ * must have given up by now.
+ */
+type Lateness = 'none' | 'inLease' | 'afterLease';
+
+const tickMs = 1_000;
+/**
+ * LIMIT: after a renewal becomes late, the API server's latency is measured for at most this long. That exceeds the usual renew deadlines.
+ * The lease duration is no useful bound, because it may be hours.
+ */
+const sampledMaxMs = 120_000;
+/** LIMIT: if the watch has shown a write to any lock this recently, the API server works, and need not be tested. */
+const quietMs = 1_000;
+/**
+ * LIMIT: the rate at which lost locks are investigated. One investigation step takes at most seven requests. At this rate, the leaders of a
+ * failed node are covered in seconds, and those of a zone in minutes.
+ */
+const lookRate: RateLimit = { burst: 50, perSecond: 5 };
+const looksAtOnce = 8;
+/** LIMIT: a lost lock and its holder's pod are examined repeatedly, for longer than the 24 s after which a silent node counts as failed. */
+const [lookEveryMs, looksMax] = [3_000, 12];
+/**
+ * LIMIT: if direct reads keep failing to confirm that a lock is lost, it is read again only once a minute. A lagging watch makes every lock
+ * look lost, and may lag for a long time.
+ */
+const unconfirmedEveryMs = 60_000;
+/** LIMIT: the maximum number of lost locks under investigation, enough for all locks of a large cluster. Each takes about 1 KiB. */
+const casesMax = 20_000;
+/** LIMIT: classifying this many lost locks in one pass takes a few milliseconds, so admission requests are not held up. */
+const casesPerTick = 200;
+/**
+ * LIMIT: a lost lock counts in the metric of leaderless locks for at most a day, or an hour if the holder's pod was deleted. An uninstalled
+ * program leaves its lock behind, and that must not fire an alert for ever.
+ */
+const [leaderlessMaxMs, afterDeletionMaxMs] = [86_400_000, 3_600_000];
+
+/**
+ * LIMIT: a pod that releases a lock after holding it for less than this time, and keeps running, may have used the lock as a mutex. Such a
+ * lock does not count as leaderless, so that no alert fires.
+ */
+const mutexMaxMs = 600_000;
+
+export class LockLossInvestigator extends Loop {
+  readonly #options: Options;
+  readonly #lookups: LockLossEvidenceReader;
+  readonly #surroundings: ControlPlaneLatencySampler;
+  /** The lost locks that are being investigated, and are not reported yet. The longest waiting comes first. */
+  readonly #cases = new Set<LockLossInvestigation>();
+  readonly #contact: ApiServerAvailability;
+  readonly #looks = new TokenBucket(lookRate);
+  readonly #backoff = new Backoff({ baseMs: lookEveryMs, capMs: 30_000 });
+  /** After a sign of API server overload, no diagnostic read begins before this time, on the monotonic clock. */
+  #pausedUntil = -Infinity;
+
+  constructor(options: Options) {
+    super({
+      check: (signal) => this.#tick(signal).then(() => tickMs),
+      onError: (error) => options.logger.error({ err: error }, 'search for lost locks failed'),
+      retryMs: tickMs,
+      sleep: options.sleep,
+    });
+    this.#options = options;
+    this.#contact = options.renewals.contact;
+    this.#lookups = new LockLossEvidenceReader(options);
+    this.#surroundings = new ControlPlaneLatencySampler({
+      ...options,
+      lookups: this.#lookups,
+      contact: this.#contact,
+    });
+  }
+
+  /** How many locks have lost their leader and have no new one. */
+  get leaderless(): number {
+    const nowMs = this.#options.nowMs();
+    let count = 0;
+    for (const { trouble } of this.#options.renewals.all())
+      if ((trouble?.vacancy?.countsUntilMs ?? 0) > nowMs) count += 1;
+    return count;
+  }
+
+  changed({ tracked, leads }: TrackedLockChange): void {
+    if (leads === null && tracked.term !== null) return;
+    const { vacancy = null, rejections = [], foreignEnd = null } = tracked.trouble ?? {};
+    if (vacancy !== null) this.#cases.delete(vacancy);
+    // The note that a non-holder was allowed to release or delete the lock is kept if the watch has not delivered that write yet. The watch
+    // may lag behind the admission request.
+    const isAhead =
+      tracked.term !== null && (foreignEnd?.version ?? 0) >= (tracked.latest?.version ?? Infinity);
+    tracked.trouble = isAhead ? { rejections: [], foreignEnd, vacancy: null } : null;
+    if (leads === null) return;
+    const { loss, renewed } = leads;
+    if (loss === null || (!loss.isElection && loss.ending !== 'taken' && loss.ending !== 'expired')) return;
+    if (vacancy?.countsUntilMs == null)
+      this.#open(tracked, renewed, loss, [...(vacancy?.facts ?? []), ...rejections]);
+    else this.#options.reporter.recovered(withPod(loss));
+  }
+
+  /** Remembers a rule violation that this replica has logged, because it may explain why the lock later loses its leader. */
+  refused(record: LoggedViolatingWrite): void {
+    const tracked = this.#options.renewals.get(parseLockRef(lockNameInLogRecord(record)));
+    const facts = failedRequestsFromRejection(record);
+    if (tracked?.term == null || facts.length === 0) return;
+    const trouble = troubleOf(tracked);
+    trouble.rejections = [...trouble.rejections.slice(0, 2), ...facts];
+  }
+
+  /** Remembers an allowed release or deletion by a non-holder, because it may explain why the lock loses its leader. */
+  decided({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
+    const by = first === undefined ? null : classifyReleaseOrDeleteByNonHolder({ ...first, dryRun });
+    if (by === null || before === null) return;
+    const tracked = this.#options.renewals.get(lock);
+    if (tracked?.term != null)
+      troubleOf(tracked).foreignEnd = { by, atMs: this.#options.nowMs(), version: before.version };
+  }
+
+  #open(
+    tracked: TrackedLock,
+    renewed: ObservedStoredLock,
+    loss: LockLoss,
+    facts: readonly DiagnosisFact[],
+  ): LockLossInvestigation | null {
+    if (this.#cases.size >= casesMax) {
+      if (loss.next !== null) this.#options.reporter.dropped();
+      return null;
+    }
+    const state = { dueMs: 0, looks: 0, doubts: 0, isConfirmed: false, countsUntilMs: null };
+    const opened = { tracked, renewed, loss: withPod(loss), facts, ...state };
+    this.#cases.add(opened);
+    return opened;
+  }
+
+  async #tick(signal: AbortSignal): Promise<void> {
+    const { nowMs } = this.#options;
+    await this.#checkServer(await this.#findVacancies(signal), signal);
+    if (this.#contact.isAway) return;
+    const startMs = nowMs();
+    const due = [...this.#cases].filter(({ dueMs }) => dueMs <= startMs);
+    const looks: Promise<void>[] = [];
+    const at = this.#options.clock.monotonicMs();
+    const looksNow = at < this.#pausedUntil ? 0 : looksAtOnce;
+    for (const each of due.slice(0, casesPerTick)) {
+      each.loss = this.#withReleaser(each.loss);
+      const { loss } = each;
+      const areBypassesKnown = this.#addBypasses(each);
+      const causes = causesOfLockLoss(this.#circumstancesOf(each));
+      const isTaken = loss.next !== null;
+      // A release is not reported as orderly until the replicas have checked that it passed the webhook. A release that bypassed the
+      // webhook may be a theft.
+      if (causes[0] === 'Released' && !areBypassesKnown) each.dueMs = startMs + tickMs;
+      else if (isTaken && causes[0] === 'Released') this.#report(each);
+      else if (looks.length < looksNow && this.#looks.take(at)) looks.push(this.#lookUp(each, signal));
+      else if (isTaken && causes[0] === 'ControlPlaneUnavailable') this.#report(each);
+      else if (this.#cases.delete(each)) this.#cases.add(each);
+    }
+    await Promise.all(looks);
+    if (looks.length > 0 && this.#pausedUntil <= at) this.#backoff.reset();
+  }
+
+  /**
+   * Marks a lock's release as made by a non-holder, if the replica that answered the admission request says so. In a watch, a release by
+   * another pod of the same program looks like the holder's own.
+   */
+  #withReleaser(loss: LockLoss): LockLoss {
+    const { lock, ending, holder, releasedMs } = loss;
+    if (ending !== 'released' || holder === null || releasedMs === null) return loss;
+    const isForeign = this.#options.bypasses.wasReleasedByStranger(lock, holder, releasedMs);
+    return isForeign ? { ...loss, ending: 'freed', releaser: 'stranger' } : loss;
+  }
+
+  /**
+   * Adds the writes that bypassed the webhook to a lost lock's evidence. Returns false while the replicas are still checking whether a
+   * write to the lock bypassed it.
+   */
+  #addBypasses(open: LockLossInvestigation): boolean {
+    const facts = this.#options.bypasses
+      .recentOf(open.loss.lock)
+      ?.map((each): DiagnosisFact => ({ kind: 'bypass', ...each }));
+    if (facts !== undefined && facts.length > 0) open.facts = distinct([...open.facts, ...facts]);
+    return facts !== undefined;
+  }
+
+  /** Awaits a diagnostic read, and returns null if it fails. If the error suggests overload, all diagnostic reads pause. */
+  async #orNull<Found>(lookup: Promise<Found>): Promise<Found | null> {
+    try {
+      return await lookup;
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      const at = this.#options.clock.monotonicMs();
+      if (isTransientError(error) && at >= this.#pausedUntil)
+        this.#pausedUntil = at + this.#backoff.nextMs(error.retryAfterMs);
+      return null;
+    }
+  }
+
+  async #checkServer(late: Lateness, signal: AbortSignal): Promise<void> {
+    const { nowMs, ownNamespace } = this.#options;
+    const isQuiet =
+      (late !== 'none' || this.#contact.isAway) && nowMs() - (this.#contact.servedMs ?? 0) >= quietMs;
+    if (!isQuiet && late !== 'inLease') return;
+    const read = this.#lookups.isServed(ownNamespace, signal);
+    const isServed = await (late === 'inLease'
+      ? this.#surroundings.sample(this.#peers(nowMs()), read)
+      : read);
+    if (isQuiet && isServed === true) this.#contact.served(nowMs());
+    else if (isQuiet && isServed === false) this.#contact.failed(nowMs());
+  }
+
+  #peers(nowMs: number): OnTimeAndLateLeaderCounts {
+    const peers = { onTime: 0, late: 0, latePods: [] as OnTimeAndLateLeaderCounts['latePods'][number][] };
+    for (const { lock: ref, term } of this.#options.renewals.all()) {
+      if (term === null) continue;
+      const silentMs = nowMs - term.renewedMs;
+      if (term.release !== null || term.renewals === 0 || silentMs > 2 * term.leaseMs) continue;
+      const isLate = silentMs > lateRenewalThresholdMs(term);
+      peers[isLate ? 'late' : 'onTime'] += 1;
+      // The list of leader pods with late renewals keeps one more than will be looked up, because it includes the pod whose lost lock is
+      // being explained.
+      if (!isLate || peers.latePods.length > lateLeaderPodLookupsMax) continue;
+      const lock = describeLock(ref);
+      peers.latePods.push({
+        lock,
+        pod: term.pod ?? guessPodFromHolderIdentity(lock, term.record?.holder ?? ''),
+      });
+    }
+    return peers;
+  }
+
+  /** Opens an investigation for each expired or released lock without a new holder, and returns whether any renewal is late. */
+  async #findVacancies(signal: AbortSignal): Promise<Lateness> {
+    const nowMs = this.#options.nowMs();
+    const found = new Set<Lateness>();
+    await new WorkTimeSlicer(this.#options, signal).forEach(
+      this.#options.renewals.silent(nowMs),
+      (tracked) => {
+        found.add(this.#findVacancy(tracked, nowMs));
+      },
+    );
+    return found.has('inLease') ? 'inLease' : found.has('afterLease') ? 'afterLease' : 'none';
+  }
+
+  #findVacancy(tracked: TrackedLock, nowMs: number): Lateness {
+    const { lock, term, trouble, latest } = tracked;
+    // The lock's state is checked again, because the scan yields to other work, and the lock may have changed meanwhile.
+    if (term === null || latest === null || term.renewals === 0) return 'none';
+    if (trouble?.vacancy?.countsUntilMs != null) return 'none';
+    const renewed = tracked.renewed ?? latest;
+    // A lock counts as expired only if a whole lease has also passed since the watch delivered its last renewal. The managedFields
+    // timestamp alone makes the renewal look too old if the API server's clock was behind.
+    const seenMs =
+      renewed.stampedAt === null ? Infinity : this.#options.clock.monotonicMs() - renewed.since.max;
+    const mayBeVacant = trouble?.vacancy == null && (term.release !== null || seenMs >= term.leaseMs);
+    const loss = mayBeVacant ? lockLossIfStillLeaderless(describeLock(lock), term, nowMs) : null;
+    const vacancy = loss && this.#open(tracked, renewed, loss, []);
+    if (vacancy !== null) troubleOf(tracked).vacancy = vacancy;
+    if (vacancy?.loss.ending === 'released')
+      vacancy.dueMs = (vacancy.loss.releasedMs ?? 0) + allowedLeaderlessTimeMs(term.leaseMs);
+    const silentMs = nowMs - term.renewedMs;
+    if (term.release !== null || silentMs <= lateRenewalThresholdMs(term)) return 'none';
+    return silentMs <= Math.min(term.leaseMs, lateRenewalThresholdMs(term) + sampledMaxMs)
+      ? 'inLease'
+      : 'afterLease';
+  }
+
+  async #lookUp(open: LockLossInvestigation, signal: AbortSignal): Promise<void> {
+    const { nowMs } = this.#options;
+    const { pod, next } = open.loss;
+    open.dueMs = nowMs() + lookEveryMs;
+    if (next === null && !(await this.#confirm(open, signal))) {
+      if (++open.doubts >= looksMax) open.dueMs = nowMs() + unconfirmedEveryMs;
+      return;
+    }
+    const version = String(open.renewed.version);
+    const none = { facts: [], node: '' };
+    const found = pod === null ? none : await this.#orNull(this.#lookups.factsAbout(pod, version, signal));
+    open.facts = distinct([...open.facts, ...(found?.facts ?? [])]);
+    if (found !== null && !open.facts.some(({ kind }) => kind === 'meanwhile')) {
+      const isOpen = ['Unknown', 'HolderStalled'].includes(
+        causesOfLockLoss(this.#circumstancesOf(open))[0] ?? 'Unknown',
+      );
+      const meanwhile = await this.#orNull(this.#surroundings.during(open.loss, found.node, isOpen, signal));
+      if (meanwhile !== null) open.facts = [...open.facts, meanwhile];
+    }
+    if (!this.#cases.has(open)) return;
+    const around = this.#circumstancesOf(open);
+    if (next === null && (open.loss.vacantMs ?? 0) < takeoverDueMs(around))
+      open.dueMs = takeoverDueMs(around);
+    else if ((found !== null && isCauseFinal(around, nowMs())) || ++open.looks >= looksMax)
+      this.#report(open);
+  }
+
+  /** Confirms with a direct read that a lock has no leader, because a lagging watch makes healthy leaders look dead. */
+  async #confirm(open: LockLossInvestigation, signal: AbortSignal): Promise<boolean> {
+    const { lock, term, latest } = open.tracked;
+    if (term === null || latest === null) return false;
+    const askedMs = this.#options.nowMs();
+    const state = await this.#orNull(this.#lookups.stored(lock, signal));
+    if (lockRecordOf(state) === null || !isSameRenewal(holderAndRenewTimeOf(state), latest)) return false;
+    const loss = lockLossIfStillLeaderless(open.loss.lock, term, askedMs);
+    if (loss === null || open.tracked.trouble?.vacancy !== open) return false;
+    open.loss = this.#withReleaser(withPod(loss));
+    open.isConfirmed = true;
+    return true;
+  }
+
+  #factsOf({ loss, facts, tracked }: LockLossInvestigation): readonly DiagnosisFact[] {
+    const rejections = loss.next === null ? (tracked.trouble?.rejections ?? []) : [];
+    return [
+      ...facts,
+      ...rejections,
+      ...this.#contact.facts(loss.atMs, loss.atMs + (loss.leaseMs ?? 0) + afterLeaseMs),
+    ];
+  }
+
+  #circumstancesOf(open: LockLossInvestigation): Circumstances {
+    return circumstancesOf(open.loss, indexFacts(this.#factsOf(open)));
+  }
+
+  /** Looks for a newer lock in the namespace that the workload holds instead, as after a rollout that renames the lock. */
+  #replacementOf({ loss, tracked, renewed }: LockLossInvestigation): readonly DiagnosisFact[] {
+    if (loss.next !== null) return [];
+    for (const { lock, term, latest } of this.#options.renewals.all()) {
+      if (lock.namespace !== tracked.lock.namespace || term?.release !== null || latest === null) continue;
+      const isLive = this.#options.nowMs() - term.renewedMs <= term.leaseMs;
+      if (!isLive || (latest.state.createdAt ?? 0) <= (renewed.state.createdAt ?? 0)) continue;
+      const pod = term.pod ?? guessPodFromHolderIdentity(describeLock(lock), term.record?.holder ?? '');
+      const found = factThatWorkloadHoldsLockFromState(lock, latest.state, pod).filter((each) =>
+        hasWorkloadMovedToOtherLock(each, loss),
+      );
+      if (found.length > 0) return found;
+    }
+    return [];
+  }
+
+  #report(open: LockLossInvestigation): void {
+    const { loss, tracked, renewed } = open;
+    open.facts = [...open.facts, ...this.#replacementOf(open)];
+    const around = this.#circumstancesOf(open);
+    const cause = causesOfLockLoss(around).at(-1) ?? 'Released';
+    const forMs = cause === 'PodDeleted' ? afterDeletionMaxMs : leaderlessMaxMs;
+    const heldForMs = loss.atMs - (lockRecordOf(renewed.state)?.acquireTime?.at ?? 0);
+    const mayBeMutex = loss.ending === 'released' && cause === 'NoCandidate' && heldForMs < mutexMaxMs;
+    open.countsUntilMs =
+      cause === 'Released' || mayBeMutex || around.abandonment !== null ? 0 : loss.atMs + forMs;
+    this.#cases.delete(open);
+    const lock = { ...tracked.lock, uid: renewed.state.uid };
+    this.#options.reporter.lost({ loss, facts: this.#factsOf(open) }, lock, String(renewed.version));
+  }
+}
+
+function troubleOf(tracked: TrackedLock): LockLossEvidence {
+  return (tracked.trouble ??= { rejections: [], foreignEnd: null, vacancy: null });
+}
+
+function withPod(loss: LockLoss): LockLoss {
+  return { ...loss, pod: loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder ?? '') };
+}
+
+/** Removes duplicate observations about a lost lock. Of those that differ only in when they were made, the last is kept. */
+function distinct(facts: readonly DiagnosisFact[]): readonly DiagnosisFact[] {
+  const keyOf = (fact: DiagnosisFact): string => `${fact.kind} ${'fromMs' in fact ? fact.fromMs : fact.atMs}`;
+  return [...new Map(facts.map((fact) => [keyOf(fact), fact])).values()];
+}

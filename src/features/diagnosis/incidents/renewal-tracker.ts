@@ -1,0 +1,253 @@
+/**
+ * Tracks the renewals of all locks in one place, so that other components can ask which locks are overdue.
+ *
+ * Listeners are notified of every write except an ordinary renewal that is on time. Even such a renewal is passed on while a component is
+ * following up on the lock (a possibly dead holder, a lost leader or a nearly expired lease), because the renewal may settle the matter.
+ */
+import { isIdentityOfOnePod } from '../../../core/identity.ts';
+import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { serverTimeOfLastRenewal, lockRecordOf } from '../../../core/stamps.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts';
+import { serverTimestampResolutionMs } from '../../../core/time.ts';
+import { ApiServerAvailability } from '../contact.ts';
+import { mayBeElectionLock } from '../elections.ts';
+import { lockLossFromTermChange } from '../term-losses.ts';
+import { lockWriteEventFromWatch } from '../../history/watched-write.ts';
+import type { LockWriteEvent } from '../../history/event.ts';
+import {
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+  type LockLeadershipHistory,
+} from '../../history/history.ts';
+import type { LeadershipTerm } from '../../history/term.ts';
+import { updatedHolderRenewalTiming, type LocksTrackedForEarlyRelease } from '../../failover/holding.ts';
+import type { LockMemories } from '../../../webhook/judge/lock-memories.ts';
+import { isPlainRenewal } from '../../../core/locks/renewal.ts';
+import { TrackedLock, type NonHolderReleaseOrDeletion, type TrackedLockChange } from './tracked-lock.ts';
+
+export interface RenewalTrackerOptions {
+  readonly memories: Pick<LockMemories<TrackedLock>, 'entries' | 'entryOf' | 'holderPod'>;
+  readonly ownNamespace: string;
+  /** Returns an estimate of the API server's current time, in Unix milliseconds. */
+  readonly nowMs: () => number;
+  /** Whether a policy asks lockwarden to release this lock before its lease expires, if the holder's pod dies. */
+  readonly isCovered: (lock: LockRef) => boolean;
+  /** Whether `lockwarden test` is running on a lock. No lost leaders or shared holder identities are reported for such a lock. */
+  readonly isTested?: (lock: LockRef) => boolean;
+}
+
+export class RenewalTracker implements LocksTrackedForEarlyRelease {
+  /** Tracks when the API server was available. Each write to a lock that the watch delivers proves that it was. */
+  readonly contact = new ApiServerAvailability({ isAudited: false, periodsMax: 256 });
+  readonly covered = new Set<TrackedLock>();
+  lastLeaseWriteAt = -Infinity;
+  readonly #options: RenewalTrackerOptions;
+  readonly #listeners: ((change: TrackedLockChange) => void)[] = [];
+  #onWrite: (tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock) => void = () =>
+    undefined;
+  /**
+   * The locks whose renewals had paused for a third of the lease at the last scan. No other lock can reach that point before `#scanAtMs`,
+   * so no scan is needed until then.
+   */
+  #silent: TrackedLock[] = [];
+  #scanAtMs = Infinity;
+
+  constructor(options: RenewalTrackerOptions) {
+    this.#options = options;
+  }
+
+  onChange(listener: (change: TrackedLockChange) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Registers a listener for every update of any lock, including each ordinary renewal. The listener must therefore be fast. */
+  onWrite(
+    listener: (tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock) => void,
+  ): void {
+    this.#onWrite = listener;
+  }
+
+  get(lock: LockRef): TrackedLock | undefined {
+    return this.#options.memories.entryOf(lock)?.notes ?? undefined;
+  }
+
+  *all(): Iterable<TrackedLock> {
+    for (const { notes } of this.#options.memories.entries()) if (notes !== null) yield notes;
+  }
+
+  /**
+   * Returns the leader-election locks that have not been renewed for a third of their lease, the earliest point at which a renewal counts
+   * as late. As a side effect, it forgets the last leadership term of each deleted lock whose lease has expired.
+   */
+  silent(nowMs: number): readonly TrackedLock[] {
+    if (nowMs >= this.#scanAtMs) this.#scan(nowMs);
+    return this.#silent.filter((tracked) => {
+      const { term } = tracked;
+      if (term?.release?.by !== 'deleter') return nowMs >= silentAtMs(term);
+      if (nowMs - term.renewedMs > term.leaseMs) tracked.history = emptyLeadershipHistory;
+      return false;
+    });
+  }
+
+  #scan(nowMs: number): void {
+    this.#silent = [];
+    this.#scanAtMs = Infinity;
+    for (const tracked of this.all()) {
+      const atMs = silentAtMs(tracked.term);
+      if (atMs <= nowMs) this.#silent.push(tracked);
+      else this.#scanAtMs = Math.min(this.#scanAtMs, atMs);
+    }
+  }
+
+  /** Processes a watch's change of a lock, and notifies the listeners. `before` or `after` is null if the lock is absent or unknown. */
+  shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
+    const entry = this.#options.memories.entryOf(lock);
+    const tracked = entry && (entry.notes ??= after && new TrackedLock(entry));
+    if (tracked == null) return;
+    tracked.renewed ??= before;
+    const wasCovered = tracked.pace !== null;
+    if (lock.kind === 'Lease') this.#followPace(tracked, before, after);
+    if (after === null) tracked.history = afterDeletion(tracked, before);
+    const leads = after && this.#followTerm(tracked, before, after);
+    this.#scanAtMs = Math.min(this.#scanAtMs, silentAtMs(tracked.term));
+    if (before !== null && after !== null) this.#onWrite(tracked, before, after);
+    const isNews = leads?.loss != null || wasCovered !== (tracked.pace !== null) || hasNotes(tracked);
+    if (!isNews && before !== null && after !== null && isOnTime(before, after)) return;
+    for (const listener of this.#listeners) listener({ lock, before, after, tracked, leads });
+  }
+
+  #followPace(
+    tracked: TrackedLock,
+    before: ObservedStoredLock | null,
+    after: ObservedStoredLock | null,
+  ): void {
+    if (before !== null && after !== null) {
+      if (isSameRenewal(before, after)) return;
+      this.lastLeaseWriteAt = after.since.max;
+    }
+    const isCovered = after?.holder != null && this.#options.isCovered(tracked.lock);
+    if (isCovered) this.covered.add(tracked);
+    else if (tracked.pace !== null) this.covered.delete(tracked);
+    tracked.pace = isCovered ? updatedHolderRenewalTiming(tracked.pace, before, after) : null;
+  }
+
+  #followTerm(
+    tracked: TrackedLock,
+    before: ObservedStoredLock | null,
+    after: ObservedStoredLock,
+  ): TrackedLockChange['leads'] {
+    const { lock, term: known } = tracked;
+    const { ownNamespace, isTested, nowMs } = this.#options;
+    const event = lockWriteEventFromWatch(before, after, nowMs);
+    if (event === null) return null;
+    if (after.stampedAt !== null) this.contact.served(event.atMs, known?.renewedMs ?? before?.stampedAt ?? 0);
+    if (known === null && (!mayBeElectionLock(lock, ownNamespace) || isTested?.(lock) === true)) return null;
+    tracked.history = applyWriteToLeadershipHistory(
+      tracked.history,
+      withTrouble(this.#withPod(event, tracked), tracked, before),
+    );
+    const { term, changes } = tracked.history;
+    // A write that is only a release or an edit does not show that anybody leads. The leadership term then still has the leader-election
+    // record of its last renewal.
+    if (term?.record !== event.record) return null;
+    if (term.writes === 1) tracked.reviewed = emptyLeadershipHistory;
+    const renewed = tracked.renewed ?? after;
+    tracked.renewed = null;
+    // A watch event does not name the writing client, so it reveals at most one change of leadership.
+    return {
+      loss: changes[0] === undefined ? null : lockLossFromTermChange(describeLock(lock), changes[0]),
+      renewed,
+    };
+  }
+
+  /**
+   * Adds the holder's pod to the first renewal events of a leadership term, so that the lock's history keeps it. `LockMemories` forgets the
+   * pod as soon as another pod takes the lock.
+   */
+  #withPod(event: LockWriteEvent, { lock, term }: TrackedLock): LockWriteEvent {
+    const holder = event.record?.holder ?? null;
+    const goesOn = term?.release === null && term.record?.holder === holder;
+    if (holder === null || (goesOn && (term.pod !== null || term.renewals >= 3))) return event;
+    const pod = this.#options.memories.holderPod(lock);
+    // The pod that wrote the lock counts as the holder's pod only if the holder identity belongs to that pod alone, because a pod may write
+    // a lock for somebody else.
+    return pod !== null && isIdentityOfOnePod(holder, pod)
+      ? { ...event, pod: `${pod.namespace}/${pod.name}` }
+      : event;
+  }
+}
+
+/**
+ * Returns a lock's leadership history after the lock was deleted. A deletion may be a release, a theft or a cleanup, and only its admission
+ * request tells which. The history is kept only if a non-holder deleted the lock, and a lost leader is reported only once a new holder
+ * appears.
+ */
+function afterDeletion(tracked: TrackedLock, before: ObservedStoredLock | null): LockLeadershipHistory {
+  const { by, atMs = 0 } = foreignEndAfter(before, tracked) ?? {};
+  if (by !== 'deleter' || tracked.term === null || tracked.trouble?.vacancy !== null)
+    return emptyLeadershipHistory;
+  const watched = { by, isClockOff: false, wasLive: null };
+  const unknown = { record: null, client: null, pod: null };
+  return applyWriteToLeadershipHistory(tracked.history, {
+    did: 'deleted',
+    atMs,
+    isNext: true,
+    watched,
+    ...unknown,
+  });
+}
+
+/**
+ * Returns the time at which the holder will have gone a third of its lease without a renewal. Infinity for a lock that was never renewed,
+ * because that is not a leader election, unless the lock was deleted.
+ */
+function silentAtMs(term: LeadershipTerm | null): number {
+  if (term === null || (term.renewals === 0 && term.release?.by !== 'deleter')) return Infinity;
+  return term.renewedMs + term.leaseMs / 3;
+}
+
+function hasNotes({ holding, declaration, trouble, suspect }: TrackedLock): boolean {
+  return (holding ?? declaration ?? trouble ?? suspect) !== null;
+}
+
+/**
+ * Whether the managedFields timestamps prove that a write is an ordinary renewal within the first half of the lease. A state from a relist
+ * proves nothing, because a relist may skip writes.
+ */
+function isOnTime(before: ObservedStoredLock, after: ObservedStoredLock): boolean {
+  const gapMs =
+    (after.stampedAt ?? Infinity) -
+    (serverTimeOfLastRenewal(before.state) ?? -Infinity) +
+    serverTimestampResolutionMs;
+  const leaseMs = lockRecordOf(before.state)?.leaseDurationMs ?? 0;
+  return gapMs <= leaseMs / 2 && isPlainRenewal(before.state, after.state);
+}
+
+function foreignEndAfter(
+  before: ObservedStoredLock | null,
+  { trouble }: TrackedLock,
+): NonHolderReleaseOrDeletion | null {
+  const foreignEnd = trouble?.foreignEnd ?? null;
+  return foreignEnd?.version === before?.state.version ? foreignEnd : null;
+}
+
+/**
+ * Enriches a write from the watch with what this replica has learned from admission requests and direct reads: that a non-holder released
+ * the lock, or that the lock had really expired.
+ */
+function withTrouble(
+  event: LockWriteEvent,
+  tracked: TrackedLock,
+  before: ObservedStoredLock | null,
+): LockWriteEvent {
+  const { watched, isNext } = event;
+  if (tracked.trouble === null || watched === undefined) return event;
+  // The watch cannot tell the pods of one program apart, so a release that looks like the holder's own may come from another pod. Only the
+  // admission request shows who sent it.
+  const isForeign = watched.by === 'holder' && foreignEndAfter(before, tracked)?.by === 'stranger';
+  return {
+    ...event,
+    isNext: isNext || tracked.trouble.vacancy?.isConfirmed === true,
+    watched: isForeign ? { ...watched, by: 'stranger' } : watched,
+  };
+}

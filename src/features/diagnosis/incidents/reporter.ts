@@ -1,0 +1,93 @@
+/** Reports each time that a leader loses its lock, with a metric and with a rate-limited log line and Event. */
+import { createHash } from 'node:crypto';
+import type { LockRef } from '../../../core/lock.ts';
+import type { LockLoss } from '../evidence.ts';
+import {
+  kubernetesEventForLockLoss,
+  leaderLostLogFields,
+  leaderLostLogMessage,
+  leaderRegainedLogFields,
+  leaderRegainedLogMessage,
+  type LockLossWithFacts,
+} from '../incident-record.ts';
+import { incidentsOf } from '../incident.ts';
+import { circumstancesOf } from '../circumstances.ts';
+import { indexFacts } from '../fact-index.ts';
+import { GuessedPodNameVerifier } from '../known-pods.ts';
+import { setInLruMap } from '../../../runtime/lru.ts';
+import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
+import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
+
+/** LIMIT: a lock that loses its leader more often than once a minute is unhealthy, and a few log lines show why. */
+const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
+const locksMax = 10_000;
+/** LIMIT: a log line about a lost lock has 2 KiB, and a kubelet keeps 10 MiB. One outage must not push out all earlier lines. */
+const lines: RateLimit = { burst: 1_000, perSecond: 2 };
+/** LIMIT: Events about lost locks are rate-limited, so that an API server that has just recovered does not get one for every lock. */
+const events: RateLimit = { burst: 100, perSecond: 0.5 };
+
+interface Options extends PickDependencies<'clock' | 'logger' | 'metrics'> {
+  readonly events: KubernetesEventSink;
+  /** The writer of the summary ConfigMap. It gets every lost leader and recovery, even those that the log's rate limit drops. */
+  readonly summary: { observed(incident: LockLossWithFacts): void };
+}
+
+export class LockLossReporter {
+  readonly #options: Options;
+  readonly #byLock = new Map<string, TokenBucket>();
+  readonly #lines = new TokenBucket(lines);
+  readonly #events = new TokenBucket(events);
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /**
+   * Reports that a lock has lost its leader. `version` is the resourceVersion of the last renewal. It is the same on all replicas, so they
+   * derive the same Event name from it.
+   */
+  lost(found: LockLossWithFacts, lock: LockRef & { readonly uid: string }, version: string): void {
+    const { clock, logger, metrics } = this.#options;
+    const observed = withoutGuess(found);
+    const incidents = incidentsOf(circumstancesOf(observed.loss, indexFacts(observed.facts)));
+    if (incidents.length > 0) this.#options.summary.observed(observed);
+    for (const [index, incident] of incidents.entries()) {
+      metrics.incidents.total.inc({ cause: incident.cause });
+      if (!this.#mayLog(incident.lock)) continue;
+      logger.info(leaderLostLogFields(incident, observed), leaderLostLogMessage);
+      const id = createHash('sha256').update(`${lock.uid} ${version} ${index}`).digest('hex').slice(0, 16);
+      if (this.#events.take(clock.monotonicMs()))
+        this.#options.events.record(kubernetesEventForLockLoss(incident, observed, lock, id));
+      else metrics.eventsDropped.inc({ cause: 'noRoom' });
+    }
+  }
+
+  recovered(found: LockLoss): void {
+    const { loss } = withoutGuess({ loss: found, facts: [] });
+    this.#options.summary.observed({ loss, facts: [] });
+    if (this.#mayLog(loss.lock))
+      this.#options.logger.info(leaderRegainedLogFields(loss), leaderRegainedLogMessage);
+  }
+
+  dropped(): void {
+    this.#options.metrics.incidents.dropped.inc();
+  }
+
+  #mayLog(lock: string): boolean {
+    const now = this.#options.clock.monotonicMs();
+    const bucket = this.#byLock.get(lock) ?? new TokenBucket(perLock);
+    setInLruMap(this.#byLock, lock, bucket, locksMax);
+    const mayLog = bucket.take(now) && this.#lines.take(now);
+    if (!mayLog) this.dropped();
+    return mayLog;
+  }
+}
+
+/**
+ * Removes the pod name from the report of a lost lock, if the name was only guessed from the holder identity and no such pod was found. The
+ * identity may be the name of a node instead.
+ */
+function withoutGuess({ loss, facts }: LockLossWithFacts): LockLossWithFacts {
+  const pods = new GuessedPodNameVerifier({ losses: [], facts: [...facts], acquisitions: [] });
+  return { loss: pods.corrected(loss), facts };
+}

@@ -1,0 +1,72 @@
+/**
+ * While a lock's renewal is late, this module measures the API server's read latency and counts how many other leaders are late too. The
+ * samples explain afterwards why the holder timed out.
+ */
+import type { ApiServerAvailability } from '../contact.ts';
+import type { DiagnosisFactOfKind, LockLoss } from '../evidence.ts';
+import { controlPlaneHealthDuringPeriod, type ControlPlaneLatencySample } from '../meanwhile.ts';
+import { usualLeaseMs } from '../timing.ts';
+import type { PickDependencies } from '../../../webhook/replica/context.ts';
+import type { LockLossEvidenceReader } from './lookups.ts';
+
+export type OnTimeAndLateLeaderCounts = Pick<ControlPlaneLatencySample, 'onTime' | 'late' | 'latePods'>;
+
+/**
+ * LIMIT: this many samples of the API server's latency are kept. At one sample a second, they cover the longest usual lease plus the wait
+ * until a lost lock is investigated.
+ */
+const samplesMax = 300;
+/**
+ * LIMIT: the node is looked up for at most this many other leaders with late renewals, because each pod costs a request. If so many share
+ * the node of the lost lock's holder, that is no coincidence.
+ */
+export const lateLeaderPodLookupsMax = 3;
+
+interface Options extends PickDependencies<'clock' | 'nowMs'> {
+  readonly lookups: Pick<LockLossEvidenceReader, 'nodeOf'>;
+  readonly contact: ApiServerAvailability;
+}
+
+export class ControlPlaneLatencySampler {
+  readonly #options: Options;
+  readonly #samples: ControlPlaneLatencySample[] = [];
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  async sample<Result>(peers: OnTimeAndLateLeaderCounts, read: Promise<Result>): Promise<Result> {
+    const [atMs, startedAt] = [this.#options.nowMs(), this.#options.clock.monotonicMs()];
+    const result = await read;
+    const answerMs = this.#options.clock.monotonicMs() - startedAt;
+    if (this.#samples.push({ atMs, answerMs, ...peers }) > samplesMax) this.#samples.shift();
+    return result;
+  }
+
+  /**
+   * Summarizes the API server's latency and the renewals of other leaders during the lease in which a lock was lost. If `asksPeers` is
+   * true, it also looks up whether the late leaders run on the same node as the lock's holder.
+   * @throws KubeError
+   */
+  async during(
+    loss: LockLoss,
+    holderNode: string,
+    asksPeers: boolean,
+    signal: AbortSignal,
+  ): Promise<DiagnosisFactOfKind<'meanwhile'> | null> {
+    const { lock, atMs, leaseMs, next } = loss;
+    const period = { fromMs: atMs, toMs: Math.min(atMs + (leaseMs ?? usualLeaseMs), next?.atMs ?? Infinity) };
+    // Latency samples are ignored if this replica could not reach the API server at the time, because they say nothing about the control
+    // plane.
+    const samples = this.#samples.filter((each) => !this.#options.contact.wasCutOffAt(each.atMs));
+    const found = controlPlaneHealthDuringPeriod(samples, lock, period);
+    if (found === null || holderNode === '' || !asksPeers || found.peers.late === 0) return found;
+    const late = this.#samples.find((each) => each.atMs === found.toMs)?.latePods ?? [];
+    const pods = late.filter((each) => each.lock !== lock).slice(0, lateLeaderPodLookupsMax);
+    const nodes = await Promise.all(
+      pods.map(async ({ pod }) => (pod === null ? '' : this.#options.lookups.nodeOf(pod, signal))),
+    );
+    const areLateOnNode = nodes.length > 0 && nodes.every((node) => node === holderNode);
+    return { ...found, peers: { ...found.peers, areLateOnNode } };
+  }
+}

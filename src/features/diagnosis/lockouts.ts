@@ -1,0 +1,129 @@
+/**
+ * Reports as incidents the periods in which lockwarden rejected a lock's candidates while nobody led (lockouts). The evidence comes from
+ * lockwarden's replicas and from the logs of candidates. Pure.
+ */
+import {
+  lockoutReportExpiryMs,
+  describeLockoutOrigin,
+  lockoutRemedy,
+  type Lockout,
+} from '../lockouts/lockout.ts';
+import { printable } from '../../text/print/text.ts';
+import { evidenceTextMaxLength, type DiagnosisEvidence, type ObservedCandidateLockout } from './evidence.ts';
+import type { LockLossIncident, OtherFailures } from './incident.ts';
+import { mayBeSameLock } from './lock-names.ts';
+
+export function toObservedCandidateLockout(
+  lockout: Lockout,
+  endedAtMs: number | null,
+): ObservedCandidateLockout {
+  const { lock, reason, requester, refusedAtMs, sinceMs = refusedAtMs, isReleasable = false } = lockout;
+  const times = { renewedAtMs: lockout.renewedAtMs, sinceMs, refusedAtMs, endedAtMs };
+  return { lock, reason, isReleasable, candidate: requester, ...times };
+}
+
+/**
+ * Returns one incident for each period in which lockwarden rejected candidates while nobody led, unless `known` already reports that
+ * period. `renewedMsOf` looks up in the cluster when a holder last renewed a lock.
+ */
+export function incidentsForLockedOutCandidates(
+  { lockouts = [], acquisitions }: DiagnosisEvidence,
+  known: readonly LockLossIncident[],
+  renewedMsOf: (lock: string) => number | null,
+): readonly LockLossIncident[] {
+  return [...Map.groupBy(lockouts, ({ lock }) => lock)].flatMap(([lock, accounts]) => {
+    const taken = acquisitions.filter((each) => mayBeSameLock(each.lock, lock)).map(({ atMs }) => atMs);
+    return merged(accounts)
+      .map((each) => withEnd(each, taken, renewedMsOf(lock)))
+      .filter((each) => !known.some((incident) => tellsOf(incident, each)))
+      .map(incidentOf);
+  });
+}
+
+/** Merges the reports of the same period of rejected candidates. The latest rejection's reason is kept, as it decides the advice. */
+function merged(accounts: readonly ObservedCandidateLockout[]): readonly ObservedCandidateLockout[] {
+  const all: ObservedCandidateLockout[] = [];
+  for (const each of accounts.toSorted((a, b) => a.sinceMs - b.sinceMs)) {
+    const last = all.at(-1);
+    if (last === undefined || each.sinceMs > (last.endedAtMs ?? last.refusedAtMs + lockoutReportExpiryMs)) {
+      all.push(each);
+      continue;
+    }
+    const latest = each.refusedAtMs > last.refusedAtMs ? each : last;
+    // When two reports of the same period of rejected candidates are merged, the period stays ended only if neither report has a rejection
+    // after that end.
+    const endMs = Math.max(last.endedAtMs ?? 0, each.endedAtMs ?? 0);
+    const endedAtMs = endMs >= latest.refusedAtMs ? endMs : null;
+    all[all.length - 1] = {
+      ...latest,
+      renewedAtMs: last.renewedAtMs ?? each.renewedAtMs,
+      sinceMs: last.sinceMs,
+      endedAtMs,
+    };
+  }
+  return all;
+}
+
+/**
+ * Marks a period of rejected candidates as ended once the lock is next taken or renewed. The end must be inferred, because a candidate that
+ * does not win the lock logs nothing when the rejections stop.
+ */
+function withEnd(
+  lockout: ObservedCandidateLockout,
+  takenMs: readonly number[],
+  renewedMs: number | null,
+): ObservedCandidateLockout {
+  const { refusedAtMs, endedAtMs } = lockout;
+  const nextMs = takenMs.reduce((min, ms) => (ms >= refusedAtMs ? Math.min(min, ms) : min), Infinity);
+  const endMs = Math.min(nextMs, endedAtMs ?? Infinity);
+  if (endMs < Infinity) return { ...lockout, endedAtMs: endMs };
+  // A renewal after the last rejection shows that the lock has a leader again. A second is added to the renewal's time, because it comes
+  // from managedFields, whose timestamps are rounded down to seconds.
+  return (renewedMs ?? 0) + 1_000 > refusedAtMs ? { ...lockout, endedAtMs: refusedAtMs } : lockout;
+}
+
+function tellsOf(
+  incident: LockLossIncident,
+  { lock, sinceMs, refusedAtMs }: ObservedCandidateLockout,
+): boolean {
+  const { cause, group, time, ledAgain, failedUntil } = incident;
+  const untilMs = Date.parse(ledAgain ?? failedUntil ?? '') || Infinity;
+  const isAtOnce = Date.parse(time) <= refusedAtMs && untilMs >= sinceMs;
+  return cause === 'BlockedByAdmission' && incident.lock === lock && group.includes('lockwarden') && isAtOnce;
+}
+
+function incidentOf(lockout: ObservedCandidateLockout): LockLossIncident {
+  const { lock, reason, candidate, refusedAtMs, endedAtMs } = lockout;
+  const sinceMs = Math.min(lockout.sinceMs, lockout.renewedAtMs ?? Infinity);
+  const who =
+    candidate === null ? 'a candidate' : `the candidate ${printable(candidate, evidenceTextMaxLength)}`;
+  const remedy = lockoutRemedy(lockout);
+  return {
+    lock,
+    cause: 'BlockedByAdmission',
+    time: new Date(sinceMs).toISOString(),
+    holder: null,
+    pod: null,
+    nextHolder: null,
+    ledAgain: null,
+    failedUntil: new Date(refusedAtMs).toISOString(),
+    leaderlessMs: Math.round((endedAtMs ?? refusedAtMs) - sinceMs),
+    ongoing: endedAtMs === null,
+    group: lock,
+    evidence: [
+      `lockwarden rejected ${who} (${printable(reason, evidenceTextMaxLength)}), while no holder renewed the lock${describeLockoutOrigin(reason)}.`,
+    ],
+    advice:
+      endedAtMs === null
+        ? remedy
+        : 'Nothing now: the rejections have stopped. `lockwarden review` shows them.',
+    remedy: null,
+  };
+}
+
+export function didRequestsFailInCandidateLockout(
+  { lock, message }: OtherFailures,
+  lockouts: readonly LockLossIncident[],
+): boolean {
+  return message.includes('lockwarden') && lockouts.some((each) => each.lock === lock);
+}

@@ -1,0 +1,229 @@
+/**
+ * Reads evidence about leader elections from one log, whose lines may be in any order and from several candidate pods. Never throws,
+ * because a log may contain anything.
+ */
+import { stripVTControlCharacters } from 'node:util';
+import { csvCellsOf } from '../../../text/input/csv.ts';
+import type { TimePeriod } from '../../summary/coverage.ts';
+import type { DiagnosisEvidence } from '../evidence.ts';
+import {
+  matchingLogEntriesInLine,
+  isLogMessageFieldName,
+  logLevelPattern,
+  type LogEntry,
+} from './entries.ts';
+import { convertTimestampsToOneZone, timestampOfLogLine, type LogLineTimestamp } from './line-time.ts';
+import { addEvidenceFromProcessLog, type TimestampedElectionLogLine } from './process-log.ts';
+import {
+  errorMessageInLogLine,
+  electionOrFaultLinePattern,
+  parseElectionLogLine,
+  controlPlaneFaultInLogLine,
+  withErrorFromFollowingLine,
+  type ElectionLogLine,
+} from './remarks.ts';
+import type { ControlPlaneFaultKind } from './wordings.ts';
+
+export interface LogFileOrPodOrigin {
+  /** The name of the user's log file. Null for a pod's log from the cluster, whose program may have no election at all. */
+  readonly file: string | null;
+  /** The pod that wrote the log, as `NAMESPACE/NAME`; null if it is not known. */
+  readonly pod: string | null;
+  readonly container?: string;
+  /** The current time, which supplies the year that klog's timestamps lack. */
+  readonly nowMs: number;
+  /** Whether the container that wrote the log still runs, so that the log covers the time up to the present. */
+  readonly isLive?: boolean;
+}
+
+export interface CandidateLogStatistics {
+  /** `election` counts the log lines about a leader election, and `signs` those about faults of etcd, webhooks and the API server. */
+  readonly election: number;
+  readonly signs: number;
+  /** The number of relevant log lines that were ignored, because the log had more of them than are kept in memory. */
+  readonly dropped: number;
+  /** The period from the log's first line to its last line. Null if no line has a timestamp. */
+  readonly period: TimePeriod | null;
+}
+
+interface Kept extends Omit<LogEntry, 'text'> {
+  readonly line: number;
+  remark: ElectionLogLine | null;
+  readonly sign: { readonly about: ControlPlaneFaultKind; readonly message: string } | null;
+}
+
+/** LIMIT: this many relevant lines take about 300 MiB. A candidate that fails every two seconds logs them in three weeks. */
+const keptMax = 1_000_000;
+/** LIMIT: a log line without a timestamp borrows the timestamp of an earlier line that is at most this many lines away. */
+const nearLines = 8;
+/** LIMIT: how many following lines are searched for a request's error. Java logs an exception's cause after the stack trace. */
+const detailLines = 120;
+/** LIMIT: in a log without timestamps, relevant lines are assumed to be this far apart: client-go's default retry period. */
+const undatedStepMs = 2_000;
+const lineMax = 4_096;
+
+export class CandidateLogReader {
+  readonly #evidence: DiagnosisEvidence;
+  readonly #origin: LogFileOrPodOrigin;
+  readonly #kept: Kept[] = [];
+  readonly #recent: string[] = [];
+  #firstTime: LogLineTimestamp | null = null;
+  #lines = 0;
+  #dropped = 0;
+  #columns: { readonly names: readonly string[]; readonly separator: string } | null = null;
+  /** A failed request whose error is still unknown, and may follow in the log up to the line number `untilLine`. */
+  #awaited: { readonly kept: Kept; readonly untilLine: number } | null = null;
+
+  constructor(evidence: DiagnosisEvidence, origin: LogFileOrPodOrigin) {
+    this.#evidence = evidence;
+    this.#origin = origin;
+  }
+
+  read(coloured: string): void {
+    const line = coloured.includes('\u001b') ? stripVTControlCharacters(coloured) : coloured;
+    if (this.#lines === 0) this.#columns = columnsOf(line);
+    if (!this.#completes(line) && !this.#addsDetail(line) && electionOrFaultLinePattern.test(line))
+      for (const entry of matchingLogEntriesInLine(
+        this.#asRecord(line),
+        electionOrFaultLinePattern,
+        this.#origin.nowMs,
+      ))
+        this.#keep(entry);
+    this.skip(line);
+  }
+
+  /** Advances past a log line, and uses it only as a source of timestamps. */
+  skip(line: string): void {
+    this.#lines += 1;
+    if (this.#lines <= nearLines) this.#firstTime ??= timestampOfLogLine(line, this.#origin.nowMs);
+    if (this.#recent.push(line) > nearLines) this.#recent.shift();
+  }
+
+  /**
+   * Finishes reading the log, and adds its findings to the evidence. `isOwn` marks lockwarden's own log, whose lines about Leases could be
+   * mistaken for a candidate's.
+   */
+  end(isOwn = false): CandidateLogStatistics {
+    const { file, pod, container, nowMs, isLive = false } = this.#origin;
+    const isGiven = file !== null && !isOwn;
+    const { times, period } = this.#times();
+    const dated = this.#kept.map((kept, index) => ({ ...kept, atMs: times[index] ?? 0 }));
+    // A log with the newest line first is reversed before sorting, because the sort keeps the order of equal timestamps.
+    const rises = times.reduce((sum, ms, index) => sum + Math.sign(ms - (times[index - 1] ?? ms)), 0);
+    const sorted = (rises < 0 ? dated.toReversed() : dated).sort((a, b) => a.atMs - b.atMs);
+    const fromMs = period?.fromMs ?? 0;
+    const toMs = isLive ? nowMs : (period?.toMs ?? times.at(-1) ?? 0);
+    for (const [source, lines] of Map.groupBy(sorted, (each) => each.source)) {
+      const process = { id: pod ?? `${file ?? ''} ${source}`, pod: pod ?? lines[0]?.pod ?? null };
+      const remarks = lines.flatMap(({ remark, atMs }): TimestampedElectionLogLine[] =>
+        remark ? [{ ...remark, atMs }] : [],
+      );
+      addEvidenceFromProcessLog(this.#evidence, remarks, { ...process, container, fromMs, toMs, isGiven });
+      for (const { sign, atMs } of lines)
+        if (sign !== null) this.#evidence.facts.push({ kind: 'sign', atMs, pod, ...sign });
+    }
+    const election = this.#kept.filter(
+      ({ remark }) => remark !== null && remark.step !== 'stopping' && (isGiven || !remark.isVague),
+    ).length;
+    const signs = this.#kept.filter(({ sign }) => sign !== null).length;
+    return { election, signs, dropped: this.#dropped, period };
+  }
+
+  #keep({ text, time, source, pod }: LogEntry): void {
+    const remark = parseElectionLogLine(text);
+    const about = remark === null || remark.isVague ? controlPlaneFaultInLogLine(text) : null;
+    if (remark === null && about === null) return;
+    if (this.#kept.length >= keptMax) {
+      this.#dropped += 1;
+      return;
+    }
+    const sign = about && {
+      about,
+      message: errorMessageInLogLine(
+        text,
+        `: ${text.slice(text.search(electionOrFaultLinePattern)).replaceAll('\t', ' ')}`,
+      ),
+    };
+    const kept = { line: this.#lines, remark, sign, source, pod, time: time ?? this.#recentTime() };
+    this.#kept.push(kept);
+    this.#awaited = remark?.error === 'other' ? { kept, untilLine: this.#lines + detailLines } : null;
+  }
+
+  /**
+   * Whether a log line is the rest of the previous line's error message; if so, the two lines are joined and parsed again. A log that was
+   * copied from a terminal can have line breaks anywhere.
+   */
+  #completes(line: string): boolean {
+    const kept = this.#kept.at(-1);
+    if (kept?.remark?.error == null || kept.line !== this.#lines - 1 || !/^[a-z ]/.test(line)) return false;
+    if (
+      stackTrace.test(line) ||
+      logLevelPattern.test(line) ||
+      electionOrFaultLinePattern.test(line) ||
+      timestampOfLogLine(line, this.#origin.nowMs) !== null
+    )
+      return false;
+    const whole = parseElectionLogLine(`${this.#recent.at(-1) ?? ''}${line}`.slice(0, lineMax));
+    if (whole?.error == null || whole.error === kept.remark.error) return false;
+    kept.remark = whole;
+    this.#awaited = null;
+    return true;
+  }
+
+  #addsDetail(line: string): boolean {
+    const { kept, untilLine = 0 } = this.#awaited ?? {};
+    if (kept?.remark == null) return false;
+    const start = line.slice(0, lineMax);
+    const isOver = this.#lines > untilLine || logLevelPattern.test(start);
+    if (!isOver) kept.remark = withErrorFromFollowingLine(kept.remark, start);
+    const hasAdded = kept.remark.error !== 'other';
+    if (isOver || hasAdded) this.#awaited = null;
+    return hasAdded;
+  }
+
+  #asRecord(line: string): string {
+    if (this.#columns === null) return line;
+    const { names, separator } = this.#columns;
+    const cells = csvCellsOf(line, separator);
+    // A CSV line with the wrong number of cells is part of a multi-line message, so it is read as plain text.
+    if (cells.length !== names.length) return line.replaceAll('""', '"');
+    return JSON.stringify(Object.fromEntries(names.map((name, index) => [name, cells[index]])));
+  }
+
+  #recentTime(): LogLineTimestamp | null {
+    let time: LogLineTimestamp | null = null;
+    for (const line of this.#recent.toReversed()) time ??= timestampOfLogLine(line, this.#origin.nowMs);
+    return time;
+  }
+
+  /**
+   * Returns the time of each relevant log line, and the period of the whole log. A line without a timestamp gets the time of the line
+   * before it.
+   */
+  #times(): { readonly times: readonly number[]; readonly period: TimePeriod | null } {
+    let last = this.#kept.find(({ time }) => time !== null)?.time ?? this.#firstTime ?? this.#recentTime();
+    if (last === null)
+      return { times: this.#kept.map((_, index) => (index + 1) * undatedStepMs), period: null };
+    const first = this.#firstTime ?? last;
+    const own = this.#kept.map(({ time }) => (last = time ?? last ?? first));
+    const all = convertTimestampsToOneZone([first, ...own, this.#recentTime() ?? own.at(-1) ?? first]);
+    const period = {
+      fromMs: all.reduce((a, b) => Math.min(a, b)),
+      toMs: all.reduce((a, b) => Math.max(a, b)),
+    };
+    return { times: all.slice(1, -1), period };
+  }
+}
+
+/** Matches Java and Python stack traces, whose lines could be mistaken for the rest of a wrapped line. */
+const stackTrace = /^(?:[\w.$]{1,200}(?:Exception|Error)\b| +at )/;
+
+/** Parses the header of a log that was exported as CSV or TSV. Null unless the line names a column for messages. */
+function columnsOf(header: string): { names: readonly string[]; separator: string } | null {
+  const tables = [',', ';', '\t'].map((separator) => ({
+    names: csvCellsOf(header.slice(0, lineMax), separator),
+    separator,
+  }));
+  const isMessage = (name: string): boolean => isLogMessageFieldName(name.split('.').at(-1) ?? '');
+  return tables.find(({ names }) => names.length > 1 && names.some(isMessage)) ?? null;
+}

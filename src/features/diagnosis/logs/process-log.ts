@@ -1,0 +1,458 @@
+/** Follows one process through the lines of its log, and finds when it led and when its requests for the lock kept failing. Pure. */
+import { hostInIdentity } from '../../../core/pod-names.ts';
+import { looksLikePodName } from '../known-pods.ts';
+import { printable } from '../../../text/print/text.ts';
+import type { TimePeriod } from '../../summary/coverage.ts';
+import { isNodeOrApiServerLease } from '../elections.ts';
+import {
+  truncatedIdentity,
+  lockLossWithDefaults,
+  evidenceTextMaxLength,
+  type DiagnosisEvidence,
+  type DiagnosisFactOfKind,
+  type LockLoss,
+} from '../evidence.ts';
+import { isPermanentError } from '../failure.ts';
+import { formatPartialLockName, unknownLockName, type PartialLockName } from '../lock-names.ts';
+import { isPlaceholderLogTimestamp, usualDeadlineMs, usualLeaseMs } from '../timing.ts';
+import type { ElectionLogLine } from './remarks.ts';
+import { logPatternsOfElectionLibraries } from './wordings.ts';
+
+export interface TimestampedElectionLogLine extends ElectionLogLine {
+  readonly atMs: number;
+}
+
+/** The process that wrote a log. `fromMs` and `toMs` are the start and end of the whole log. */
+export interface ProcessThatWroteLog extends TimePeriod {
+  readonly id: string;
+  /** The pod in which the process ran. If the name has no namespace, the lock's namespace is assumed. */
+  readonly pod: string | null;
+  readonly container: string | undefined;
+  /** Whether the user supplied the log as a file, and so declared it to be a candidate's. False for a log from the cluster. */
+  readonly isGiven: boolean;
+}
+
+type Failure = DiagnosisFactOfKind<'failed'>;
+type KnownProcess = ProcessThatWroteLog & { readonly client: string | undefined };
+
+/** Adds the evidence in one process's log. `remarks` are its parsed lines about elections, and must be in time order. */
+export function addEvidenceFromProcessLog(
+  evidence: DiagnosisEvidence,
+  remarks: readonly TimestampedElectionLogLine[],
+  process: ProcessThatWroteLog,
+): void {
+  const identity = remarks.find((each) => each.identity !== null)?.identity ?? '';
+  const runs = new Map<string, Candidacy>();
+  const locks = locksOf(remarks);
+  // The host name in the identity counts as the pod only if it looks like a pod's name: with hostNetwork, it is the node's.
+  const host = hostInIdentity(identity) ?? '';
+  const pod =
+    process.pod ??
+    ([unknownLockName, ...new Set(locks)].some((lock) => looksLikePodName(host, formatPartialLockName(lock)))
+      ? host
+      : null);
+  const byLock = Map.groupBy(remarks, (_, index) => formatPartialLockName(locks[index] ?? unknownLockName));
+  const elections = new Set(locks.filter((_, index) => remarks[index]?.isVague === false));
+  let stoppingMs = -Infinity;
+  for (const [index, remark] of remarks.entries()) {
+    const lock = locks[index] ?? unknownLockName;
+    if (remark.step === 'stopping') stoppingMs = remark.atMs;
+    else if (remark.step === 'standing' || remark.step === 'acquired') stoppingMs = -Infinity;
+    if (remark.step === 'stopping' || (!process.isGiven && !elections.has(lock))) continue;
+    const key = formatPartialLockName(lock);
+    const namespace =
+      pod === null || pod.includes('/') || lock.namespace === unknownLockName.namespace
+        ? null
+        : lock.namespace;
+    const run =
+      runs.get(key) ??
+      new Candidacy(
+        evidence,
+        key,
+        {
+          ...process,
+          client: clientOf(byLock.get(key) ?? []),
+          pod: namespace === null ? pod : `${namespace}/${pod ?? ''}`,
+        },
+        isNodeOrApiServerLease(lock),
+      );
+    runs.set(key, run);
+    run.take(remark, stoppingMs);
+  }
+  for (const run of runs.values()) run.end();
+}
+
+/**
+ * Returns the election library that most likely wrote the log. The most specific match wins, because other libraries copy client-go's
+ * messages, and a program adds its own messages to those of its library.
+ */
+function clientOf(remarks: readonly TimestampedElectionLogLine[]): string | undefined {
+  const exact = remarks.filter(({ isVague }) => !isVague);
+  // Lines about errors, shutdown or another leader identify the election library only as a last resort, because any program may happen to
+  // word them as one of the known libraries does.
+  const own = exact.filter(({ step }) => !['failed', 'following', 'stopping'].includes(step));
+  const names = new Set((own.length > 0 ? own : exact).map(({ client }) => client));
+  return logPatternsOfElectionLibraries.findLast(({ name }) => names.has(name))?.name;
+}
+
+/**
+ * Returns the lock that each election log line is about. Lines that name only part of a lock complete each other, and a line that names no
+ * lock gets the lock of the nearest line that names one.
+ */
+function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly PartialLockName[] {
+  const byName = new Map<string, PartialLockName>();
+  const namespaces = new Map(
+    remarks.flatMap(({ lock }) =>
+      lock.namespace === unknownLockName.namespace ? [] : [[lock.name, lock.namespace]],
+    ),
+  );
+  const keyOf = ({ namespace, name }: PartialLockName): string =>
+    `${namespace === unknownLockName.namespace ? (namespaces.get(name) ?? namespace) : namespace}/${name}`;
+  for (const { lock } of remarks) {
+    const known = byName.get(keyOf(lock));
+    // If a client keeps one election in both a ConfigMap and a Lease of the same name, the lock is reported as the Lease.
+    const kind =
+      known === undefined || lock.kind === 'lease' || known.kind === unknownLockName.kind
+        ? lock.kind
+        : known.kind;
+    if (kind !== known?.kind)
+      byName.set(keyOf(lock), { ...lock, kind, namespace: keyOf(lock).split('/')[0] ?? '' });
+  }
+  const named = remarks.filter(
+    ({ lock }) => lock.name !== unknownLockName.name && !isNodeOrApiServerLease(lock),
+  );
+  const nameless =
+    [...byName.values()].findLast(({ name }) => name === unknownLockName.name) ?? unknownLockName;
+  let next = 0;
+  const locks = remarks.map((remark) => {
+    if (remark === named[next]) next += 1;
+    if (remark.lock.name !== unknownLockName.name) return byName.get(keyOf(remark.lock)) ?? unknownLockName;
+    const [before, after] = [named[next - 1], named[next]];
+    const isBefore =
+      after === undefined || remark.atMs - (before?.atMs ?? -Infinity) <= after.atMs - remark.atMs;
+    const nearest = isBefore ? before : after;
+    return (nearest && byName.get(keyOf(nearest.lock))) ?? nameless;
+  });
+  // The lock's kind is also taken from lines that do not name the lock, such as the error about a rejected creation.
+  const kinds = new Map(
+    remarks.flatMap(({ lock: { kind } }, index) =>
+      kind === unknownLockName.kind ? [] : [[locks[index], kind]],
+    ),
+  );
+  const typed = new Map(
+    [...new Set(locks)].map((lock) => [
+      lock,
+      lock.kind === unknownLockName.kind ? { ...lock, kind: kinds.get(lock) ?? lock.kind } : lock,
+    ]),
+  );
+  return locks.map((lock) => typed.get(lock) ?? lock);
+}
+
+/** LIMIT: after this long without a logged failure, a request has succeeded: the slowest common candidates retry once a minute. */
+const retryMaxMs = 75_000;
+/**
+ * LIMIT: a leader's failed renewals count as consecutive if they are at most this far apart. A leader retries more often than a candidate,
+ * because it has a renew deadline.
+ */
+const renewRetryMaxMs = 30_000;
+/**
+ * LIMIT: a candidate whose requests succeed in the end counts as blocked only if they failed for a minute. Shorter failures are normal
+ * while a cluster or a pod starts.
+ */
+const blockedMinMs = 60_000;
+/**
+ * LIMIT: log lines this soon after a shutdown signal, or after the leader gave up, count as part of the same exit of the process. The limit
+ * is twice the default termination grace period.
+ */
+const exitMs = 60_000;
+/**
+ * LIMIT: an error logged up to a second after the leader gave up still counts as a failed renewal, because old versions of client-go log
+ * the request that hung only afterwards.
+ */
+const lateErrorMs = 1_000;
+/**
+ * LIMIT: if a log shows the election starting again within 250 ms of a lost lock, the same process has rejoined it. A process that loops
+ * takes milliseconds, and no container restarts that fast.
+ */
+const sameProcessMs = 250;
+
+/** Tracks from log lines whether one process leads, waits or fails in the election for one lock. */
+class Candidacy {
+  readonly #evidence: DiagnosisEvidence;
+  readonly #lock: string;
+  readonly #process: KnownProcess;
+  readonly #isHeartbeat: boolean;
+  /** When the process last acquired the lock; null while the process does not lead. */
+  #heldMs: number | null = null;
+  #gaveUp: TimestampedElectionLogLine | null = null;
+  /** The log lines of the requests that have failed since the process last showed any successful request. */
+  #streak: TimestampedElectionLogLine[] = [];
+  /** Whether any request of this process for the lock seems to have succeeded so far. */
+  #wasWell = false;
+  /**
+   * The first log line in which the process saw the other holder's current renewTime. Its time tells for how long that holder has not
+   * renewed.
+   */
+  #waiting: TimestampedElectionLogLine | null = null;
+  /** Whether the process has logged an attempt to acquire the lock since it last led. */
+  #isStanding = false;
+  /** Whether the process has missed its renew deadline, and is trying to recover the lease that it held. */
+  #isRecovering = false;
+  /** The new holder that the process found in the lock while it still believed that it led. */
+  #next: LockLoss['next'] = null;
+  /** The index in `evidence.losses` of the lock that this process lost most recently; -1 if there is none. */
+  #lossIndex = -1;
+  /** Whether the program, and not only its election library, has logged the loss of the lock, as programs do before they exit. */
+  #hasLastWords = false;
+  #owner: string | null = null;
+  /** The period in which the process has waited for a leader-for-life lock, as with operator-lib, that another pod owns. */
+  #queuing: TimePeriod | null = null;
+  /**
+   * The time of the last log line that shows the process waiting for the lock, and the holder that the process has heard of. Null once the
+   * process has acquired the lock or given up.
+   */
+  #standby: { readonly atMs: number; readonly waitsFor: string | null } | null = null;
+
+  constructor(evidence: DiagnosisEvidence, lock: string, process: KnownProcess, isHeartbeat: boolean) {
+    this.#evidence = evidence;
+    this.#lock = lock;
+    this.#process = process;
+    this.#isHeartbeat = isHeartbeat;
+  }
+
+  take(remark: TimestampedElectionLogLine, stoppingMs: number): void {
+    const { step, atMs, error } = remark;
+    const last = this.#streak.at(-1);
+    if (last !== undefined && atMs - last.atMs > retryMaxMs) this.#endStreak('silence');
+    this.#followLoss(remark);
+    const wasTold = atMs - stoppingMs <= exitMs;
+    // A request that fails during shutdown, such as the lock's release, is recorded, but does not count as a failed renewal.
+    if (wasTold && step === 'failed' && this.#streak.length === 0) this.#record([remark], false);
+    else if (error !== null) this.#failed(remark);
+    if (step === 'gaveUp' || step === 'lastWords' || (step === 'vacant' && this.#heldMs !== null))
+      this.#stopped(remark, wasTold);
+    else if (step === 'recovering') {
+      this.#stopped(remark, wasTold);
+      this.#isRecovering = true;
+    } else if (step === 'replaced') this.#replaced(remark);
+    else if (step === 'queuing') this.#queuing = { fromMs: this.#queuing?.fromMs ?? atMs, toMs: atMs };
+    else if (step === 'standing') this.#stands();
+    else if (step === 'acquired' || step === 'holding' || step === 'following') this.#succeeded(remark);
+    this.#followStandby(remark);
+  }
+
+  #followStandby({ step, atMs, other, isVague }: TimestampedElectionLogLine): void {
+    const isWaiting = step === 'standing' || step === 'following' || step === 'queuing';
+    if (this.#heldMs !== null || step === 'gaveUp' || step === 'lastWords') this.#standby = null;
+    // A generic line such as "new leader elected" does not by itself show a waiting candidate: a leader that has given up logs it too, and
+    // so do programs without a Kubernetes lock.
+    else if (isWaiting && (!isVague || this.#standby !== null))
+      this.#standby = { atMs, waitsFor: other ?? this.#standby?.waitsFor ?? null };
+  }
+
+  /**
+   * Records whether the same process rejoined the election after it lost the lock. A log from the cluster covers one run of a container,
+   * but a log file may span restarts, so a file needs stronger evidence.
+   */
+  #followLoss({ step, atMs }: TimestampedElectionLogLine): void {
+    if (step === 'gaveUp' || step === 'lastWords') this.#hasLastWords = step === 'lastWords';
+    const loss = this.#evidence.losses[this.#lossIndex];
+    if (loss === undefined || this.#gaveUp === null || (step !== 'standing' && step !== 'acquired')) return;
+    const isAtOnce = !isPlaceholderLogTimestamp(atMs) && atMs - this.#gaveUp.atMs <= sameProcessMs;
+    if (this.#process.isGiven ? isAtOnce && !this.#hasLastWords : isAtOnce || !this.#hasLastWords)
+      this.#evidence.losses[this.#lossIndex] = { ...loss, hasStoodAgain: true };
+  }
+
+  #stands(): void {
+    // A new attempt to acquire the lock, as after a restart, ends a leader's run of failed renewals. A candidate's run of failed requests
+    // continues across restarts.
+    if (this.#heldMs !== null) this.#endStreak('silence');
+    [this.#heldMs, this.#isStanding, this.#isRecovering] = [null, true, false];
+  }
+
+  #replaced({ other: holder, atMs }: TimestampedElectionLogLine): void {
+    const next = holder === null ? null : { holder: truncatedIdentity(holder), atMs };
+    const loss = this.#evidence.losses[this.#lossIndex];
+    if (this.#isRecovering && loss !== undefined) this.#evidence.losses[this.#lossIndex] = { ...loss, next };
+    else this.#next = next;
+  }
+
+  end(): void {
+    // Waiting for a leader-for-life lock is reported only for a log file that the user supplied, because a healthy standby logs the same
+    // lines. In a cluster, the state of the owning pod shows whether the lock is stuck.
+    if (
+      this.#queuing !== null &&
+      this.#process.isGiven &&
+      this.#process.toMs - this.#queuing.toMs <= retryMaxMs
+    ) {
+      const owner = this.#owner === null ? '' : printable(this.#owner, evidenceTextMaxLength);
+      this.#lost({ ending: 'waiting', atMs: this.#queuing.fromMs, isElection: true, owner });
+    }
+    const lastMs = this.#streak.at(-1)?.atMs ?? 0;
+    const quietMs = Math.max(renewRetryMaxMs, 2 * longestGapMs(this.#streak));
+    const isFailing = this.#streak.length > 0 && this.#process.toMs - lastMs <= quietMs;
+    this.#endStreak(isFailing ? 'end' : 'silence');
+    if (!isFailing) this.#recordStandby();
+  }
+
+  /**
+   * Records that the process still waits for the lock. A standby logs nothing further, so a container's log shows waiting until the log
+   * ends. In a log file only the last such line counts, because the file may go on with the lines of other pods.
+   */
+  #recordStandby(): void {
+    if (this.#standby === null || this.#isHeartbeat) return;
+    const { id: process, pod, isGiven, toMs } = this.#process;
+    const [atMs, waitsFor] = [isGiven ? this.#standby.atMs : toMs, truncatedIdentity(this.#standby.waitsFor)];
+    this.#evidence.facts.push({ kind: 'stands', atMs, lock: this.#lock, pod, process, waitsFor });
+  }
+
+  #failed(remark: TimestampedElectionLogLine): void {
+    const last = this.#streak.at(-1);
+    // An exact repetition is skipped, because klog writes an error once for each severity up to its own.
+    if (last?.atMs === remark.atMs && last.message === remark.message && last.step === remark.step) return;
+    const gaveUpMs = this.#gaveUp?.atMs ?? -Infinity;
+    if (this.#isRecovering) this.#record([remark], false);
+    else if (remark.atMs - gaveUpMs <= lateErrorMs) this.#record([remark], true);
+    // An error without a timestamp that follows the line about giving up still counts as a failed renewal. Such lines may be in any order,
+    // and a process that has not rejoined the election makes no new request.
+    else if (isPlaceholderLogTimestamp(remark.atMs) && this.#gaveUp !== null && !this.#isStanding)
+      this.#record([{ ...remark, atMs: gaveUpMs }], true);
+    else this.#streak.push(remark);
+  }
+
+  #succeeded(remark: TimestampedElectionLogLine): void {
+    const { step, atMs, isVague, renewedMs } = remark;
+    // A line about another leader does not end this process's term: a leader logs that it gives up only after such a line.
+    if (step === 'following' && (this.#heldMs !== null || isVague)) return;
+    this.#endStreak('success');
+    this.#wasWell = true;
+    if (step === 'following') {
+      this.#owner = remark.other ?? this.#owner;
+      if (renewedMs !== this.#waiting?.renewedMs) this.#waiting = remark;
+      const { atMs: sinceMs } = this.#waiting;
+      if (renewedMs !== null && atMs - sinceMs > usualLeaseMs && atMs - renewedMs > blockedMinMs)
+        this.#lost({ ending: 'waiting', atMs: sinceMs, isElection: true });
+      return;
+    }
+    // A second message about acquiring the lock starts no new term: programs often repeat what their election library has logged.
+    const isKnown =
+      this.#heldMs !== null && (step === 'holding' || isVague || atMs - this.#heldMs < usualDeadlineMs);
+    if (isKnown) return;
+    [this.#heldMs, this.#gaveUp, this.#queuing] = [atMs, null, null];
+    [this.#isStanding, this.#isRecovering] = [false, false];
+    const { id: process, pod } = this.#process;
+    const taken = { lock: this.#lock, atMs, holder: null, pod, process };
+    if (step === 'acquired') this.#evidence.acquisitions.push({ ...taken, isElection: true, isLogged: true });
+  }
+
+  #stopped(remark: TimestampedElectionLogLine, wasTold: boolean): void {
+    const { atMs, step } = remark;
+    const before = this.#gaveUp;
+    const isRepeat =
+      before !== null &&
+      atMs - before.atMs <= (step === 'gaveUp' && before.step === step ? usualDeadlineMs : exitMs);
+    if (isRepeat || this.#isRecovering) return;
+    const streak = this.#streak;
+    const start = streak.findLastIndex(
+      (each, index) => each.atMs - (streak[index - 1]?.atMs ?? -Infinity) > renewRetryMaxMs,
+    );
+    const [earlier, last] = [streak.slice(0, Math.max(0, start)), streak.slice(Math.max(0, start))];
+    this.#record(earlier, true);
+    this.#record(last, true);
+    const failing = periodOf(last);
+    const known = { atMs, heldMs: this.#heldMs, gaveUpMs: atMs, failing, isElection: true, isLogged: true };
+    this.#lossIndex = -1;
+    if (!wasTold || failing !== null)
+      this.#lossIndex = this.#lost({ ...known, ending: 'gaveUp', next: this.#next });
+    [this.#streak, this.#heldMs, this.#gaveUp] = [[], null, remark];
+    [this.#isStanding, this.#next] = [false, null];
+  }
+
+  /**
+   * Ends a run of failed requests, and records the run as evidence. `by` says why the run ends: a request succeeded (`success`), the
+   * failures just stopped (`silence`), or the log ends while they go on (`end`).
+   */
+  #endStreak(by: 'success' | 'silence' | 'end'): void {
+    const [all, heldMs] = [this.#streak, this.#heldMs];
+    if (all.length === 0) return;
+    this.#streak = [];
+    this.#record(all, heldMs !== null);
+    // Rate limiter delays, and conflicts that client-go resolves at once, do not count as failed requests, because neither keeps a client
+    // from its lock.
+    const streak = all.filter(
+      ({ step, error }) => step !== 'waited' && (step !== 'fastPathFailed' || error !== 'conflict'),
+    );
+    const failing = periodOf(streak);
+    if (failing === null) return;
+    const known = { atMs: failing.fromMs, failing, isElection: true };
+    const isStillFailing =
+      by === 'end' && lengthMs(streak) >= usualDeadlineMs && longestGapMs(streak) <= renewRetryMaxMs;
+    if (heldMs !== null && isStillFailing)
+      this.#lost({ ...known, ending: 'failing', heldMs, isLogged: true });
+    else if (heldMs === null && this.#isBlocked(streak, by))
+      this.#lost({ ...known, ending: 'blocked', isCandidate: this.#isStanding });
+    this.#wasWell ||= !streak.some(({ error }) => isPermanentError(error));
+  }
+
+  #isBlocked(streak: readonly TimestampedElectionLogLine[], by: 'success' | 'silence' | 'end'): boolean {
+    const lasting = streak.filter(({ error }) => isPermanentError(error)).length;
+    // A candidate is not reported as blocked if its transient errors match only generic patterns, because such lines may be about a Lease
+    // that is not used for leader election.
+    if (lasting === 0 && streak.every(({ isVague }) => isVague)) return false;
+    if (streak.length >= 4 && lengthMs(streak) >= blockedMinMs) return true;
+    if (by !== 'end') return by === 'silence' && lasting >= 2 && lengthMs(streak) >= usualDeadlineMs;
+    const isFromStart = lasting > 0 || (streak[0]?.atMs ?? 0) - this.#process.fromMs <= blockedMinMs;
+    const isAllThereIs = !this.#wasWell && isFromStart && streak.some(({ error }) => error !== 'conflict');
+    return isAllThereIs || lasting >= 2 || streak.length >= 3;
+  }
+
+  #record(failures: readonly TimestampedElectionLogLine[], isHolder: boolean): void {
+    const { id: process, pod } = this.#process;
+    for (const { atMs, step, error, message } of failures) {
+      // A GET that the client's rate limiter never sent does not count as a failed read, because it does not show whether the API server
+      // answers reads.
+      const isGet = step === 'readFailed' || (step === 'failed' && /\b(?:Get "?|GET at: )http/.test(message));
+      const isRead = (isGet && !message.includes('rate limiter')) || step === 'gaveUp';
+      const how = { isHolder, isRead, isAfterRead: step === 'writeFailed', isAudited: false };
+      const failure: Failure = {
+        kind: 'failed',
+        atMs,
+        lock: this.#lock,
+        pod,
+        process,
+        ...how,
+        error: error ?? 'other',
+        message,
+      };
+      this.#evidence.facts.push(failure);
+    }
+  }
+
+  /**
+   * Records a lost lock, and returns its index in `evidence.losses`. For a node's or an API server's Lease, records nothing and returns -1.
+   */
+  #lost(known: Pick<LockLoss, 'ending' | 'atMs'> & Partial<LockLoss>): number {
+    if (this.#isHeartbeat) return -1;
+    const { id: process, pod, client, container } = this.#process;
+    const origin = {
+      pod,
+      process,
+      ...(client !== undefined && { client }),
+      ...(container !== undefined && { container }),
+    };
+    return this.#evidence.losses.push(lockLossWithDefaults({ lock: this.#lock, ...origin, ...known })) - 1;
+  }
+}
+
+function periodOf(streak: readonly TimestampedElectionLogLine[]): TimePeriod | null {
+  const [first, last] = [streak[0], streak.at(-1)];
+  return first === undefined || last === undefined ? null : { fromMs: first.atMs, toMs: last.atMs };
+}
+
+function lengthMs(streak: readonly TimestampedElectionLogLine[]): number {
+  return (streak.at(-1)?.atMs ?? 0) - (streak[0]?.atMs ?? 0);
+}
+
+function longestGapMs(streak: readonly TimestampedElectionLogLine[]): number {
+  return streak.reduce((max, { atMs }, index) => Math.max(max, atMs - (streak[index - 1]?.atMs ?? atMs)), 0);
+}

@@ -1,0 +1,347 @@
+/**
+ * Merges what several sources of evidence say about the same lost lock, and infers the losses that show only in a new holder's acquisition.
+ * Pure.
+ */
+import { smallestPeriodContainingAll } from '../summary/coverage.ts';
+import { arePodsOfDifferentDeployments } from './abandoned.ts';
+import {
+  lockLossWithDefaults,
+  type LockAcquisition,
+  type DiagnosisEvidence,
+  type LockLoss,
+} from './evidence.ts';
+import { GuessedPodNameVerifier } from './known-pods.ts';
+import { isLockNameIncomplete } from './lock-names.ts';
+import { TimeSortedList, usualLeaseMs } from './timing.ts';
+
+/**
+ * LIMIT: times this close together count as the same event. Sources date a write by managedFields, which have whole seconds, by its
+ * arrival, or by the holder's clock.
+ */
+const sameMs = 2_000;
+/**
+ * LIMIT: reports of an acquisition up to ten seconds apart count as the same acquisition. A holder sets acquireTime when it sends the
+ * request but logs the success on the answer, and a busy API server can take that long.
+ */
+const slowMs = 10_000;
+
+/**
+ * The ways in which a leadership term can end. If two sources of evidence disagree on how a term ended, the value that comes first in this
+ * list wins, because its source observed more.
+ */
+const endingsByRank: readonly LockLoss['ending'][] = [
+  'taken',
+  'freed',
+  'released',
+  'expired',
+  'paused',
+  'silent',
+  'failing',
+  'gaveUp',
+  'replaced',
+  'blocked',
+  'waiting',
+  'shared',
+];
+/**
+ * The values of `ending` that are recorded like a lost lock although no holder's term ends: a candidate keeps failing or waiting, or two
+ * pods renew under one identity.
+ */
+const lastingEndings: readonly LockLoss['ending'][] = ['blocked', 'waiting', 'shared'];
+/** LIMIT: at most this many other losses of a lock lie between two reports of the same loss, so no more are searched. */
+const neighbours = 8;
+
+/**
+ * Returns each loss of a lock once, with the reports from all sources merged. `evidence` must have been passed through `evidenceWithPodNamesCorrected`,
+ * or a loss whose pod is named in two ways may count twice.
+ */
+export function mergeDuplicateLockLosses(evidence: DiagnosisEvidence): readonly LockLoss[] {
+  const { losses, acquisitions } = evidence;
+  const pods = new GuessedPodNameVerifier(evidence);
+  // Two incomplete lock names are not known to mean the same lock, so their evidence is merged only within one process.
+  const keyOf = ({ lock, process }: LockLoss | LockAcquisition): string =>
+    isLockNameIncomplete(lock) ? `${lock} ${process ?? ''}` : lock;
+  const [lossesByLock, takenByLock] = [Map.groupBy(losses, keyOf), Map.groupBy(acquisitions, keyOf)];
+  return [...new Set([...lossesByLock.keys(), ...takenByLock.keys()])].flatMap((lock) => {
+    const own = lossesByLock.get(lock) ?? [];
+    const deletions = timelineOf(own.filter(({ releaser }) => releaser === 'deleter'));
+    const taken = timelineOf(distinct(takenByLock.get(lock) ?? [], deletions));
+    return lossesOfLock(own, taken).map((loss) => pods.completed(loss));
+  });
+}
+
+function timelineOf<Item extends LockLoss | LockAcquisition>(items: readonly Item[]): TimeSortedList<Item> {
+  return new TimeSortedList(items, ({ atMs }) => atMs);
+}
+
+function lossesOfLock(
+  losses: readonly LockLoss[],
+  taken: TimeSortedList<LockAcquisition>,
+): readonly LockLoss[] {
+  // Losses with a known time of the last renewal are merged first, in time order, so that each vaguer report is merged into the earliest
+  // precise loss that fits it.
+  const ordered = losses.toSorted(
+    (a, b) => Number(b.isLastRenewal) - Number(a.isLastRenewal) || a.atMs - b.atMs,
+  );
+  const {
+    seen = [],
+    replaced = [],
+    lasting = [],
+  } = Object.groupBy(ordered, ({ ending }) =>
+    ending === 'replaced' ? ending : lastingEndings.includes(ending) ? 'lasting' : 'seen',
+  );
+  const merged = withAll(timelineOf<LockLoss>([]), seen);
+  const ended = timelineOf(
+    merged.all.map((loss) => withSuccessor(withHolder(withProcess(loss, merged, taken), taken), taken)),
+  );
+  withAll(ended, [...replaced, ...replacements(taken.all, ended)]);
+  const unled = lasting.flatMap((loss) => {
+    if (loss.ending === 'shared' || isOfRival(loss, ended, taken)) return loss;
+    return isLed(loss, ended, taken) ? [] : withSuccessor(loss, taken);
+  });
+  return [...ended.all, ...withAll(timelineOf<LockLoss>([]), unled).all];
+}
+
+/** Adds each report of a lost lock to `merged`, or merges it into the loss there that it duplicates. */
+function withAll(merged: TimeSortedList<LockLoss>, losses: readonly LockLoss[]): TimeSortedList<LockLoss> {
+  for (const loss of losses) {
+    const near = merged.near(loss.atMs, neighbours);
+    const fits = (known: LockLoss): boolean => isSame(known, loss);
+    const known = loss.ending === 'replaced' ? near.findLast(fits) : near.find(fits);
+    if (known === undefined) merged.add(loss);
+    else merged.replace(known, join(known, loss));
+  }
+  return merged;
+}
+
+/**
+ * Merges duplicate reports of one acquisition of a lock. If a holder recreates its deleted lock, that is a second acquisition, however soon
+ * it follows the first.
+ */
+function distinct(
+  acquisitions: readonly LockAcquisition[],
+  deletions: TimeSortedList<LockLoss>,
+): readonly LockAcquisition[] {
+  const result: LockAcquisition[] = [];
+  const stored = acquisitions.find(({ untilMs }) => untilMs !== undefined);
+  for (const each of acquisitions.toSorted((a, b) => a.atMs - b.atMs)) {
+    const last = result.at(-1);
+    const windowMs = last?.isLogged === true && each.isLogged ? 0 : slowMs;
+    // If a process logs that it acquired the lock in the middle of the term that the lock object shows, the process is inferred to use the
+    // same identity as that term's holder.
+    const isInStored = stored !== undefined && each.atMs > stored.atMs && each.atMs < (stored.untilMs ?? 0);
+    const holder = each.holder ?? (isInStored ? stored.holder : null);
+    const isRecreation = (deletions.lastUntil(each.atMs)?.atMs ?? -Infinity) > (last?.atMs ?? Infinity);
+    if (last === undefined || isRecreation || each.atMs - last.atMs > windowMs || !agree(last.holder, holder))
+      result.push({ ...each, holder });
+    else {
+      // The pod named by the process's own log is preferred to a pod that was guessed from the holder identity.
+      const [first, second] = each.isLogged ? [each, last] : [last, each];
+      const known = {
+        holder: last.holder ?? holder,
+        pod: first.pod ?? second.pod,
+        process: first.process ?? null,
+      };
+      result[result.length - 1] = {
+        ...last,
+        ...known,
+        isElection: last.isElection || each.isElection,
+        isLogged: first.isLogged,
+      };
+    }
+  }
+  return result;
+}
+
+function replacements(
+  taken: readonly LockAcquisition[],
+  losses: TimeSortedList<LockLoss>,
+): readonly LockLoss[] {
+  return taken.flatMap(({ holder: successor, atMs, process: by = null }, index) => {
+    const before = taken[index - 1];
+    if (before === undefined) return [];
+    const { lock, holder, pod, process = null, isElection, isLogged } = before;
+    const known = {
+      lock,
+      ending: 'replaced',
+      atMs,
+      isElection,
+      next: { holder: successor, atMs, process: by },
+    } as const;
+    // If the last known holder's term had ended before this acquisition, the inferred loss names no former holder, because somebody else
+    // may have led in between.
+    const hasEnded = (losses.firstAfter(before.atMs - sameMs - 1)?.atMs ?? Infinity) < atMs;
+    return lockLossWithDefaults(
+      hasEnded ? known : { ...known, holder, pod, process, isLogged, heldMs: before.atMs },
+    );
+  });
+}
+
+function agree<T>(a: T | null, b: T | null): boolean {
+  return a === null || b === null || a === b;
+}
+
+function isSame(known: LockLoss, loss: LockLoss): boolean {
+  if (lastingEndings.includes(loss.ending))
+    return known.ending === loss.ending && agree(known.next?.atMs ?? null, loss.next?.atMs ?? null);
+  const isNear = (a: number | null = null, b: number | null = null): boolean =>
+    a !== null && b !== null && Math.abs(a - b) <= sameMs;
+  if (loss.ending === 'replaced') {
+    // A loss that was inferred from a restart under the same identity is merged with a known loss up to two leases away, because only the
+    // container's start time is known, and not when the process led again.
+    const isRestart = loss.holder !== null && loss.holder === loss.next?.holder;
+    if (isRestart && Math.abs(known.atMs - loss.atMs) < 2 * (loss.leaseMs ?? usualLeaseMs)) return true;
+    if (known.next === null || loss.next === null || known.ending === 'replaced')
+      return isNear(known.next?.atMs, loss.next?.atMs);
+    const lateMs = agree(known.next.holder, loss.next.holder) ? slowMs : sameMs;
+    const sinceMs = Math.min(known.atMs + sameMs, known.next.atMs - sameMs);
+    return loss.next.atMs >= sinceMs && loss.next.atMs <= known.next.atMs + lateMs;
+  }
+  if (!agree(known.holder, loss.holder)) return false;
+  if (known.process !== null && loss.process !== null && !agree(known.pod, loss.pod)) return false;
+  // Two reports of giving up are different losses if their terms began at different times. A leader that has just woken from a freeze and
+  // its successor may give up at the same moment.
+  const haveOwnTerms = [known, loss].every(({ ending, heldMs }) => ending === 'gaveUp' && heldMs !== null);
+  if (haveOwnTerms && !isNear(known.heldMs, loss.heldMs)) return false;
+  if (isNear(known.releasedMs, loss.releasedMs) || isNear(known.gaveUpMs, loss.gaveUpMs)) return true;
+  if (loss.isLastRenewal) return isNear(known.atMs, loss.atMs);
+  // If a client never logs that it gives up the lock, its last failed request is taken as the time at which it noticed the loss.
+  const noticedMs = loss.gaveUpMs ?? loss.failing?.toMs;
+  if (noticedMs === undefined) return isNear(known.next?.atMs, loss.next?.atMs) || isReleaseOf(known, loss);
+  return agree(known.pod, loss.pod) && known.gaveUpMs === null && isNoticedAt(known, loss, noticedMs);
+}
+
+/** Whether a release belongs to a loss in which the holder gave up: client-go releases a lock right after failing to renew. */
+function isReleaseOf({ gaveUpMs, leaseMs }: LockLoss, { releasedMs }: LockLoss): boolean {
+  if (gaveUpMs === null || releasedMs === null) return false;
+  return releasedMs > gaveUpMs - sameMs && releasedMs < gaveUpMs + (leaseMs ?? usualLeaseMs);
+}
+
+/**
+ * Whether a process that logged giving up the lock at `gaveUpMs` was reporting the already recorded loss `known`. A frozen process may
+ * notice its loss much later.
+ */
+function isNoticedAt(known: LockLoss, { heldMs }: LockLoss, gaveUpMs: number): boolean {
+  const leaseMs = known.leaseMs ?? usualLeaseMs;
+  if (known.atMs > gaveUpMs + sameMs || known.atMs < (heldMs ?? 0) - sameMs) return false;
+  const { next, holder } = known;
+  // If the same holder renewed again after the known loss, giving up later than that renewal belongs to a different loss.
+  if (next !== null && next.holder === holder) return gaveUpMs <= next.atMs + sameMs;
+  return heldMs !== null || gaveUpMs <= (next?.atMs ?? known.atMs + leaseMs) + 2 * leaseMs;
+}
+
+function join(a: LockLoss, b: LockLoss): LockLoss {
+  // If two reports of a lost lock agree on how the term ended, the report that has the renewal interval wins, because its source observed
+  // every renewal.
+  const rank = (loss: LockLoss): number =>
+    endingsByRank.indexOf(loss.ending) + (loss.everyMs === null ? 0.5 : 0);
+  const [best, other] = rank(b) < rank(a) ? [b, a] : [a, b];
+  const timed = best.isLastRenewal || !other.isLastRenewal ? best : other;
+  const next = best.next ?? other.next;
+  return {
+    // The fields of both reports of the lost lock are copied, because an optional key may be present in only one of them.
+    ...other,
+    ...best,
+    atMs: timed.atMs,
+    isLastRenewal: timed.isLastRenewal,
+    heldMs: timed.heldMs ?? other.heldMs,
+    holder: best.holder ?? other.holder,
+    pod: best.pod ?? other.pod,
+    process: best.process ?? other.process,
+    failing:
+      best.failing && other.failing
+        ? smallestPeriodContainingAll([best.failing, other.failing])
+        : (best.failing ?? other.failing),
+    releaserPod: best.releaserPod ?? other.releaserPod,
+    // If either report says that lockwarden released the lock, that wins, because lockwarden's releases are also logged as releases by a
+    // client other than the holder.
+    releaser: other.releaser === 'lockwarden' ? other.releaser : (best.releaser ?? other.releaser),
+    leaseMs: best.leaseMs ?? other.leaseMs,
+    everyMs: best.everyMs ?? other.everyMs,
+    isElection: a.isElection || b.isElection,
+    isClockOff: a.isClockOff || b.isClockOff,
+    isLogged: a.isLogged || b.isLogged,
+    releasedMs: best.releasedMs ?? other.releasedMs,
+    gaveUpMs: best.gaveUpMs ?? other.gaveUpMs,
+    next: next && { ...other.next, ...next, holder: next.holder ?? other.next?.holder ?? null },
+    vacantMs: Math.max(a.vacantMs ?? 0, b.vacantMs ?? 0) || null,
+  };
+}
+
+/**
+ * Attributes a lost lock to the process that acquired the lock last. The log of a killed process shows only its acquisition, so the loss
+ * itself comes from another source.
+ */
+function withProcess(
+  loss: LockLoss,
+  losses: TimeSortedList<LockLoss>,
+  taken: TimeSortedList<LockAcquisition>,
+): LockLoss {
+  const last = taken.lastUntil(loss.atMs + sameMs / 2);
+  if (loss.process !== null || last?.process == null || !agree(loss.pod, last.pod)) return loss;
+  return losses.firstAfter(last.atMs - sameMs / 2) === loss ? { ...loss, process: last.process } : loss;
+}
+
+/** Attributes a release to the last known holder of the lock, because a released lock object does not say who released it. */
+function withHolder(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): LockLoss {
+  const last = taken.lastUntil(loss.atMs + sameMs / 2);
+  if (loss.ending !== 'released' || last === undefined || !agree(loss.holder, last.holder)) return loss;
+  const [holder, pod] = [loss.holder ?? last.holder, loss.pod ?? last.pod];
+  return { ...loss, holder, pod, isElection: loss.isElection || last.isElection };
+}
+
+/**
+ * LIMIT: an acquisition counts as the successor of a holder that gave up only within six minutes, since a container restarts within five.
+ * Before a later acquisition there may have been other holders, whose logs are gone.
+ */
+const successorMaxMs = 360_000;
+
+function withSuccessor(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): LockLoss {
+  const { heldMs, atMs, leaseMs, vacantMs } = loss;
+  // For a holder that gave up, the successor is searched for from the start of the holder's term, because the holder may have been replaced
+  // a while before it noticed.
+  const sinceMs = loss.ending === 'gaveUp' ? (heldMs ?? atMs - (leaseMs ?? usualLeaseMs)) : atMs;
+  const next = taken.firstAfter(
+    Math.max(sinceMs + (loss.releaser === null ? 100 : -1), (vacantMs ?? 0) - sameMs),
+  );
+  if (loss.next !== null || next === undefined) return loss;
+  if (loss.ending === 'gaveUp' && next.atMs - atMs > successorMaxMs) return loss;
+  return { ...loss, next: { holder: next.holder, atMs: next.atMs } };
+}
+
+/**
+ * Whether a candidate's requests kept failing while only pods of other workloads held the lock. Those leaders do not do the candidate's
+ * work, so the candidate is still reported as an incident.
+ */
+function isOfRival(
+  { ending, pod, atMs }: LockLoss,
+  losses: TimeSortedList<LockLoss>,
+  taken: TimeSortedList<LockAcquisition>,
+): boolean {
+  const holders = [taken.lastUntil(atMs), taken.firstAfter(atMs), losses.lastUntil(atMs)].flatMap(
+    (each) => each?.pod ?? [],
+  );
+  return (
+    ending === 'blocked' &&
+    holders.length > 0 &&
+    holders.every((each) => arePodsOfDifferentDeployments(each, pod))
+  );
+}
+
+/**
+ * Whether a candidate with failing requests needs no incident of its own, because another candidate leads, or because the leader's loss of
+ * the lock is reported already.
+ */
+function isLed(
+  { atMs, process }: LockLoss,
+  losses: TimeSortedList<LockLoss>,
+  taken: TimeSortedList<LockAcquisition>,
+): boolean {
+  const [last, lastTaken] = [losses.lastUntil(atMs), taken.lastUntil(atMs)];
+  const isOther = (each?: LockLoss | LockAcquisition): boolean =>
+    each !== undefined && (process === null || each.process !== process);
+  if (last === undefined) return isOther(lastTaken ?? losses.all[0]);
+  if ((last.next?.atMs ?? Infinity) > atMs)
+    return atMs - (last.gaveUpMs ?? last.atMs) < 4 * (last.leaseMs ?? usualLeaseMs);
+  return isOther(lastTaken ?? last);
+}

@@ -1,0 +1,122 @@
+/** Reads evidence about a holder from its Pod (container terminations, deletion, running time) and from the Lease of its node. */
+import type { ContainerState, ContainerStatus, Lease, Pod } from '../../kube-client/objects.ts';
+import { resolveHolderPod } from '../../core/holder-pod.ts';
+import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
+import { readLock } from '../../core/locks/registry.ts';
+import { printable } from '../../text/print/text.ts';
+import { evidenceTextMaxLength, type DiagnosisFact, type DiagnosisFactOfKind } from './evidence.ts';
+
+/** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-termination */
+export const defaultTerminationGracePeriodMs = 30_000;
+
+export function namespacedPodName({ metadata }: Pod): string {
+  return `${metadata?.namespace ?? ''}/${metadata?.name ?? ''}`;
+}
+
+/** Returns the container terminations, the deletion and the running time that a Pod object showed at `seenMs`. */
+export function lifecycleFactsOfPod(pod: Pod, seenMs: number): readonly DiagnosisFact[] {
+  const statuses = pod.status?.containerStatuses ?? [];
+  const ends = statuses.flatMap((status) =>
+    [status.lastState, status.state].flatMap((state) => endOf(pod, status, state) ?? []),
+  );
+  const deletion = deletionOf(pod, ends);
+  const starts = statuses.map(({ state }) => parseOptionalTimestampMs(state?.running?.startedAt) ?? Infinity);
+  const fromMs = Math.max(...starts);
+  const runs = Number.isFinite(fromMs) && deletion === null;
+  return [
+    ...ends,
+    ...(deletion === null ? [] : [deletion]),
+    ...(runs ? [{ kind: 'running', pod: namespacedPodName(pod), fromMs, toMs: seenMs } as const] : []),
+  ];
+}
+
+export function factsFromNodeLease(
+  pod: string,
+  lease: Lease | null,
+  seenMs: number,
+): readonly DiagnosisFact[] {
+  const state = readLock('Lease', lease);
+  const { leaseDurationMs: leaseMs = null, renewTime = null } = lockRecordOf(state) ?? {};
+  const stamp = serverTimeOfLastRenewal(state);
+  const fromMs = renewTime?.at ?? stamp;
+  if (leaseMs === null || fromMs === null) return [];
+  const node = lease?.metadata?.name ?? '';
+  // The later of renewTime and the managedFields timestamp is used, or a node whose clock is behind would seem to be lost.
+  return [{ kind: 'node', pod, node, leaseMs, fromMs: Math.max(fromMs, stamp ?? 0), toMs: seenMs }];
+}
+
+function endOf(
+  pod: Pod,
+  status: ContainerStatus,
+  state: ContainerState | undefined,
+): DiagnosisFactOfKind<'ended'> | null {
+  const { finishedAt, reason = '', exitCode = 0 } = state?.terminated ?? {};
+  const atMs = parseOptionalTimestampMs(finishedAt);
+  // Terminations with an unknown reason are ignored: their `finishedAt` says when the kubelet or the runtime noticed the end, as after a
+  // reboot, and not when the container ended.
+  if (atMs === null || reason === 'Unknown' || reason === 'ContainerStatusUnknown') return null;
+  const container = status.name ?? '';
+  const containers = pod.spec?.containers ?? [];
+  const spec = containers.find(({ name }) => name === container);
+  return {
+    kind: 'ended',
+    atMs,
+    pod: namespacedPodName(pod),
+    container,
+    isOnly: containers.length === 1,
+    exitCode,
+    reason: printable(reason, evidenceTextMaxLength),
+    restarts: status.restartCount ?? 0,
+    memoryLimit: spec?.resources?.limits?.['memory'] ?? null,
+  };
+}
+
+/**
+ * Returns the evidence that a pod was deleted or evicted, with the reason from its DisruptionTarget condition; null if neither happened.
+ * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disruption-conditions
+ */
+function deletionOf(
+  pod: Pod,
+  ends: readonly DiagnosisFactOfKind<'ended'>[],
+): DiagnosisFactOfKind<'deleted'> | null {
+  const disruption = pod.status?.conditions?.find(
+    ({ type, status }) => type === 'DisruptionTarget' && status === 'True',
+  );
+  const isEvicted = pod.status?.reason === 'Evicted';
+  const reason = printable(isEvicted ? 'Evicted' : (disruption?.reason ?? ''), evidenceTextMaxLength);
+  const deleted = { kind: 'deleted', pod: namespacedPodName(pod), reason } as const;
+  if (isEvicted || reason === 'TerminationByKubelet') {
+    // An eviction is dated no later than the end of the containers, because the kubelet writes the status after stopping them.
+    const lastEndMs = ends.length === 0 ? Infinity : Math.max(...ends.map(({ atMs }) => atMs));
+    const fromMs = Math.min(parseOptionalTimestampMs(disruption?.lastTransitionTime) ?? Infinity, lastEndMs);
+    if (Number.isFinite(fromMs))
+      return { ...deleted, fromMs, toMs: fromMs + defaultTerminationGracePeriodMs };
+  }
+  const deadlineMs = parseOptionalTimestampMs(pod.metadata?.deletionTimestamp);
+  if (deadlineMs === null) return null;
+  const fromMs = deadlineMs - 1_000 * (pod.metadata?.deletionGracePeriodSeconds ?? 0);
+  // The spec's grace period is used too, because deletionGracePeriodSeconds is always 0 in a deleted pod's final version.
+  const graceMs = 1_000 * (pod.spec?.terminationGracePeriodSeconds ?? 0);
+  return { ...deleted, fromMs, toMs: Math.max(deadlineMs, fromMs + graceMs) };
+}
+
+/** Parses a Kubernetes timestamp into Unix milliseconds; null if it is unset, which may also be written as the start of 1970. */
+export function parseOptionalTimestampMs(time: string | null | undefined): number | null {
+  const ms = Date.parse(time ?? '');
+  return ms > 0 ? ms : null;
+}
+
+/**
+ * Guesses a holder's pod, as `NAMESPACE/NAME`, from the holder's identity and the lock's namespace. The pod need not exist, so `GuessedPodNameVerifier`
+ * verifies the guess before it is shown.
+ */
+export function guessPodFromHolderIdentity(lock: string, holder: string): string | null {
+  const [, namespace = '', name = ''] = lock.split('/');
+  const pod = resolveHolderPod({ namespace, name }, holder);
+  return pod && `${pod.namespace}/${pod.name}`;
+}
+
+/** SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html (128 plus the signal; runtimes report the same) */
+export function wasContainerKilledBySignal({ exitCode }: DiagnosisFactOfKind<'ended'>): boolean {
+  return exitCode > 128 && exitCode < 160;
+}

@@ -1,0 +1,108 @@
+/**
+ * Describes how a candidate is deployed: its pod, the workload that owns the pod, and the container that runs the leader election. Pure.
+ */
+import type { Container, Deployment, Pod } from '../../../kube-client/objects.ts';
+import { quoteForShell } from '../../../text/print/shell.ts';
+import { findToolManagingWorkload, type ToolManagingWorkload } from './owner.ts';
+
+export interface WorkloadObject {
+  readonly kind: 'deployment' | 'statefulset' | 'daemonset';
+  readonly name: string;
+  /** StatefulSets and DaemonSets can share the TypeScript type of a Deployment, because all fields of that type are optional. */
+  readonly object: Deployment;
+}
+
+/** A candidate's pod and workload. `workload` is null if the pod has none, or if the user lacks permission to read it. */
+export interface CandidatePodWithWorkload {
+  readonly pod: Pod;
+  readonly workload: WorkloadObject | null;
+}
+
+export interface CandidateWorkloadAndContainer extends CandidatePodWithWorkload {
+  /**
+   * The container that runs the leader election; null if the pod has several containers and it is unknown which one does. The spec comes
+   * from the workload's template if possible, because the pod may be older, or changed by admission.
+   */
+  readonly container: Container | null;
+  /** The JSON Patch path of the container in the workload's object; null if the workload's template has no such container. */
+  readonly path: string | null;
+  readonly owner: ToolManagingWorkload | null;
+}
+
+/**
+ * Finds the container that runs the leader election, and the tool, such as Helm, that manages the workload. `electing` is the name of that
+ * container, if it is known.
+ */
+export function findElectingContainerInWorkload(
+  candidate: CandidatePodWithWorkload,
+  electing: string | undefined,
+): CandidateWorkloadAndContainer {
+  const { pod, workload } = candidate;
+  const ofPod = pod.spec?.containers ?? [];
+  const ofTemplate = workload?.object.spec?.template?.spec?.containers ?? [];
+  const only = [ofPod, ofTemplate].find((containers) => containers.length === 1)?.[0];
+  const name = electing ?? only?.name;
+  const isIt = (container: Container): boolean => container.name === name;
+  const index = ofTemplate.findIndex(isIt);
+  return {
+    ...candidate,
+    owner: workload && findToolManagingWorkload(workload.object),
+    container: ofTemplate[index] ?? ofPod.find(isIt) ?? null,
+    path: index === -1 ? null : `/spec/template/spec/containers/${index}`,
+  };
+}
+
+export function hasPodOwnerOfKind({ pod }: CandidatePodWithWorkload, kind: string): boolean {
+  return pod.metadata?.ownerReferences?.some((owner) => owner.kind === kind) ?? false;
+}
+
+export function isStaticPod(candidate: CandidatePodWithWorkload): boolean {
+  return hasPodOwnerOfKind(candidate, 'Node');
+}
+
+/** Tells the user where to change a static pod, or a workload that a tool such as Helm manages. Null if kubectl may patch it. */
+export function adviceWhereToEditWorkload(deployed: CandidateWorkloadAndContainer): string | null {
+  const { owner } = deployed;
+  if (isStaticPod(deployed))
+    return 'It is a static pod, so change its manifest on one node at a time, and the configuration of the tool that writes it, such as kubeadm.';
+  return (
+    owner &&
+    `${owner.name} manages this workload, so do not edit it with kubectl. Make the change in ${owner.place}.`
+  );
+}
+
+export function isSingleReplicaWithRecreate({ workload }: CandidatePodWithWorkload): boolean {
+  const spec = workload?.object.spec;
+  return (spec?.replicas ?? 1) === 1 && spec?.strategy?.type === 'Recreate';
+}
+
+/**
+ * Returns the start of a command, `kubectl -n NAMESPACE VERB KIND/NAME`, for the candidate's workload. Null if the workload or its
+ * container is unknown, or if a tool such as Helm manages the workload.
+ */
+export function kubectlCommandForWorkload(
+  { pod, workload, path, owner }: CandidateWorkloadAndContainer,
+  verb: string,
+): string | null {
+  if (workload === null || path === null || owner !== null) return null;
+  const namespace = quoteForShell(pod.metadata?.namespace ?? '');
+  return `kubectl -n ${namespace} ${verb} ${quoteForShell(`${workload.kind}/${workload.name}`)}`;
+}
+
+/** One JSON Patch operation on a container's spec. `path` is relative to the container. */
+export interface ContainerJsonPatchOperation {
+  readonly op: 'add' | 'replace';
+  readonly path: string;
+  readonly value: unknown;
+}
+
+export function kubectlPatchContainerCommand(
+  deployed: CandidateWorkloadAndContainer,
+  changes: readonly ContainerJsonPatchOperation[],
+): string | null {
+  const lines = changes.map(
+    (each) => `  ${JSON.stringify({ ...each, path: `${deployed.path ?? ''}/${each.path}` })}`,
+  );
+  const start = kubectlCommandForWorkload(deployed, 'patch');
+  return start && `${start} --type=json -p ${quoteForShell(`[\n${lines.join(',\n')}]`)}`;
+}

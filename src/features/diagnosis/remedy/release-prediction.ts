@@ -1,0 +1,117 @@
+/** Predicts whether a policy would make lockwarden release a dead holder's lock early, as `lockwarden explain` does. Pure. */
+import { parseLockRef, type LockRef } from '../../../core/lock.ts';
+import { identityContainsPodName } from '../../../core/pod-names.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
+import {
+  forecastFailoverIfHolderDies,
+  terminationNeededForRelease,
+  type TerminationNeededForRelease,
+} from '../../failover/outlook.ts';
+import { isControlPlaneLock } from '../../../policy/add-ons.ts';
+import { isExcludedNamespace } from '../../../policy/built-in.ts';
+import type { DeadHolderSettings, UnvalidatedPolicy } from '../../../policy/policy.ts';
+import { PolicyStore } from '../../../policy/store.ts';
+import { isLockNameIncomplete } from '../lock-names.ts';
+import { isStaticPod } from './deployed.ts';
+import type { CurrentLockInCluster, RemedyInputs } from './subject.ts';
+
+/** Whether a policy would release a dead holder's lock early, and `why`. `isApplied` means that such a policy is in force. */
+export type EarlyLockReleasePrediction =
+  | { readonly kind: 'never'; readonly why: string }
+  | { readonly kind: 'unknown'; readonly why: string; readonly isApplied: boolean }
+  | { readonly kind: 'released'; readonly end: TerminationNeededForRelease; readonly isApplied: boolean };
+
+export function predictEarlyLockRelease(subject: RemedyInputs): EarlyLockReleasePrediction {
+  const { around, live } = subject;
+  const lock = parseLockRef(around.loss.lock);
+  const why = lastingObstacle(lock, subject);
+  if (why !== null) return { kind: 'never', why };
+  return live === null
+    ? { kind: 'unknown', why: 'the lock was not read from a cluster', isApplied: false }
+    : checked(lock, live, subject);
+}
+
+/** Returns why lockwarden could never release this lock early, whatever the lock's state; null if there is no such reason. */
+function lastingObstacle(lock: LockRef, { program, deployed, ownNamespace }: RemedyInputs): string | null {
+  if (program?.noRelease !== undefined) return program.noRelease;
+  if (lock.kind !== 'Lease') return 'lockwarden releases only Leases, so move the election to one';
+  if (isControlPlaneLock(lock)) return 'a policy should not cover a lock of the control plane';
+  if (lock.namespace === ownNamespace) return 'lockwarden releases no locks in its own namespace';
+  return deployed !== null && isStaticPod(deployed) ? 'lockwarden releases no locks of static pods' : null;
+}
+
+function checked(
+  lock: LockRef,
+  { state, olderKind, holder, setup }: CurrentLockInCluster,
+  subject: RemedyInputs,
+): EarlyLockReleasePrediction {
+  const inForce = setup?.policies.resolve(lock)?.deadHolder;
+  const isApplied = inForce !== undefined && releases(inForce);
+  const unknown = (why: string): EarlyLockReleasePrediction => ({ kind: 'unknown', why, isApplied });
+  const never = (why: string): EarlyLockReleasePrediction => ({
+    kind: 'never',
+    why: `the lock is not released early: ${why}`,
+  });
+  const identity = lockRecordOf(state)?.holder ?? null;
+  if (identity === null) return unknown('nobody holds the lock now');
+  if (holder === null) return unknown('the pod of its holder was not found');
+
+  const container = isApplied ? inForce.container : (subject.deployed?.container?.name ?? null);
+  const { pod, report } = holder;
+  const held = { kind: lock.kind, state, pod, report, olderKind, obstacle: setup?.obstacle ?? null };
+  const outlook = forecastFailoverIfHolderDies({ ...held, deadHolder: { action: 'Release', container } });
+  if (outlook?.action === 'Wait') return never(outlook.why);
+  if (setup === null) return unknown('the policies were not read');
+  const rival = isApplied ? null : overruling(lock, setup.policies, subject);
+  if (rival !== null) return never(`${rival} says so, and would overrule a new policy`);
+  if (!holder.isSeen && !identityContainsPodName(identity, pod.name))
+    return unknown('lockwarden has not seen a pod take it');
+  if (container === null && report.containers.length > 1)
+    return unknown('the policy must name the container that runs the election');
+  const end = terminationNeededForRelease(report, state);
+  return end === null ? unknown('the clock of its holder is off') : { kind: 'released', end, isApplied };
+}
+
+function releases({ action }: DeadHolderSettings): boolean {
+  return action === 'Release' || action === 'ReleaseSilent';
+}
+
+/** Names the existing policy that would override the proposed one for releasing the lock early; null if none would. */
+function overruling(lock: LockRef, policies: PolicyStore, subject: RemedyInputs): string | null {
+  const proposed = new PolicyStore(subject.ownNamespace).put(proposeEarlyReleasePolicy(subject).policy);
+  const effective = proposed.ok ? policies.resolverWith(proposed.policy)(lock) : null;
+  return effective === null || releases(effective.deadHolder)
+    ? null
+    : (effective.sources.get('deadHolder') ?? null);
+}
+
+export interface ProposedEarlyReleasePolicy {
+  readonly policy: UnvalidatedPolicy;
+  /** The namespace and the name of the lock, or placeholders in capitals if they are unknown. */
+  readonly namespace: string;
+  readonly name: string;
+  readonly hasBlanks: boolean;
+}
+
+/** Builds a policy that matches only the diagnosed lock, and makes lockwarden release that lock early when its holder dies. */
+export function proposeEarlyReleasePolicy({ around, deployed }: RemedyInputs): ProposedEarlyReleasePolicy {
+  const lock = parseLockRef(around.loss.lock);
+  // Unknown names are replaced by placeholders in capitals. The API server rejects those, so the proposed policy cannot be applied before
+  // the user fills them in.
+  const namespace = isLockNameIncomplete(lock.namespace) ? 'NAMESPACE' : lock.namespace;
+  const name = isLockNameIncomplete(lock.name) ? 'NAME' : lock.name;
+  const isAmbiguous = deployed !== null && deployed.container === null;
+  const container = isAmbiguous ? 'CONTAINER' : (deployed?.container?.name ?? '');
+  const isClusterWide = isExcludedNamespace(namespace);
+  const ref = {
+    kind: isClusterWide ? 'ClusterLockPolicy' : 'LockPolicy',
+    namespace: isClusterWide ? '' : namespace,
+    name: `failover-${isClusterWide ? `${namespace}.` : ''}${name}`.slice(0, 253),
+  } as const;
+  const spec = {
+    match: { kinds: ['Lease'], ...(isClusterWide && { namespaces: [namespace] }), names: [name] },
+    deadHolder: { action: 'Release', ...(container !== '' && { container }) },
+  };
+  const hasBlanks = isAmbiguous || isLockNameIncomplete(lock.namespace + lock.name);
+  return { policy: { ref, generation: 1, spec }, namespace, name, hasBlanks };
+}

@@ -1,0 +1,217 @@
+/**
+ * Reads the lease duration, renew deadline and retry period from a container's flags and environment variables, and builds the commands
+ * that change them. Pure.
+ */
+import type { Container, Pod } from '../../../kube-client/objects.ts';
+import { parseDurationToMs } from '../../../policy/duration.ts';
+import { quoteForShell } from '../../../text/print/shell.ts';
+import {
+  kubectlCommandForWorkload,
+  kubectlPatchContainerCommand,
+  type ContainerJsonPatchOperation,
+  type CandidateWorkloadAndContainer,
+} from './deployed.ts';
+import type { LeaderElectionDurations } from './durations.ts';
+import type { KnownProgramElectionSettings, DurationUnit } from './programs.ts';
+
+export interface ContainerFlagOrEnvVar {
+  readonly name: string;
+  readonly value: string;
+  /**
+   * The position of the flag's value in the container's `command` or `args`: the JSON Patch path of the element, its text, and the offset
+   * in that text. The offset is needed because one element may be a whole shell script.
+   */
+  readonly word?: { readonly path: string; readonly text: string; readonly offset: number };
+}
+
+export type ElectionDurationFlagsOrEnvVars = Readonly<
+  Partial<Record<keyof LeaderElectionDurations, ContainerFlagOrEnvVar>>
+>;
+
+const keys = ['leaseMs', 'renewDeadlineMs', 'retryPeriodMs'] as const;
+
+export function commandLineFlagsOfContainer(
+  container: Container | null | undefined,
+): readonly ContainerFlagOrEnvVar[] {
+  const words = (['command', 'args'] as const).flatMap((list) =>
+    (container?.[list] ?? []).map((text, index) => ({ path: `${list}/${index}`, text })),
+  );
+  return words.flatMap((word, index) =>
+    [...word.text.matchAll(/(?<!\S)(--?[a-zA-Z][\w.-]*)(?:(?:=| +(?!-))["']?([^\s"';]*))?/dg)].map(
+      (match) => {
+        const [, name = '', value] = match;
+        if (value !== undefined)
+          return { name, value, word: { ...word, offset: match.indices?.[2]?.[0] ?? 0 } };
+        const next = words[index + 1];
+        const hasValue = name === word.text && next !== undefined && !next.text.startsWith('-');
+        return hasValue ? { name, value: next.text, word: { ...next, offset: 0 } } : { name, value: '' };
+      },
+    ),
+  );
+}
+
+export function envVarsOfContainer(
+  container: Container | null | undefined,
+): readonly ContainerFlagOrEnvVar[] {
+  return container?.env?.map(({ name = '', value = '' }) => ({ name, value })) ?? [];
+}
+
+const meanings: Readonly<Record<keyof LeaderElectionDurations, RegExp>> = {
+  leaseMs: /leaseduration/,
+  renewDeadlineMs: /renew(?:al)?(?:deadline|duration)/,
+  retryPeriodMs: /retryperiod/,
+};
+
+const election = /leader|(?<!s)elect/i;
+
+/**
+ * Whether the name of a flag or variable suggests that it sets the election duration `key`. A program has other leases and retries too, so
+ * the name must either mention leader election or contain nothing but the duration's name.
+ */
+function means(key: keyof LeaderElectionDurations, name: string): boolean {
+  const letters = name.toLowerCase().replaceAll(/[^a-z]/g, '');
+  const rest = letters.replace(meanings[key], '');
+  return rest !== letters && (election.test(name) || /^(?:lease)?(?:seconds|ms)?$/.test(rest));
+}
+
+/** Finds the settings of a container's election durations. The last occurrence counts, and a flag overrides a variable. */
+export function findElectionDurationSettings(
+  container: Container | null | undefined,
+  program: KnownProgramElectionSettings | null,
+): ElectionDurationFlagsOrEnvVars {
+  const all = [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)];
+  return program === null
+    ? guessedSettings(all)
+    : lastOfEach(all, (key, { name }) => name.replace(/^-+/, '--') === program.settings[key]);
+}
+
+function lastOfEach(
+  all: readonly ContainerFlagOrEnvVar[],
+  isFor: (key: keyof LeaderElectionDurations, setting: ContainerFlagOrEnvVar) => boolean,
+): ElectionDurationFlagsOrEnvVars {
+  return Object.fromEntries(keys.map((key) => [key, all.findLast((each) => isFor(key, each))]));
+}
+
+/**
+ * Guesses from their names which flags and variables set the election durations of an unrecognised program. A generic name such as
+ * `--retry-period` is treated with caution: it may pace the program's other work, which the advice must not change.
+ */
+function guessedSettings(all: readonly ContainerFlagOrEnvVar[]): ElectionDurationFlagsOrEnvVars {
+  const named = keys.filter((key) => all.some(({ name }) => means(key, name) && election.test(name)));
+  const mayBePlain = (key: keyof LeaderElectionDurations): boolean =>
+    named.length < 2 && !named.includes(key);
+  const settings = lastOfEach(
+    all,
+    (key, each) =>
+      means(key, each.name) && unitOf(each) !== null && (election.test(each.name) || mayBePlain(key)),
+  );
+  // A guessed retry period that is not below the renew deadline is an unrelated setting: no election library would accept it.
+  const { retryPeriodMs = 0, renewDeadlineMs = Infinity } = parseConfiguredElectionDurations(settings);
+  return retryPeriodMs < renewDeadlineMs
+    ? settings
+    : Object.fromEntries(Object.entries(settings).filter(([key]) => key !== 'retryPeriodMs'));
+}
+
+/** Names the pod's container whose flags or variables mention leader election; undefined unless exactly one does. */
+export function nameOfContainerRunningElection(pod: Pod): string | undefined {
+  const elects = (container: Container): boolean =>
+    [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].some(
+      ({ name }) => /leader.?elect/i.test(name) || means('leaseMs', name),
+    );
+  const [only, ...others] = pod.spec?.containers?.filter(elects) ?? [];
+  return others.length > 0 ? undefined : only?.name;
+}
+
+/** Infers the unit of a setting's value; null if it is no duration or number, as when it comes from a ConfigMap. */
+function unitOf({ name, value }: ContainerFlagOrEnvVar): DurationUnit | null {
+  if (parseDurationToMs(value) !== null) return 'duration';
+  if (!/^\d+$/.test(value)) return null;
+  return /(?:ms|millis\w*)$/i.test(name) || Number(value) >= 1_000 ? 'milliseconds' : 'seconds';
+}
+
+export function parseConfiguredElectionDurations(
+  settings: ElectionDurationFlagsOrEnvVars,
+): Partial<LeaderElectionDurations> {
+  const entries = keys.flatMap((key) => {
+    const setting = settings[key];
+    const unit = setting && unitOf(setting);
+    if (setting === undefined || unit == null) return [];
+    const ms = parseDurationToMs(setting.value) ?? Number(setting.value) * (unit === 'seconds' ? 1_000 : 1);
+    return [[key, ms] as const];
+  });
+  return Object.fromEntries(entries);
+}
+
+export interface FlagOrEnvVarChange {
+  readonly name: string;
+  readonly value: string;
+  readonly present: ContainerFlagOrEnvVar | undefined;
+}
+
+/**
+ * Returns the flags and variables to set, with their new values, to give a program the advised election durations. A setting is included
+ * only if the container already has it or programs.ts lists it for this program.
+ */
+export function settingChangesForDurations(
+  durations: LeaderElectionDurations,
+  settings: ElectionDurationFlagsOrEnvVars,
+  program: KnownProgramElectionSettings | null,
+): readonly FlagOrEnvVarChange[] {
+  return keys.flatMap((key) => {
+    const present = settings[key];
+    const name = present?.name ?? program?.settings[key];
+    if (name === undefined) return [];
+    const unit = (present && unitOf(present)) ?? program?.unit ?? 'duration';
+    const seconds = Math.ceil(durations[key] / 1_000);
+    const values = { duration: `${durations[key] / 1_000}s`, seconds, milliseconds: durations[key] };
+    return { name, value: String(values[unit]), present };
+  });
+}
+
+/** Returns the kubectl commands that change a container's flags and variables; null if the user must do that by hand. */
+export function kubectlCommandsToChangeSettings(
+  deployed: CandidateWorkloadAndContainer,
+  changes: readonly FlagOrEnvVarChange[],
+): string | null {
+  const { flags = [], variables = [] } = Object.groupBy(changes, ({ name }) =>
+    name.startsWith('-') ? 'flags' : 'variables',
+  );
+  const patch = flagChanges(deployed.container, flags);
+  const setEnv = kubectlCommandForWorkload(deployed, 'set env');
+  if (patch === null || setEnv === null) return null;
+  const assignments = variables.map(({ name, value }) => quoteForShell(`${name}=${value}`));
+  const container = quoteForShell(deployed.container?.name ?? '');
+  return [
+    ...(flags.length === 0 ? [] : [kubectlPatchContainerCommand(deployed, patch)]),
+    ...(variables.length === 0 ? [] : [`${setEnv} -c ${container} ${assignments.join(' ')}`]),
+  ].join('\n');
+}
+
+function flagChanges(
+  container: Container | null,
+  flags: readonly FlagOrEnvVarChange[],
+): readonly ContainerJsonPatchOperation[] | null {
+  const words = new Map<string, string>();
+  const added: string[] = [];
+  // Values are replaced from the end of each argument, so that the offsets of earlier flags in that argument stay valid.
+  const offsetOf = ({ present }: FlagOrEnvVarChange): number => present?.word?.offset ?? 0;
+  for (const { name, value, present } of flags.toSorted((a, b) => offsetOf(b) - offsetOf(a))) {
+    if (present?.word === undefined) added.push(`${name}=${value}`);
+    else {
+      const { path, text, offset } = present.word;
+      const word = words.get(path) ?? text;
+      words.set(path, `${word.slice(0, offset)}${value}${word.slice(offset + present.value.length)}`);
+    }
+  }
+  // A new flag is appended only to a list that already has flags. After a shell script the shell would swallow the flag, and as the first
+  // argument it would replace the image's default arguments.
+  const list = container?.args?.length ? 'args' : 'command';
+  const isBesideFlags = container?.[list]?.some((word) => /^--[\w.-]+(?:=|$)/.test(word)) ?? false;
+  if (added.length > 0 && !isBesideFlags) return null;
+  return [
+    ...[...words]
+      .map(([path, value]) => ({ op: 'replace' as const, path, value }))
+      .sort((a, b) => a.path.localeCompare(b.path)),
+    ...added.map((value) => ({ op: 'add' as const, path: `${list}/-`, value })),
+  ];
+}

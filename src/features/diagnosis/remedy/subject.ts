@@ -1,0 +1,127 @@
+/**
+ * Gathers the inputs for the advice on preventing a lost lock: which program it is, how the program is deployed, and its election durations
+ * at the time of the loss and at present. Pure.
+ */
+import type { Container } from '../../../kube-client/objects.ts';
+import type { PodRef } from '../../../core/facts.ts';
+import { releasedLeaseDurationMs, type LockKind, type LockState } from '../../../core/lock.ts';
+import type { PodProcessStatus } from '../../../core/process.ts';
+import { openShiftNamespacePrefix } from '../../../policy/built-in.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+import type { Circumstances } from '../circumstances.ts';
+import type { LockLoss } from '../evidence.ts';
+import { parseOptionalTimestampMs, namespacedPodName } from '../pod-facts.ts';
+import {
+  findElectingContainerInWorkload,
+  type CandidatePodWithWorkload,
+  type CandidateWorkloadAndContainer,
+} from './deployed.ts';
+import type { LeaderElectionDurations } from './durations.ts';
+import { identifyKnownProgram, type KnownProgramElectionSettings } from './programs.ts';
+import {
+  findElectionDurationSettings,
+  nameOfContainerRunningElection,
+  parseConfiguredElectionDurations,
+  type ElectionDurationFlagsOrEnvVars,
+} from './settings.ts';
+
+/** What decides whether lockwarden can release a dead holder's lock in one namespace before the lease expires. */
+export interface EarlyReleasePrerequisites {
+  readonly policies: PolicyStore;
+  /** Why lockwarden currently releases no dead holder's lock in the namespace; null if nothing prevents it. */
+  readonly obstacle: string | null;
+  /** Whether lockwarden has reported that it lacks permission to patch Leases in the namespace. */
+  readonly lacksPermission: boolean;
+  readonly hasRoleBinding: boolean;
+}
+
+export interface CurrentLockInCluster {
+  readonly state: LockState;
+  readonly olderKind: LockKind | null;
+  /** The pod of the lock's current holder. `isSeen` means that lockwarden itself knows this pod to be the holder. */
+  readonly holder: {
+    readonly pod: PodRef;
+    readonly report: PodProcessStatus;
+    readonly isSeen: boolean;
+  } | null;
+  /** The policies and permissions for releasing this lock early; null if the user lacks permission to read the policies. */
+  readonly setup: EarlyReleasePrerequisites | null;
+  /** Whether a fence is known to reject the writes of the lock's former holders. */
+  readonly isFenced: boolean;
+}
+
+export interface ClusterLookupsForRemedy {
+  readonly ownNamespace: string;
+  readonly candidateOf: (loss: LockLoss) => CandidatePodWithWorkload | null;
+  /** Returns the lease duration that a lock currently has in the cluster; null if it is not known. */
+  readonly leaseMsOf: (lock: string) => number | null;
+  readonly liveLockOf?: (loss: LockLoss) => CurrentLockInCluster | null;
+  /** Whether an audit log shows that the holder's pod kept doing a leader's work after it lost the lock. */
+  readonly hasWorkedOn?: (loss: LockLoss) => boolean;
+  /** Whether the pods that should compete for a lock run with leader election turned off. */
+  readonly isElectionOff?: (lock: string) => boolean;
+}
+
+export interface RemedyInputs {
+  readonly around: Circumstances;
+  readonly ownNamespace: string;
+  readonly deployed: CandidateWorkloadAndContainer | null;
+  readonly program: KnownProgramElectionSettings | null;
+  readonly settings: ElectionDurationFlagsOrEnvVars;
+  readonly live: CurrentLockInCluster | null;
+  /** The election durations when the lock was lost. The workload may have been changed since, as after an earlier diagnosis. */
+  readonly past: Partial<LeaderElectionDurations>;
+  readonly present: Partial<LeaderElectionDurations>;
+}
+
+/**
+ * OpenShift's default lease duration, which is assumed for locks in OpenShift's namespaces if the evidence has no duration.
+ * SOURCE: https://github.com/openshift/library-go/blob/master/pkg/config/leaderelection/leaderelection.go
+ */
+const openShiftDurations = { leaseMs: 137_000 };
+
+export function gatherRemedyInputs(around: Circumstances, site: ClusterLookupsForRemedy): RemedyInputs {
+  const { loss } = around;
+  const candidate = site.candidateOf(loss);
+  const deployed =
+    candidate &&
+    findElectingContainerInWorkload(
+      candidate,
+      loss.container ?? nameOfContainerRunningElection(candidate.pod) ?? around.end?.container,
+    );
+  const program = identifyKnownProgram(loss.lock, loss.client, deployed?.container?.image ?? '');
+  const settings = findElectionDurationSettings(deployed?.container, program);
+  const usual = loss.lock.includes(`/${openShiftNamespacePrefix}`) ? openShiftDurations : {};
+  const then = loss.leaseMs === null ? usual : { leaseMs: loss.leaseMs };
+  const storedMs = site.leaseMsOf(loss.lock) ?? 0;
+  const now = storedMs > releasedLeaseDurationMs ? { leaseMs: storedMs } : then;
+  const completed = (
+    stored: Partial<LeaderElectionDurations>,
+    set: ElectionDurationFlagsOrEnvVars,
+  ): Partial<LeaderElectionDurations> => {
+    const known = { ...stored, ...parseConfiguredElectionDurations(set) };
+    return program?.derive?.(known) ?? known;
+  };
+  return {
+    around,
+    ownNamespace: site.ownNamespace,
+    deployed,
+    program,
+    settings,
+    live: site.liveLockOf?.(loss) ?? null,
+    past: completed(then, findElectionDurationSettings(losingContainer(loss, deployed), program)),
+    present: completed(now, settings),
+  };
+}
+
+function losingContainer(
+  loss: LockLoss,
+  deployed: CandidateWorkloadAndContainer | null,
+): Container | undefined {
+  if (deployed === null) return undefined;
+  const { pod, container } = deployed;
+  const isLoser =
+    namespacedPodName(pod) === loss.pod &&
+    (parseOptionalTimestampMs(pod.metadata?.creationTimestamp) ?? 0) <= loss.atMs;
+  return pod.spec?.containers?.find(({ name }) => isLoser && name === container?.name);
+}

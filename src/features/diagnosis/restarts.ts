@@ -1,0 +1,94 @@
+/** Infers lost locks from the restarts of their holders' containers. */
+import type { Pod } from '../../kube-client/objects.ts';
+import { lockLossWithDefaults, type DiagnosisEvidence, type DiagnosisFactOfKind } from './evidence.ts';
+import type { LockLossIncident } from './incident.ts';
+import { parseOptionalTimestampMs, lifecycleFactsOfPod } from './pod-facts.ts';
+
+/**
+ * LIMIT: a container's end and a later acquisition or loss of the lock are taken to be related within seven minutes. The kubelet waits at
+ * most five minutes before a restart, and the new process then waits for a lease.
+ */
+const returnMaxMs = 420_000;
+
+/**
+ * Adds to the evidence the lost locks that restarts of the holders' containers reveal. `holders` maps each lock to its current holder, and
+ * `pods` has all pods in those holders' namespaces. `evidence` must already contain the container terminations of these pods.
+ */
+export function addLockLossesFromRestarts(
+  evidence: DiagnosisEvidence,
+  holders: ReadonlyMap<string, string | null>,
+  pods: ReadonlyMap<string, Pod>,
+  podOfLock: (lock: string) => string | null,
+): void {
+  const ends = evidence.facts.filter(
+    (fact): fact is DiagnosisFactOfKind<'ended'> => fact.kind === 'ended' && fact.isOnly,
+  );
+  const lastEnds = new Map(ends.toSorted((a, b) => a.atMs - b.atMs).map((end) => [end.pod, end.atMs]));
+  const taken = Map.groupBy(
+    evidence.acquisitions.toSorted((a, b) => a.atMs - b.atMs),
+    ({ lock }) => lock,
+  );
+  for (const [lock, holder] of holders) {
+    const key = podOfLock(lock) ?? '';
+    const [pod, endedMs, acquiredMs] = [pods.get(key), lastEnds.get(key), taken.get(lock)?.at(-1)?.atMs];
+    if (pod === undefined || endedMs === undefined || acquiredMs === undefined) continue;
+    const startedMs = parseOptionalTimestampMs(pod.status?.containerStatuses?.[0]?.state?.running?.startedAt);
+    const known = { lock, ending: 'replaced', pod: key, atMs: endedMs, isElection: true } as const;
+    // An identity that is just the pod's name survives a restart, so only the restart, and not the lock, reveals the loss.
+    if (acquiredMs < endedMs && startedMs !== null && key.endsWith(`/${holder ?? ''}`))
+      evidence.losses.push(
+        lockLossWithDefaults({ ...known, holder, heldMs: acquiredMs, next: { holder, atMs: startedMs } }),
+      );
+    // If a workload has only one replica, the previous holder must have been an earlier process in the same pod.
+    const hasPredecessor = evidence.losses.some(
+      (each) => each.lock === lock && each.next?.atMs === acquiredMs,
+    );
+    if (
+      hasPredecessor &&
+      acquiredMs >= endedMs &&
+      acquiredMs - endedMs < returnMaxMs &&
+      isOnlyReplica(pod, pods)
+    )
+      evidence.losses.push(lockLossWithDefaults({ ...known, next: { holder, atMs: acquiredMs } }));
+  }
+}
+
+function isOnlyReplica(pod: Pod, pods: ReadonlyMap<string, Pod>): boolean {
+  const accountOf = ({ metadata, spec }: Pod): string =>
+    `${metadata?.namespace ?? ''}/${spec?.serviceAccountName ?? ''}`;
+  return [...pods.values()].every((each) => each === pod || accountOf(each) !== accountOf(pod));
+}
+
+/**
+ * LIMIT: a holder's container is reported as restarting repeatedly from three restarts on, and only if it restarts at least every six hours
+ * on average. Two restarts may be chance, as may a few in a long-lived pod.
+ */
+const [restartsMin, restartEveryMs] = [3, 6 * 3_600_000];
+
+/** Describes a holder whose container keeps restarting; null if it does not. `incidents` are its lock's recent losses. */
+export function describeRepeatedHolderRestarts(
+  pod: Pod | null,
+  incidents: readonly LockLossIncident[],
+  nowMs: number,
+): string | null {
+  const last = incidents.at(-1);
+  if (pod === null || last === undefined) return null;
+  const lostMs = Date.parse(last.time);
+  const ageMs = nowMs - (parseOptionalTimestampMs(pod.metadata?.creationTimestamp) ?? 0);
+  // A container's restarts are reported only if it last ended near the last loss of the lock, because other containers of the pod may
+  // restart without harm.
+  const end = lifecycleFactsOfPod(pod, nowMs)
+    .filter((fact) => fact.kind === 'ended')
+    .find(
+      ({ atMs, restarts }) =>
+        restarts >= restartsMin &&
+        ageMs / restarts <= restartEveryMs &&
+        Math.abs(atMs - lostMs) < returnMaxMs,
+    );
+  if (end === undefined) return null;
+  const next =
+    last.cause === 'Unknown'
+      ? 'if it misses its renew deadline, a longer lease and deadline help; `lockwarden diagnose` reads its log'
+      : `the cause was ${last.cause}; \`lockwarden diagnose\` says what to change`;
+  return `its holder’s container ${end.container} has restarted ${end.restarts} times, last with exit code ${end.exitCode}: ${next}`;
+}

@@ -1,0 +1,73 @@
+/**
+ * Reports near misses: a holder renewed its lock only after most of the lease had passed, and so nearly lost it. Near misses are counted in
+ * a metric, and reported in the log and in Events.
+ */
+import { createHash } from 'node:crypto';
+import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { isSameRenewal } from '../../../core/stored.ts';
+import { mayBeElectionLock } from '../elections.ts';
+import { apiVersionOf } from '../../../core/locks/lock-object.ts';
+import {
+  describeNearlyLostLock,
+  measureIntervalBetweenRenewals,
+  isUnusuallyLongRenewalInterval,
+  lockNearlyLostEventReason,
+  didRenewalTakeMostOfLease,
+  minSamplesForUsualRenewalInterval,
+} from '../near-miss.ts';
+import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
+import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
+import type { TrackedLockChange, LongRenewalGap } from '../incidents/tracked-lock.ts';
+
+/**
+ * LIMIT: reports of nearly expired leases are rate-limited, because one stall of etcd delays the renewals of every lock. A few reports show
+ * that, and leave room for Events about rejections.
+ */
+const reports: RateLimit = { burst: 20, perSecond: 1 / 30 };
+
+interface Options extends PickDependencies<'clock' | 'logger' | 'metrics', 'namespace'> {
+  readonly events: KubernetesEventSink;
+}
+
+export class NearlyExpiredLeaseReporter {
+  readonly #options: Options;
+  readonly #reports = new TokenBucket(reports);
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  changed({ lock, before, after, tracked }: TrackedLockChange): void {
+    if (before !== null && after !== null && isSameRenewal(before, after)) return;
+    // The interval between two renewals is measured only if the later one came in a watch event, which sets `stampedAt`. If it came in a
+    // relist, renewals in between may have been missed.
+    const gap =
+      before !== null && after?.stampedAt != null
+        ? measureIntervalBetweenRenewals(before.state, after.state)
+        : null;
+    const { suspect } = tracked;
+    tracked.suspect = null;
+    if (gap === null || after === null) return;
+    if (suspect !== null && isUnusuallyLongRenewalInterval(suspect.gap, gap.gapMs)) {
+      const next = { ...suspect, laterGapsMs: [...suspect.laterGapsMs, gap.gapMs] };
+      if (next.laterGapsMs.length < minSamplesForUsualRenewalInterval) tracked.suspect = next;
+      else this.#report(lock, after.state.uid, next);
+    } else if (didRenewalTakeMostOfLease(gap) && mayBeElectionLock(lock, this.#options.config.namespace))
+      tracked.suspect = { gap, version: after.version, laterGapsMs: [] };
+  }
+
+  #report(lock: LockRef, uid: string, { gap, version, laterGapsMs }: LongRenewalGap): void {
+    const { clock, logger, metrics } = this.#options;
+    metrics.locks.nearMisses.inc({ kind: lock.kind });
+    if (!this.#reports.take(clock.monotonicMs())) return;
+    logger.info({ lock: describeLock(lock), ...gap }, 'lock nearly lost');
+    this.#options.events.record({
+      regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
+      type: 'Warning',
+      reason: lockNearlyLostEventReason,
+      action: 'Renew',
+      note: describeNearlyLostLock(gap, Math.max(...laterGapsMs)),
+      id: createHash('sha256').update(`${uid} ${version} near miss`).digest('hex').slice(0, 16),
+    });
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * Reports locks that several processes renew under the same holder identity, so that each believes that it leads. Such a lock gets a log
+ * line, and an Event that is updated for as long as the evidence continues. The CLI reads that Event, so a user needs no permission outside
+ * the lock's namespace to see the problem.
+ */
+import { createHash } from 'node:crypto';
+import type { EventContent } from '../../../kube-client/event.ts';
+import type { Decision } from '../../../core/decision.ts';
+import { requesterPodOf } from '../../../core/identity.ts';
+import { describeLock, type LockRef, type LockState, type LockWrite } from '../../../core/lock.ts';
+import { apiVersionOf } from '../../../core/locks/lock-object.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../../core/stored.ts';
+import type { LockWriteEvent } from '../../history/event.ts';
+import { applyWriteToLeadershipHistory } from '../../history/history.ts';
+import type { LeadershipTerm } from '../../history/term.ts';
+import {
+  sharedIdentityEvidenceAnnotation,
+  lockRecordIfRenewal,
+  SharedIdentityDetector,
+  sharedIdentityEventReason,
+  sharedIdentityRemedy,
+  sharedIdentityEvidenceMaxAgeMs,
+  evidenceThatTwoPodsShareIdentity,
+  type SharedIdentityEvidence,
+} from '../shared-identity.ts';
+import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
+import type { TrackedLock } from '../incidents/tracked-lock.ts';
+
+/**
+ * LIMIT: at most this many locks are reported for a shared holder identity at a time, because each costs two requests a minute for its
+ * Event. Further locks are reported once these have been fixed.
+ */
+const reportedMax = 100;
+
+interface Report {
+  readonly event: EventContent;
+  readonly isProven: boolean;
+  seenAt: number;
+}
+
+interface Options extends PickDependencies<'clock' | 'logger' | 'memories' | 'metrics'> {
+  readonly events: KubernetesEventSink;
+}
+
+export class SharedHolderIdentityReporter {
+  readonly #options: Options;
+  readonly #reports = new Map<string, Report>();
+
+  constructor(options: Options) {
+    this.#options = options;
+    options.metrics.locks.sharedIdentities.follow(() => this.#current().size);
+  }
+
+  /** Checks a watched write for signs that several processes share a holder identity. Locks that elect nobody are skipped. */
+  stored(tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock): void {
+    if (tracked.term === null) return;
+    const at = this.#options.clock.monotonicMs();
+    const sign = (tracked.sharing ??= new SharedIdentityDetector()).stored(before.state, after.state, at);
+    if (sign !== null) this.#report(tracked.lock, after.state, sign);
+  }
+
+  /** Checks an allowed write for signs that several pods share a holder identity. A pod that is rejected does not lead. */
+  decided(write: LockWrite, { outcome }: Decision): void {
+    const { lock, after, dryRun } = write;
+    const event = outcome === 'Deny' || dryRun ? null : renewalIn(write, this.#options.clock.monotonicMs());
+    const tracked = event && this.#options.memories.entryOf(lock)?.notes;
+    if (event === null || after === null || tracked?.term == null) return;
+    tracked.reviewed = applyWriteToLeadershipHistory(tracked.reviewed, event);
+    for (const { how, from, to } of tracked.reviewed.changes)
+      if (how === 'shared')
+        this.#report(
+          lock,
+          after,
+          evidenceThatTwoPodsShareIdentity(to.record?.holder ?? '', podNameOf(from), podNameOf(to)),
+        );
+  }
+
+  #current(): ReadonlyMap<string, Report> {
+    const now = this.#options.clock.monotonicMs();
+    for (const [lock, { seenAt }] of this.#reports)
+      if (now - seenAt >= sharedIdentityEvidenceMaxAgeMs) this.#reports.delete(lock);
+    return this.#reports;
+  }
+
+  #report(ref: LockRef, state: LockState, sign: SharedIdentityEvidence): void {
+    const { clock, logger } = this.#options;
+    const lock = describeLock(ref);
+    let report = this.#current().get(lock);
+    if (report === undefined && this.#reports.size >= reportedMax) return;
+    if (report === undefined || (sign.isProven && !report.isProven)) {
+      const remedy = `${sharedIdentityRemedy} \`lockwarden locks -n ${ref.namespace}\` prints a policy that leaves one leader, if there is one for this lock.`;
+      report = { event: eventAbout(ref, state, sign, remedy), isProven: sign.isProven, seenAt: 0 };
+      this.#reports.set(lock, report);
+      logger.warn({ lock, reason: sign.message, isProven: sign.isProven, remedy }, 'shared identity');
+    }
+    report.seenAt = clock.monotonicMs();
+    this.#options.events.record(report.event);
+  }
+}
+
+/**
+ * Converts an admission request into an event for the lock's leadership history. Null unless the request is a renewal by a pod. The event
+ * is not marked as directly following the previous one, because other replicas may have admitted renewals in between.
+ */
+function renewalIn({ before, after, requester }: LockWrite, atMs: number): LockWriteEvent | null {
+  const record = before && after && lockRecordIfRenewal(before, after);
+  const pod = requesterPodOf(requester);
+  if (record === null || pod === null || record.renewTime?.raw === lockRecordOf(before)?.renewTime?.raw)
+    return null;
+  const client = { user: requester.username, pod: { ...pod, id: pod.uid }, address: '', agent: '' };
+  return { did: 'stored', record, atMs, isNext: false, client, pod: null };
+}
+
+function podNameOf({ client }: LeadershipTerm): string {
+  return client?.pod?.name ?? '';
+}
+
+/**
+ * Builds the Kubernetes Event about a holder identity that several processes share. Within one leadership term all replicas derive the same
+ * Event name, so they update one object. An Event's text cannot change, so a new Event is created when a suspicion becomes proof.
+ */
+function eventAbout(
+  lock: LockRef,
+  state: LockState,
+  sign: SharedIdentityEvidence,
+  remedy: string,
+): EventContent {
+  const { holder, transitions } = lockRecordOf(state) ?? {};
+  const key = JSON.stringify([sharedIdentityEventReason, state.uid, holder, transitions, sign.isProven]);
+  return {
+    regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid: state.uid },
+    type: 'Warning',
+    reason: sharedIdentityEventReason,
+    action: 'Renew',
+    note: `${sign.message}. ${remedy}`,
+    annotations: { [sharedIdentityEvidenceAnnotation]: sign.message },
+    id: createHash('sha256').update(key).digest('hex').slice(0, 16),
+  };
+}

@@ -1,0 +1,218 @@
+/**
+ * Records an Event if a lock moves to a different workload while the former workload keeps running, because only one of the two can lead.
+ * Reinstalling a Helm release under a new name moves its lock too, so the pods are read only after the old ones have had time to terminate.
+ */
+import { createHash } from 'node:crypto';
+import { KubeError } from '../../../kube-client/errors.ts';
+import type { Pod } from '../../../kube-client/objects.ts';
+import { readPodByName, watchRunningPods } from '../../../kube-client/pod-reports.ts';
+import { describeLock } from '../../../core/lock.ts';
+import { apiVersionOf } from '../../../core/locks/lock-object.ts';
+import { factThatWorkloadHoldsLockFromState, workloadKeyFromPodName } from '../abandoned.ts';
+import { findCandidatesByLock, podWithWorkloadAndState } from '../candidates.ts';
+import type { LockAcquisition, DiagnosisFact, LockLoss } from '../evidence.ts';
+import {
+  lifecycleFactsOfPod,
+  namespacedPodName,
+  guessPodFromHolderIdentity,
+  defaultTerminationGracePeriodMs,
+} from '../pod-facts.ts';
+import { describeCompetingWorkloads, isLockSharedByDesign, twoWorkloadsOneLockAdvice } from '../rivals.ts';
+import { hasLeaseOfTermExpiredAt } from '../../history/term.ts';
+import { formerHolderPodAnnotation, twoWorkloadsOneLockEventReason } from '../holder-changes.ts';
+import { setInLruMap } from '../../../runtime/lru.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import { Loop } from '../../../runtime/loop.ts';
+import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
+import type {
+  CommonDependencyKeys,
+  KubernetesEventSink,
+  PickDependencies,
+} from '../../../webhook/replica/context.ts';
+import type { RenewalTracker } from '../incidents/renewal-tracker.ts';
+import type { TrackedLockChange, TrackedLock } from '../incidents/tracked-lock.ts';
+
+/**
+ * LIMIT: the pods are checked this long after a lock has moved to another workload. A pod that released the lock in order to terminate is
+ * gone by then. A pod that released it and keeps running has used the lock as a mutex.
+ */
+const settleMs = defaultTerminationGracePeriodMs + 1_000;
+/** LIMIT: each lock that has moved to another workload takes about 1 KiB while it waits to be checked. */
+const movesMax = 1_000;
+/**
+ * LIMIT: the rate limit for checking locks that have moved to another workload. A check costs two requests and a short watch on the
+ * namespace's pods. Moves beyond the limit are not checked.
+ */
+const checks: RateLimit = { burst: 20, perSecond: 1 / 15 };
+/**
+ * LIMIT: the watch that searches for a running pod of the former workload is closed after this time. A watch sends all existing pods at
+ * once, but does not signal when it has sent the last.
+ */
+const searchMs = 2_000;
+
+interface Move {
+  readonly tracked: TrackedLock;
+  /** `loss` says how the former holder's leadership term ended, and `formerPod` is that holder's pod as `NAMESPACE/NAME`. */
+  readonly loss: LockLoss;
+  readonly formerPod: string;
+  /**
+   * The resourceVersion of the former holder's last renewal. It is the same on all replicas, so they derive the same Event name from it.
+   */
+  readonly version: string;
+  readonly dueAt: number;
+}
+
+interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs'> {
+  readonly events: KubernetesEventSink;
+  readonly renewals: Pick<RenewalTracker, 'all'>;
+}
+
+export class RivalWorkloadReporter extends Loop {
+  readonly #options: Options;
+  /** For each lock, its latest move to another workload that still has to be checked. The oldest move comes first. */
+  readonly #moves = new Map<string, Move>();
+  readonly #checks = new TokenBucket(checks);
+
+  constructor(options: Options) {
+    super({
+      check: (signal) => this.#checkNext(signal),
+      // A failure is logged only at debug level, because other components already report an unreachable API server, and a missing
+      // permission to read pods.
+      onError: (error) => options.logger.debug({ reason: messageOf(error) }, 'workloads not looked up'),
+      sleep: options.sleep,
+    });
+    this.#options = options;
+  }
+
+  changed({ tracked, leads }: TrackedLockChange): void {
+    const { loss = null, renewed } = leads ?? {};
+    if (loss?.holder == null || renewed === undefined || loss.holder === loss.next?.holder) return;
+    // If no admission request has named the former holder's pod, as for a lock that the webhook does not cover, the pod name is guessed
+    // from the holder identity. A wrong guess finds no pod, and so causes no Event.
+    const pod = loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder);
+    if (pod === null || !loss.isElection || isLockSharedByDesign(loss.lock)) return;
+    if (!mayBeRivals(pod, holderPodOf(tracked))) return;
+    const dueAt = this.#options.clock.monotonicMs() + settleMs;
+    const move = { tracked, loss: { ...loss, pod }, formerPod: pod, version: String(renewed.version), dueAt };
+    setInLruMap(this.#moves, loss.lock, move, movesMax);
+    this.wake();
+  }
+
+  async #checkNext(signal: AbortSignal): Promise<number> {
+    const [move] = this.#moves.values();
+    const at = this.#options.clock.monotonicMs();
+    if (move === undefined || move.dueAt > at) return (move?.dueAt ?? Infinity) - at;
+    this.#moves.delete(move.loss.lock);
+    const term = this.#liveTermOf(move.tracked);
+    if (term?.pod == null || !mayBeRivals(move.formerPod, term.pod) || !this.#checks.take(at)) return 0;
+    const pods = await this.#readPods(move.formerPod, term.pod, signal);
+    const rivals = this.#describe(move, term, pods);
+    if (rivals !== null) this.#report(move, rivals);
+    return 0;
+  }
+
+  /** Returns the holder, pod and times of the lock's current leadership term. Null if no holder is renewing the lock. */
+  #liveTermOf(tracked: TrackedLock): LockAcquisition | null {
+    const { lock, term } = tracked;
+    if (term?.release !== null || term.renewals === 0 || hasLeaseOfTermExpiredAt(term, this.#options.nowMs()))
+      return null;
+    const held = { holder: term.record?.holder ?? null, pod: holderPodOf(tracked) };
+    const times = { atMs: term.seenMs, untilMs: term.renewedMs };
+    return { lock: describeLock(lock), ...held, ...times, isElection: true, isLogged: false };
+  }
+
+  /** Reads the new holder's pod and a running pod of the former workload. Empty unless both exist. @throws KubeError */
+  async #readPods(formerPod: string, holderPod: string, signal: AbortSignal): Promise<readonly Pod[]> {
+    const read = (pod: string) => readPodByName(this.#options.client, placeOf(pod), signal);
+    const holder = await read(holderPod);
+    if (holder === null) return [];
+    const former = await read(formerPod);
+    const other = former !== null && runs(former) ? former : await this.#findReplica(formerPod, signal);
+    return other === null ? [] : [holder, other];
+  }
+
+  /** Finds a running pod of `pod`'s workload by a watch, because lockwarden has no permission to list pods. @throws KubeError */
+  async #findReplica(pod: string, signal: AbortSignal): Promise<Pod | null> {
+    const { client, sleep } = this.#options;
+    const watch = await watchRunningPods(client, placeOf(pod).namespace, { timeoutMs: searchMs, signal });
+    const over = new AbortController();
+    void sleep(searchMs, over.signal).then(() => watch.close());
+    try {
+      for await (const { object, isDeleted } of watch.changes)
+        if (
+          !isDeleted &&
+          runs(object) &&
+          workloadKeyFromPodName(namespacedPodName(object)) === workloadKeyFromPodName(pod)
+        )
+          return object;
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+    } finally {
+      over.abort();
+      watch.close();
+    }
+    return null;
+  }
+
+  /**
+   * Returns a message that describes two workloads competing for a lock, by the same rules as the CLI. Null if they do not compete: the
+   * lock is a mutex or belongs to a node, or the former workload has moved on to another lock.
+   */
+  #describe({ loss, formerPod }: Move, term: LockAcquisition, pods: readonly Pod[]): string | null {
+    if (pods.length === 0) return null;
+    const ofPods = pods.flatMap((pod) => lifecycleFactsOfPod(pod, this.#options.nowMs()));
+    const facts = [...ofPods, ...this.#holdingsBeside(formerPod)];
+    const candidates = findCandidatesByLock(
+      { losses: [loss], acquisitions: [term], facts },
+      pods.map(podWithWorkloadAndState),
+    );
+    return describeCompetingWorkloads(loss.lock, candidates.get(loss.lock) ?? []);
+  }
+
+  *#holdingsBeside(pod: string): Iterable<DiagnosisFact> {
+    const [{ namespace }, workload] = [placeOf(pod), workloadKeyFromPodName(pod)];
+    for (const tracked of this.#options.renewals.all()) {
+      const { lock, latest } = tracked;
+      const holder = lock.namespace === namespace ? (this.#liveTermOf(tracked)?.pod ?? null) : null;
+      if (latest !== null && holder !== null && workloadKeyFromPodName(holder) === workload)
+        yield* factThatWorkloadHoldsLockFromState(lock, latest.state, holder);
+    }
+  }
+
+  #report({ tracked: { lock, latest }, formerPod, version }: Move, rivals: string): void {
+    if (latest === null) return;
+    const { uid } = latest.state;
+    this.#options.events.record({
+      regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
+      type: 'Warning',
+      reason: twoWorkloadsOneLockEventReason,
+      action: 'Acquire',
+      note: `${rivals}. ${twoWorkloadsOneLockAdvice}`,
+      annotations: { [formerHolderPodAnnotation]: formerPod },
+      id: createHash('sha256').update(`${uid} ${version} two workloads`).digest('hex').slice(0, 16),
+    });
+  }
+}
+
+/**
+ * Whether a lock's former and new holder pods may belong to different workloads. Only the pod names are compared, so that an ordinary
+ * change of leader costs no request. `holderPod` is null if the new holder's pod is not known yet.
+ */
+function mayBeRivals(formerPod: string, holderPod: string | null): boolean {
+  const former = workloadKeyFromPodName(formerPod);
+  return former !== null && former !== workloadKeyFromPodName(holderPod);
+}
+
+function holderPodOf({ lock, term }: TrackedLock): string | null {
+  const holder = term?.record?.holder ?? null;
+  return term?.pod ?? (holder === null ? null : guessPodFromHolderIdentity(describeLock(lock), holder));
+}
+
+function placeOf(pod: string): { readonly namespace: string; readonly name: string } {
+  const [namespace = '', name = ''] = pod.split('/');
+  return { namespace, name };
+}
+
+function runs(pod: Pod): boolean {
+  return podWithWorkloadAndState(pod).state === 'runs';
+}

@@ -1,0 +1,190 @@
+/** Describes for the user a period in which an audit log shows two pods doing a leader's work at once. Pure. */
+import { parseLockRef } from '../../../core/lock.ts';
+import { workloadHolderIdentityPattern, possibleWorkloadNamesOfPod } from '../../fences/pods.ts';
+import { isExcludedNamespace } from '../../../policy/built-in.ts';
+import { quoteForShell } from '../../../text/print/shell.ts';
+import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/words.ts';
+import { uniqueIdentityAdvice } from '../advice.ts';
+import { truncatedIdentity } from '../evidence.ts';
+import type { ConcurrentPodWritesPeriod, ConcurrentPodWritesCause } from './overlaps.ts';
+import type { LeadershipTermOfPod } from './role.ts';
+
+/** A period in which two pods did a leader's work at once, in the JSON output of `lockwarden diagnose`. Times are RFC 3339. */
+export interface ConcurrentPodWritesReport {
+  readonly cause: ConcurrentPodWritesCause['cause'];
+  readonly isTwoLeaders: boolean;
+  /** Whether a fence rejected every change that the former holder attempted after it lost the lock. */
+  readonly isFenced: boolean;
+  readonly user: string;
+  readonly pods: readonly string[];
+  readonly locks: readonly string[];
+  readonly objects: readonly string[];
+  readonly first: string;
+  readonly last: string;
+  readonly evidence: readonly string[];
+  readonly advice: string;
+}
+
+/** Builds the report of two pods working at once. `hasLeases` tells whether the audit log contains a write to any Lease. */
+export function describeConcurrentPodWrites(
+  overlap: ConcurrentPodWritesPeriod,
+  hasLeases: boolean,
+): ConcurrentPodWritesReport {
+  const { sign, writer, pods, objects, fromMs, toMs } = overlap;
+  const doubt = sign.cause === 'NoElection' ? doubtOf(overlap, hasLeases) : null;
+  const [locks, writes] = [doubt?.evidence ?? lockEvidence(sign), writeEvidence(overlap)];
+  return {
+    cause: doubt === null ? sign.cause : 'Unknown',
+    isTwoLeaders: sign.isTwoLeaders,
+    isFenced: isFenced(overlap),
+    user: writer.user,
+    pods,
+    locks: [...new Set(sign.terms.map(({ lock }) => lock))],
+    objects,
+    first: new Date(fromMs).toISOString(),
+    last: new Date(toMs).toISOString(),
+    evidence: sign.cause === 'FormerLeader' ? [locks, ...writes] : [...writes, locks],
+    advice: doubt?.advice ?? adviceOf(overlap),
+  };
+}
+
+function isFenced({ late }: ConcurrentPodWritesPeriod): boolean {
+  return late.rejected > 0 && late.stored === 0;
+}
+
+/**
+ * Returns the evidence and advice for the case that the pods may have a leader election which the audit log cannot show, as when its policy
+ * omits Leases. Null if the audit log would show an election.
+ */
+function doubtOf(
+  { writer }: ConcurrentPodWritesPeriod,
+  hasLeases: boolean,
+): Record<'evidence' | 'advice', string> | null {
+  const [lock] = writer.locks.length === 0 ? writer.possibleLocks.names : [];
+  if (lock !== undefined)
+    return {
+      evidence: `One pod at a time wrote ${lock} at a steady pace. It may be their lock, but the log lacks its content.`,
+      advice: `See whether ${getCommand(lock)} shows a holderIdentity. If so, these pods elect, and the audit policy must log that object at the level Request to show who led.`,
+    };
+  if (hasLeases) return null;
+  return {
+    evidence:
+      'The log has no write to any Lease. If its policy leaves Leases out, it hides whether these pods elect.',
+    advice:
+      'Add the rule `{level: Request, resources: [{group: coordination.k8s.io, resources: [leases]}]}` at the top of the audit policy, and keep Leases in the export.',
+  };
+}
+
+function writeEvidence({
+  sign,
+  pods,
+  objects,
+  turns,
+  late,
+  impersonated,
+}: ConcurrentPodWritesPeriod): readonly string[] {
+  const isFormer = sign.cause === 'FormerLeader';
+  const stored = `The log has ${countWithNoun(late.stored, 'late write')}.`;
+  const did =
+    late.stored > 0
+      ? `wrote ${joinAsEnglishList(objects)}. ${stored}`
+      : `tried to change ${joinAsEnglishList(objects)}.`;
+  return [
+    isFormer && `After that, ${nameOf(sign.terms[0])} still ${did}`,
+    turns > 0 &&
+      `The pods ${joinAsEnglishList(pods)} took ${countWithNoun(turns, 'turn')} in writing objects such as ${joinAsEnglishList(objects)}.`,
+    !isFormer &&
+      late.stored > 0 &&
+      `One pod went on writing after its renewals had stopped, or were rejected. ${stored}`,
+    isFormer &&
+      impersonated !== null &&
+      `Writes were made by impersonation, as ${impersonated}, which no fence covers.`,
+    late.rejected > 0 &&
+      `The fence rejected ${countWithNoun(late.rejected, late.stored > 0 ? 'other late change' : 'late change')}.`,
+    late.unchanged > 0 &&
+      `${countWithNoun(late.unchanged, 'update')} of the same resources passed. A fence allows that only if nothing changes, or if it does not select the object.`,
+  ].filter((each) => each !== false);
+}
+
+function lockEvidence({ cause, terms }: ConcurrentPodWritesCause): string {
+  switch (cause) {
+    case 'FormerLeader':
+      return `The pod ${nameOf(terms[0])} last wrote ${terms[0].lock} at ${formatRfc3339Seconds(terms[0].renewedMs)}, and the pod ${nameOf(terms[1])} took it at ${formatRfc3339Seconds(terms[1].fromMs)}.`;
+    case 'SharedIdentity': {
+      const both = `${joinAsEnglishList(terms.map(nameOf))} both renewed ${terms[0].lock}`;
+      const identity = truncatedIdentity(terms[0].record?.holder ?? null);
+      return identity === null
+        ? `${both}. The log lacks its content, so check that this Lease is an election, and not a heartbeat that the pods share on purpose.`
+        : `${both} as ${identity}.`;
+    }
+    case 'TwoLocks':
+      return `${terms.map((term) => `${nameOf(term)} held ${term.lock}`).join(', and ')}.`;
+    case 'StandbyWorks':
+      return `${nameOf(terms[0])} held ${terms[0].lock}, and another pod wrote without holding it.`;
+    case 'Unknown':
+      return `The pods patched ${terms[0].lock} in turn, and the log lacks its content. It is either a heartbeat that they share on purpose, or an election in which they have one identity.`;
+    case 'NoElection':
+      return 'None of these pods is seen to hold the lock of an election.';
+  }
+}
+
+function adviceOf(overlap: ConcurrentPodWritesPeriod): string {
+  const { cause, terms, isTwoLeaders } = overlap.sign;
+  const stop = 'Make the program stop its work before it gives up the lock, and exit when it loses it.';
+  if (isFenced(overlap)) return `Keep the fence. It does not cover work outside the Kubernetes API. ${stop}`;
+  const unless = (purpose: string): string => (isTwoLeaders ? '' : `Nothing, if ${purpose}. Otherwise: `);
+  const onPurpose =
+    'all replicas write these objects on purpose, as Gatekeeper and rotators of certificates do';
+  const flag =
+    'Turn the election on in every pod. The program’s --help names the flag, which is often --leader-elect or --enable-leader-election.';
+  switch (cause) {
+    case 'FormerLeader':
+      return `${unless('its container had restarted, and standbys write these objects too')}${stop}${haveOneIdentity(...terms) ? ` ${uniqueIdentityAdvice}` : fenceFor(terms[0], overlap)}`;
+    case 'SharedIdentity':
+      return `${uniqueIdentityAdvice} Until then, the policy policies/one-pod-per-identity lets only the first pod keep the lock.`;
+    case 'TwoLocks':
+      return `${unless('the pods are shards that share these objects on purpose')}Give all pods one lock name, in one namespace. To rename a lock, stop the old pods before the new ones start, as the strategy Recreate does.`;
+    case 'StandbyWorks':
+      return `${unless(onPurpose)}${flag} Start the work only after the pod has won.${fenceFor(terms[0], overlap)}`;
+    case 'Unknown':
+      return `See whether ${getCommand(terms[0].lock)} shows an acquireTime. If so, it is an election. ${uniqueIdentityAdvice}`;
+    case 'NoElection':
+      return `${unless(onPurpose)}${flag} If the program has none, run one replica with the strategy Recreate.`;
+  }
+}
+
+/** Whether the holders of two leadership terms used the same identity. If so, a fence cannot tell their pods apart. */
+function haveOneIdentity(a: LeadershipTermOfPod, b: LeadershipTermOfPod): boolean {
+  return a.record !== null && a.record.holder === b.record?.holder;
+}
+
+/** Advises a fence; empty if none would help. Names `lockwarden fence suggest` only for a lock that this command accepts. */
+function fenceFor(
+  term: LeadershipTermOfPod,
+  { writer: { fencedMs }, impersonated, hasSeveralLocks }: ConcurrentPodWritesPeriod,
+): string {
+  const { kind, namespace, name } = parseLockRef(term.lock);
+  const [workload] = possibleWorkloadNamesOfPod(term.writer.name);
+  if (impersonated !== null) return '';
+  if (fencedMs !== null)
+    return ` A fence rejected a write of this ServiceAccount at ${formatRfc3339Seconds(fencedMs)}, but not these: check that it is in Deny, and covers them.`;
+  if (kind !== 'Lease' || namespace !== term.writer.namespace || isExcludedNamespace(namespace)) return '';
+  const identity = term.record?.holder ?? null;
+  if (
+    workload === undefined ||
+    (identity !== null && !new RegExp(workloadHolderIdentityPattern(workload)).test(identity))
+  )
+    return '';
+  const effect = `${identity === null ? 'If the holder’s identity begins with its pod’s name, a' : 'A'} fence makes the API server reject such writes`;
+  if (hasSeveralLocks) return ` ${effect}. Write it by hand, because these pods hold several locks.`;
+  return ` ${effect}: \`lockwarden fence suggest ${quoteForShell(`lease/${name}`)} -n ${quoteForShell(namespace)} --audit-log FILE\`.`;
+}
+
+function getCommand(lock: string): string {
+  const { kind, namespace, name } = parseLockRef(lock);
+  return `\`kubectl get ${quoteForShell(`${kind.toLowerCase()}/${name}`)} -n ${quoteForShell(namespace)} -o yaml\``;
+}
+
+function nameOf({ writer }: LeadershipTermOfPod): string {
+  return `${writer.namespace}/${writer.name}`;
+}

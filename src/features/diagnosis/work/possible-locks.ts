@@ -1,0 +1,59 @@
+/**
+ * Finds the objects that an audit log shows without content, but that are written like a lock: by one pod at a time, at a steady pace. Such
+ * an object is only mentioned as a possible lock, because a ConfigMap with a program's status is written in the same way. Pure.
+ */
+import {
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+  type LockLeadershipHistory,
+} from '../../history/history.ts';
+import { medianRenewalIntervalMs, type LeadershipTerm } from '../../history/term.ts';
+import { setInLruMap } from '../../../runtime/lru.ts';
+import type { PodRequestInAuditLog } from './role.ts';
+
+/** LIMIT: a lock is renewed before its program has written this many other objects of the kinds that can be locks. */
+const objectsMax = 64;
+/**
+ * LIMIT: an object's pace is steady if this many intervals between its writes are within this share of their median. Election libraries
+ * pause equally long after each renewal, and other work seldom does.
+ */
+const [steadyGapsMin, jitter] = [3, 0.25];
+
+export class LockLikeObjectDetector {
+  readonly #objects = new Map<
+    string,
+    { history: LockLeadershipHistory; isSteady: boolean; isShared: boolean }
+  >();
+
+  get names(): readonly string[] {
+    return [...this.#objects].filter(([, each]) => each.isSteady && !each.isShared).map(([name]) => name);
+  }
+
+  /** Records one user's stored write to an object that may be a lock. Writes must be added in time order. */
+  add({ possibleLock, user, pod, doneMs: atMs }: PodRequestInAuditLog): void {
+    if (possibleLock === null || pod === null) return;
+    const object = this.#objects.get(possibleLock) ?? {
+      history: emptyLeadershipHistory,
+      isSteady: false,
+      isShared: false,
+    };
+    setInLruMap(this.#objects, possibleLock, object, objectsMax);
+    const client = { user, pod, address: '', agent: '' };
+    object.history = applyWriteToLeadershipHistory(object.history, {
+      did: 'wrote',
+      record: null,
+      atMs,
+      isNext: true,
+      client,
+      pod: null,
+    });
+    const { term, changes } = object.history;
+    object.isSteady ||= term !== null && isSteady(term);
+    object.isShared ||= changes.some(({ how }) => how === 'shared');
+  }
+}
+
+function isSteady(term: LeadershipTerm): boolean {
+  const usualMs = medianRenewalIntervalMs(term) ?? 0;
+  return term.gapsMs.filter((gapMs) => Math.abs(gapMs - usualMs) < jitter * usualMs).length >= steadyGapsMin;
+}

@@ -1,0 +1,110 @@
+/**
+ * Checks what can block the early release of a dead holder's lock: the emergency stop after a holder was wrongly declared dead, the rate
+ * limit, and missing RBAC permissions.
+ */
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { isAllowedByRbac } from '../../kube-client/login/identity.ts';
+import type { Logger, MonotonicClock } from '../../runtime/ports.ts';
+import { EarlyReleaseRateLimiter } from './release-limit.ts';
+import { readEarlyReleaseStopReason, stopEarlyReleasesInNamespace } from './stop.ts';
+
+export interface EarlyReleaseBlockersOptions {
+  readonly client: KubeClient;
+  readonly namespace: string;
+  readonly clock: MonotonicClock;
+  readonly logger: Logger;
+}
+
+/** LIMIT: a granted permission or a lifted emergency stop of early releases shows in a policy's status within this time. */
+const cacheMs = 60_000;
+
+export class EarlyReleaseBlockers {
+  readonly #options: EarlyReleaseBlockersOptions;
+  readonly #limit = new EarlyReleaseRateLimiter();
+  /**
+   * The reason why early releases of locks were stopped in a namespace, by namespace. It is kept here until it is stored in a ConfigMap.
+   */
+  readonly #unwrittenStops = new Map<string, string>();
+  /** The last check of each namespace for an emergency stop or a missing permission that blocks early releases. */
+  readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
+  readonly #withoutPermission = new Set<string>();
+
+  constructor(options: EarlyReleaseBlockersOptions) {
+    this.#options = options;
+  }
+
+  /** Why the lock must not be released early now (an emergency stop, or the rate limit), or null. @throws KubeError */
+  async current(lock: LockRef): Promise<string | null> {
+    return (await this.#stopReason(lock.namespace)) ?? this.#limitReason(lock);
+  }
+
+  /**
+   * Why the lock could not be released early: an emergency stop, a missing permission, or the rate limit. Answers from a cache that is
+   * refreshed in the background; null if no such reason is known.
+   */
+  cached(lock: LockRef): string | null {
+    const { clock, logger } = this.#options;
+    const { namespace } = lock;
+    const now = clock.monotonicMs();
+    const known = this.#cache.get(namespace);
+    if (known === undefined || now - known.at >= cacheMs) {
+      this.#cache.set(namespace, { at: now, obstacle: known?.obstacle ?? null });
+      this.#checkNamespace(namespace).then(
+        (obstacle) => this.#cache.set(namespace, { at: now, obstacle }),
+        (error: unknown) => logger.warn({ err: error, namespace }, 'rights for early releases not known'),
+      );
+    }
+    return known?.obstacle ?? this.#limitReason(lock);
+  }
+
+  /** Whether the last access check has shown that lockwarden may not patch, and so not release, the Leases of a namespace. */
+  lacksPermission(namespace: string): boolean {
+    return this.#withoutPermission.has(namespace);
+  }
+
+  released(lock: LockRef): void {
+    this.#limit.released(describeLock(lock), this.#options.clock.monotonicMs());
+  }
+
+  /** Stops all early releases of locks in a namespace at once, and stores that stop in a ConfigMap in the background. */
+  stop(namespace: string, reason: string): void {
+    this.#cache.delete(namespace);
+    this.#unwrittenStops.set(namespace, reason);
+    this.#stopReason(namespace).catch((err: unknown) =>
+      this.#options.logger.error(
+        { err, namespace },
+        'stop of early releases not written, and in force only here',
+      ),
+    );
+  }
+
+  async #stopReason(namespace: string): Promise<string | null> {
+    const { client, namespace: ownNamespace } = this.#options;
+    const unwritten = this.#unwrittenStops.get(namespace);
+    if (unwritten !== undefined) {
+      await stopEarlyReleasesInNamespace(client, ownNamespace, namespace, unwritten);
+      this.#unwrittenStops.delete(namespace);
+    }
+    return readEarlyReleaseStopReason(client, ownNamespace, namespace);
+  }
+
+  #limitReason(lock: LockRef): string | null {
+    const isWithinLimit = this.#limit.allows(describeLock(lock), this.#options.clock.monotonicMs());
+    return isWithinLimit ? null : 'it was released early three times within ten minutes';
+  }
+
+  async #checkNamespace(namespace: string): Promise<string | null> {
+    const reason = await this.#stopReason(namespace);
+    if (reason !== null) return reason;
+    const access = { group: 'coordination.k8s.io', resource: 'leases', verb: 'patch', namespace };
+    const hasPermission = await isAllowedByRbac(this.#options.client, access);
+    if (hasPermission) this.#withoutPermission.delete(namespace);
+    else this.#withoutPermission.add(namespace);
+    return hasPermission ? null : missingPatchPermissionMessage(namespace);
+  }
+}
+
+export function missingPatchPermissionMessage(namespace: string): string {
+  return `lockwarden may not patch Leases in ${namespace} (docs/failover.md has the command)`;
+}

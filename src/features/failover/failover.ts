@@ -1,0 +1,220 @@
+/**
+ * Releases the lock of a leader that has died, so that the next leader need not wait for the lease to expire.
+ *
+ * While leaders are healthy, this controller does nothing. From when a renewal is late until the lease expires, it asks `plan.ts` for the
+ * next step. `inquiries.ts` collects the evidence that the plan asks for, and `releaser.ts` writes the release.
+ */
+import { Loop } from '../../runtime/loop.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { holderAcquireAndRenewTimesOf } from '../../core/process.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
+import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
+import type { LeaderTask } from '../../election/leader-task.ts';
+import type { Term } from '../../election/term.ts';
+import { HolderFenceChecker } from './fences.ts';
+import {
+  LateHolderInvestigation,
+  type LockTrackedForEarlyRelease,
+  type LocksTrackedForEarlyRelease,
+} from './holding.ts';
+import { DeadHolderEvidenceCollector } from './inquiries.ts';
+import { EarlyReleaseBlockers } from './blockers.ts';
+import { forecastFailoverIfHolderDies, type FailoverForecast } from './outlook.ts';
+import {
+  lateLocksToSuspectOutageMin,
+  stoppedRenewingTogether,
+  planRelease,
+  type DeadHolderEvidence,
+  type RenewalsStoppedWindow,
+  type NextEarlyReleaseStep,
+} from './plan.ts';
+import { DeadHolderLockReleaser, type DeadHolderLockReleaserOptions } from './releaser.ts';
+import { missedRenewalDeadlinesOf } from './rhythm.ts';
+import { HolderPodAndFenceCache } from './holder-cache.ts';
+
+export interface EarlyReleaseControllerOptions extends DeadHolderLockReleaserOptions {
+  readonly renewals: LocksTrackedForEarlyRelease;
+}
+
+/** LIMIT: the shortest pause between scans for late renewals. Scanning 10,000 locks takes a fraction of a millisecond. */
+const sweepMs = 100;
+/** LIMIT: the longest pause between two scans for late renewals, and so the longest time for which one goes unnoticed. */
+const idleMs = 1_000;
+
+/**
+ * Releases the locks of dead holders early. Only lockwarden's leading replica does so, but every replica tracks renewals, so that a new
+ * leader already knows how often each holder renews.
+ */
+export class EarlyReleaseController implements LeaderTask {
+  readonly #options: EarlyReleaseControllerOptions;
+  /** The locks whose renewal is late and whose holder a fence would stop, so that a release needs no proof of its death. */
+  readonly #fencedAndLate = new Map<LateHolderInvestigation, RenewalsStoppedWindow>();
+  readonly #obstacles: EarlyReleaseBlockers;
+  readonly #inquiries: DeadHolderEvidenceCollector;
+  readonly #releaser: DeadHolderLockReleaser;
+  readonly #surveys: HolderPodAndFenceCache;
+  readonly #loop: Loop;
+  #isLeading = false;
+
+  constructor(options: EarlyReleaseControllerOptions) {
+    const { logger, sleep } = options;
+    const fences = new HolderFenceChecker(options);
+    const obstacles = new EarlyReleaseBlockers(options);
+    const logDefect = (err: unknown): void => logger.error({ err }, 'search for dead holders failed');
+    this.#options = options;
+    this.#obstacles = obstacles;
+    this.#surveys = new HolderPodAndFenceCache({ ...options, fences });
+    this.#releaser = new DeadHolderLockReleaser(options, {
+      obstacles,
+      fences,
+      plan: (holding) => this.#plan(holding),
+    });
+    this.#inquiries = new DeadHolderEvidenceCollector({
+      ...options,
+      fences,
+      lastWriteAt: () => options.renewals.lastLeaseWriteAt,
+      onEvidence: (holding, evidence) => this.#takeEvidence(holding, evidence),
+      onError: (holding, error) => {
+        if (isKubeErrorOfKind(error, 'forbidden')) holding.rejection = error.message;
+        else logDefect(error);
+      },
+    });
+    this.#loop = new Loop({ check: () => Promise.resolve(this.#sweep()), onError: logDefect, sleep });
+  }
+
+  async run(term: Term): Promise<void> {
+    this.#isLeading = true;
+    await this.#loop.run(term.signal);
+    this.#isLeading = false;
+    for (const { holding } of this.#options.renewals.covered) holding?.pause();
+    this.#surveys.clear();
+  }
+
+  wake(): void {
+    this.#loop.wake();
+  }
+
+  /** Whether the lock would be released early if its holder died now, and why; null if nobody holds it. */
+  outlook(lock: LockRef): FailoverForecast | null {
+    const renewed = this.#options.renewals.get(lock)?.pace?.renewed;
+    if (renewed?.holder == null) return null;
+    const [pod, deadHolder] = [this.#options.holderPodOf(lock), this.#options.deadHolderFor(lock)];
+    const survey =
+      pod === null ? null : this.#surveys.cached({ lock, holder: renewed.holder, pod }, deadHolder);
+    const hindrances = { obstacle: this.#obstacles.cached(lock), olderKind: this.#options.olderKindOf(lock) };
+    return forecastFailoverIfHolderDies({
+      kind: lock.kind,
+      state: renewed.state,
+      pod,
+      deadHolder,
+      ...hindrances,
+      ...survey,
+    });
+  }
+
+  /**
+   * Whether lockwarden is known to lack the RBAC permission to release a lock. The check runs in the background once the lock's failover
+   * forecast (`outlook`) has been requested.
+   */
+  lacksPermission({ namespace }: LockRef): boolean {
+    return this.#obstacles.lacksPermission(namespace);
+  }
+
+  /**
+   * Handles a change of a watched lock; a renewal ends the investigation of whether its holder has died. `before` is null if the lock was
+   * unknown or deleted.
+   */
+  changed(covered: LockTrackedForEarlyRelease, before: ObservedStoredLock | null): void {
+    const { lock, latest, pace, holding } = covered;
+    if (before !== null && latest !== null && isSameRenewal(before, latest)) {
+      if (holding === null) return;
+      holding.state = latest.state;
+      if (holding.isExamined) this.#check(holding);
+      return;
+    }
+    if (holding !== null) this.#end(holding);
+    covered.holding = null;
+    if (latest === null) covered.declaration = null;
+    if (pace === null) this.#surveys.forget(lock);
+    else this.#releaser.checkWrite(covered, pace.renewed.state);
+  }
+
+  /** Checks the locks whose renewal is due. Returns the delay before the next scan, in milliseconds. */
+  #sweep(): number {
+    const now = this.#options.clock.monotonicMs();
+    let next = now + idleMs;
+    for (const covered of this.#options.renewals.covered) {
+      const holding = dueAtOf(covered) <= now ? (covered.holding ??= holdingOf(covered)) : null;
+      if (holding !== null) this.#check(holding);
+      next = Math.min(next, dueAtOf(covered));
+    }
+    return Math.max(sweepMs, next - now);
+  }
+
+  #plan({ lock, tenancy, leaseMs, rhythm, evidence }: LateHolderInvestigation): NextEarlyReleaseStep {
+    const { deadHolderFor, holderPodOf, clock } = this.#options;
+    const known = { deadHolder: deadHolderFor(lock), pod: holderPodOf(lock), tenancy, leaseMs, rhythm };
+    return planRelease({ ...known, ...evidence }, clock.monotonicMs());
+  }
+
+  /** Takes the next step for a lock with a late renewal: collect evidence, release it, or give up because the lease expired. */
+  #check(holding: LateHolderInvestigation): void {
+    if (!this.#isLeading || holding.isSettled) return;
+    const step = this.#plan(holding);
+    if (step.kind === 'expired') {
+      this.#end(holding);
+      // Locks that expired before this replica became leader are not reported, because it never examined them.
+      if (holding.isExamined)
+        this.#releaser.notReleased(holding, 'unproven', holding.rejection ?? holding.why);
+    } else if (step.kind === 'wait') {
+      holding.dueAt = step.until;
+      holding.why = step.why;
+      holding.isExamined ||= step.why !== null;
+      this.#inquiries.keep(holding, this.#options.holderPodOf(holding.lock), step.inquiries);
+    } else {
+      // With a due time of 0, every scan for late renewals checks this lock, until it is released or no longer needs to be.
+      holding.dueAt = 0;
+      if (holding.isRunning('release') || (holding.outdated ?? 0) === holding.state.version) return;
+      holding.why = null;
+      void holding.run('release', (signal) => this.#releaser.release(holding, step.ground, signal));
+    }
+  }
+
+  #takeEvidence(holding: LateHolderInvestigation, evidence: Partial<DeadHolderEvidence>): void {
+    if (holding.isSettled) return;
+    holding.evidence = { ...holding.evidence, ...evidence };
+    if (evidence.fencing?.rejects === true) this.#findCrowd(holding);
+    this.#check(holding);
+  }
+
+  /**
+   * Marks fenced locks whose renewals stopped at about the same time. That suggests an outage, so a marked lock is not released for missed
+   * renewals alone. The mark stays until the lock is renewed; otherwise the slowest holder to recover would lose its lock.
+   */
+  #findCrowd(holding: LateHolderInvestigation): void {
+    const { rhythm, leaseMs } = holding;
+    const silence = {
+      renewedAt: rhythm.last.shownAt,
+      lateAt: missedRenewalDeadlinesOf(rhythm, leaseMs)?.lateAt ?? Infinity,
+    };
+    this.#fencedAndLate.set(holding, silence);
+    const crowd = [...this.#fencedAndLate].filter(([, other]) => stoppedRenewingTogether(silence, other));
+    if (crowd.length < lateLocksToSuspectOutageMin) return;
+    for (const [each] of crowd) each.evidence = { ...each.evidence, isInCrowd: true };
+  }
+
+  #end(holding: LateHolderInvestigation): void {
+    holding.settle();
+    this.#fencedAndLate.delete(holding);
+  }
+}
+
+function dueAtOf({ holding, pace }: LockTrackedForEarlyRelease): number {
+  return (holding ?? pace)?.dueAt ?? Infinity;
+}
+
+function holdingOf(covered: LockTrackedForEarlyRelease): LateHolderInvestigation | null {
+  const { pace } = covered;
+  const tenancy = pace && holderAcquireAndRenewTimesOf(pace.renewed.state);
+  return pace && tenancy && new LateHolderInvestigation(covered, pace, tenancy);
+}

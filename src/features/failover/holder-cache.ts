@@ -1,0 +1,104 @@
+/**
+ * Reads the pods and fences of healthy holders, so that a policy's status can say in advance which locks would not be released early if
+ * their holder died.
+ */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { isKubeErrorOfKind, KubeError } from '../../kube-client/errors.ts';
+import { summarizePodProcesses, readPodWithSameUid } from '../../kube-client/pod-reports.ts';
+import type { Logger, MonotonicClock } from '../../runtime/ports.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import type { PodProcessStatus } from '../../core/process.ts';
+import type { DeadHolderSettings } from '../../policy/policy.ts';
+import type { HolderFenceQuery, HolderFenceChecker } from './fences.ts';
+import type { FenceCheckResult } from './plan.ts';
+
+/** The state of a healthy holder's pod, and whether a fence would stop that pod. Each is null while unknown. */
+export interface HolderPodAndFenceState {
+  readonly report: PodProcessStatus | null;
+  readonly fencing: FenceCheckResult | null;
+}
+
+interface CachedSurvey {
+  readonly question: HolderFenceQuery;
+  survey: HolderPodAndFenceState;
+  /** When to read the holder's pod and fences again, on the monotonic clock. */
+  dueAt: number;
+}
+
+export interface HolderPodAndFenceCacheOptions {
+  readonly client: KubeClient;
+  readonly clock: MonotonicClock;
+  readonly logger: Logger;
+  readonly fences: HolderFenceChecker;
+}
+
+/**
+ * LIMIT: how often a holder's fences are read again, and so how soon a changed fence shows in a policy's status. The holder's pod is read
+ * only once, as its containers never change.
+ */
+const refreshMs = 60_000;
+/**
+ * LIMIT: how soon fences are read again if none would reject the holder's writes. That is long enough for a fence that was applied together
+ * with the lock's policy to come into force.
+ */
+const unfencedMs = 10_000;
+
+export class HolderPodAndFenceCache {
+  readonly #options: HolderPodAndFenceCacheOptions;
+  readonly #entries = new Map<string, CachedSurvey>();
+  /** Pods and fences are read for one lock at a time, so that a newly leading replica does not ask for thousands of pods at once. */
+  #queue: Promise<void> = Promise.resolve();
+
+  constructor(options: HolderPodAndFenceCacheOptions) {
+    this.#options = options;
+  }
+
+  /** Returns what is cached about a holder's pod and fences. Missing or outdated results are read in the background. */
+  cached(question: HolderFenceQuery, { action }: DeadHolderSettings): HolderPodAndFenceState {
+    const key = describeLock(question.lock);
+    const known = this.#entries.get(key);
+    const isSame = known?.question.pod.uid === question.pod.uid && known.question.holder === question.holder;
+    const entry = isSame ? known : { question, survey: { report: null, fencing: null }, dueAt: -Infinity };
+    this.#entries.set(key, entry);
+    const needsFence = action === 'ReleaseSilent';
+    if ((needsFence || !hasContainers(entry.survey)) && entry.dueAt <= this.#options.clock.monotonicMs()) {
+      entry.dueAt = Infinity;
+      this.#queue = this.#queue.then(() => this.#read(entry, needsFence));
+    }
+    return entry.survey;
+  }
+
+  forget(lock: LockRef): void {
+    this.#entries.delete(describeLock(lock));
+  }
+
+  /** Forgets all cached pods and fences, and skips the reads that are still queued. */
+  clear(): void {
+    this.#entries.clear();
+  }
+
+  /** Reads the holder's pod, and its fences if needed, into the cache entry. Never throws. */
+  async #read(entry: CachedSurvey, needsFence: boolean): Promise<void> {
+    const { client, clock, logger, fences } = this.#options;
+    const { question } = entry;
+    if (this.#entries.get(describeLock(question.lock)) !== entry) return;
+    try {
+      if (!hasContainers(entry.survey))
+        entry.survey = {
+          ...entry.survey,
+          report: summarizePodProcesses(await readPodWithSameUid(client, question.pod), false),
+        };
+      if (needsFence)
+        entry.survey = { ...entry.survey, fencing: await fences.of(question, new AbortController().signal) };
+    } catch (error) {
+      if (isKubeErrorOfKind(error, 'forbidden'))
+        entry.survey = { ...entry.survey, fencing: { rejects: false, why: error.message } };
+      else if (!(error instanceof KubeError)) logger.error({ err: error }, 'search for dead holders failed');
+    }
+    entry.dueAt = clock.monotonicMs() + (entry.survey.fencing?.rejects === false ? unfencedMs : refreshMs);
+  }
+}
+
+function hasContainers({ report }: HolderPodAndFenceState): boolean {
+  return report !== null && report.containers.length > 0;
+}

@@ -1,0 +1,216 @@
+/** Releases the lock of a dead holder, reports the release, and checks afterwards that the holder does not write again. */
+import { isKubeErrorOfKind, isTransientError, isOutcomeUnknownError } from '../../kube-client/errors.ts';
+import type { EventContent } from '../../kube-client/event.ts';
+import type { Sleep } from '../../runtime/ports.ts';
+import type { PodRef } from '../../core/facts.ts';
+import { describeLock, type LockRef, type LockKind, type LockState } from '../../core/lock.ts';
+import { quoteUntrustedText, formatDurationInSeconds, truncateText } from '../../core/message.ts';
+import { holderClockBehindMs, holderAcquireAndRenewTimesOf } from '../../core/process.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { DeadHolderSettings } from '../../policy/policy.ts';
+import { whyDualLockIsNotReleased } from './dual-lock.ts';
+import type { HolderFenceChecker } from './fences.ts';
+import type { LockTrackedForEarlyRelease, LateHolderInvestigation } from './holding.ts';
+import type { EarlyReleaseBlockers, EarlyReleaseBlockersOptions } from './blockers.ts';
+import type { EarlyReleaseReason, NextEarlyReleaseStep } from './plan.ts';
+import { releaseLease } from './release.ts';
+import { wasHolderWronglyDeclaredDead } from './self-check.ts';
+import { earlyReleaseStopConfigMapName } from './stop.ts';
+
+/**
+ * How the attempt to release a late holder's lock ended. `recorded`: the policy only asks for a log line. `unproven`: the lease expired
+ * first. `wrong`: a holder that was declared dead wrote again.
+ */
+export type EarlyReleaseOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
+
+export interface DeadHolderLockReleaserOptions extends EarlyReleaseBlockersOptions {
+  readonly sleep: Sleep;
+  readonly deadHolderFor: (lock: LockRef) => DeadHolderSettings;
+  /** The pod of a lock's present holder; null if it is not known. */
+  readonly holderPodOf: (lock: LockRef) => PodRef | null;
+  /** The kind of a ConfigMap or Endpoints lock of the same name that the holder of a Lease holds too; null if there is none. */
+  readonly olderKindOf: (lock: LockRef) => LockKind | null;
+  /** The API server's time, in Unix milliseconds. */
+  readonly nowMs: () => number;
+  readonly recordEvent: (event: EventContent) => void;
+  readonly count: (outcome: EarlyReleaseOutcome) => void;
+}
+
+interface Parts {
+  readonly obstacles: EarlyReleaseBlockers;
+  readonly fences: HolderFenceChecker;
+  /** Decides again, from the current evidence, whether the lock is to be released. */
+  readonly plan: (holding: LateHolderInvestigation) => NextEarlyReleaseStep;
+}
+
+/** LIMIT: a release that fails with a transient error is tried at most this often in one lease, and at most once a second. */
+const attemptsMax = 15;
+const retryMs = 1_000;
+/** LIMIT: a tenant's own webhook or admission policy may reject a release with a message of any length, so the log cuts it. */
+const whyLengthMax = 1_024;
+
+export class DeadHolderLockReleaser {
+  readonly #options: DeadHolderLockReleaserOptions;
+  readonly #parts: Parts;
+
+  constructor(options: DeadHolderLockReleaserOptions, parts: Parts) {
+    this.#options = options;
+    this.#parts = parts;
+  }
+
+  /**
+   * Releases a dead holder's lock, or only logs that it could have if the policy says `Record`. After a conflict or a transient error, a
+   * later attempt stays possible. Never throws.
+   */
+  async release(
+    holding: LateHolderInvestigation,
+    ground: EarlyReleaseReason,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { deadHolderFor, olderKindOf, sleep, count } = this.#options;
+    const { version } = holding.state;
+    const olderKind = olderKindOf(holding.lock);
+    try {
+      if (olderKind !== null) this.notReleased(holding, 'prevented', whyDualLockIsNotReleased(olderKind));
+      else if (deadHolderFor(holding.lock).action === 'Record') this.#conclude(holding, ground, 'recorded');
+      else await this.#write(holding, ground, signal);
+    } catch (error) {
+      if (isKubeErrorOfKind(error, 'conflict')) {
+        holding.outdated = version;
+        count('conflict');
+      } else if (isTransientError(error)) {
+        holding.why = error.message;
+        // The reads that showed no renewal are discarded, because the holder's renewals may have hit the same transient error.
+        holding.evidence = { ...holding.evidence, reads: null };
+        await sleep(Math.max(retryMs, holding.leaseMs / attemptsMax, error.retryAfterMs), signal);
+      } else if (!signal.aborted) this.notReleased(holding, 'prevented', messageOf(error));
+    }
+  }
+
+  /** Checks once more that the early release is wanted and not blocked, and then patches the Lease. @throws KubeError */
+  async #write(
+    holding: LateHolderInvestigation,
+    ground: EarlyReleaseReason,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { client, deadHolderFor, holderPodOf, nowMs, logger } = this.#options;
+    const { obstacles, fences, plan } = this.#parts;
+    const { lock, tenancy } = holding;
+    const pod = holderPodOf(lock);
+    if (ground === 'Silent' && pod !== null) {
+      const fencing = await fences.of({ lock, holder: tenancy.holder, pod, isFresh: true }, signal);
+      holding.evidence = { ...holding.evidence, fencing };
+    }
+    const obstacle = await obstacles.current(lock);
+    // The release is decided again, because a renewal, a process pause or a policy change may have come during the requests above.
+    // INVARIANT: nothing is awaited between this decision and the write.
+    const step = plan(holding);
+    const isWanted =
+      step.kind === 'release' && step.ground === ground && deadHolderFor(lock).action !== 'Record';
+    if (signal.aborted || !isWanted) return;
+    // INVARIANT: the release always names a resource version as its precondition, or it could overwrite a renewal.
+    const { version } = holding.state;
+    if (obstacle !== null || version === null) {
+      this.notReleased(holding, 'prevented', obstacle ?? 'the lock has no resource version');
+      return;
+    }
+    // The watch may show the release before the API server's answer arrives. `signal` is then aborted, and the replica forgets the holder's
+    // pod. So the release request does not use `signal`, and the pod was noted beforehand.
+    await releaseLease(client, lock, version, nowMs()).catch((error: unknown) => {
+      if (isOutcomeUnknownError(error))
+        logger.warn(
+          {
+            ...this.#logFields(holding, pod),
+            proof: ground,
+            reason: truncateText(error.message, whyLengthMax),
+          },
+          'release of a lock not confirmed',
+        );
+      throw error;
+    });
+    obstacles.released(lock);
+    this.#conclude(holding, ground, 'released', pod);
+  }
+
+  #conclude(
+    holding: LateHolderInvestigation,
+    proof: EarlyReleaseReason,
+    outcome: 'released' | 'recorded',
+    pod = this.#options.holderPodOf(holding.lock),
+  ): void {
+    const { recordEvent, count, logger, deadHolderFor } = this.#options;
+    const { lock, state, evidence } = holding;
+    holding.settle();
+    if (evidence.report !== null && proof !== 'Silent') {
+      const tenancy = { ...holding.tenancy, container: deadHolderFor(lock).container };
+      holding.covered.declaration = {
+        tenancy,
+        version: state.version,
+        behindMs: holderClockBehindMs(state),
+        report: evidence.report,
+      };
+    }
+    const fields = this.#logFields(holding, pod);
+    const savedMs = Math.max(0, Math.round(holding.leaseMs - fields.silentMs));
+    const message = outcome === 'recorded' ? 'lock could have been released' : 'lock released';
+    logger.info({ ...fields, proof, savedMs }, `${message} for its dead holder`);
+    count(outcome);
+    if (outcome === 'recorded') return;
+    const what = proof === 'Silent' ? 'has missed two renewals' : 'has died';
+    recordEvent({
+      regarding: { apiVersion: 'coordination.k8s.io/v1', ...lock, uid: state.uid },
+      type: 'Normal',
+      reason: 'DeadHolderReleased',
+      action: 'Release',
+      note: `its holder ${quoteUntrustedText(fields.holder)} ${what}; released ${formatDurationInSeconds(savedMs)} before its lease would have expired`,
+    });
+  }
+
+  notReleased(holding: LateHolderInvestigation, outcome: 'unproven' | 'prevented', why: string | null): void {
+    const { count, logger, holderPodOf } = this.#options;
+    holding.settle();
+    count(outcome);
+    if (why !== null)
+      logger.info(
+        { ...this.#logFields(holding, holderPodOf(holding.lock)), why: truncateText(why, whyLengthMax) },
+        'silent holder not released',
+      );
+  }
+
+  #logFields({ lock, tenancy, rhythm }: LateHolderInvestigation, pod: PodRef | null) {
+    return {
+      lock: describeLock(lock),
+      pod: pod === null ? null : `${pod.namespace}/${pod.name}`,
+      holder: truncateText(tenancy.holder),
+      silentMs: Math.round(this.#options.clock.monotonicMs() - rhythm.last.shownAt),
+    };
+  }
+
+  /** Stops early releases in the lock's namespace if a holder that was declared dead has written the lock again. */
+  checkWrite(covered: LockTrackedForEarlyRelease, state: LockState): void {
+    const { holderPodOf, count, logger } = this.#options;
+    const { lock, declaration } = covered;
+    const tenancy = declaration && holderAcquireAndRenewTimesOf(state);
+    if (declaration === null || tenancy === null) return;
+    const key = describeLock(lock);
+    const podUid = holderPodOf(lock)?.uid ?? null;
+    if (
+      !wasHolderWronglyDeclaredDead(declaration, {
+        tenancy,
+        version: state.version,
+        behindMs: holderClockBehindMs(state),
+        podUid,
+      })
+    )
+      return;
+    covered.declaration = null;
+    count('wrong');
+    const { namespace } = lock;
+    const holder = truncateText(tenancy.holder);
+    logger.error(
+      { lock: key, holder, namespace, configMap: earlyReleaseStopConfigMapName(namespace) },
+      'dead holder writes again: no lock is released early any more',
+    );
+    this.#parts.obstacles.stop(namespace, `${holder} had been declared dead, and has written ${key} again`);
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * The emergency stop of early lock releases in a namespace, which is set when a holder that was declared dead writes again. The stop is a
+ * ConfigMap in lockwarden's own namespace, so it survives restarts and no tenant can lift it. An administrator deletes it to enable early
+ * releases again.
+ */
+import { quoteUntrustedText } from '../../core/message.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import { create, get } from '../../kube-client/requests.ts';
+import { configMaps } from '../../kube-client/resources.ts';
+
+/** The ConfigMap that stops early releases of locks in the whole cluster. Only earlier lockwarden versions write it. */
+const clusterStopName = 'lockwarden-early-release-stopped';
+
+export function earlyReleaseStopConfigMapName(namespace: string): string {
+  return `${clusterStopName}.${namespace}`;
+}
+
+/** Why early releases of locks are stopped in `namespace`; null if they are not. @throws KubeError */
+export async function readEarlyReleaseStopReason(
+  client: KubeClient,
+  ownNamespace: string,
+  namespace: string,
+): Promise<string | null> {
+  const read = async (name: string): Promise<string | null> => {
+    const found = await get(client, { ...configMaps, namespace: ownNamespace, name });
+    if (found === null) return null;
+    const reason = found.data?.['reason'] ?? '';
+    return `early releases are stopped (${quoteUntrustedText(reason)}) until somebody deletes the ConfigMap ${name}`;
+  };
+  const [inCluster, inNamespace] = await Promise.all([
+    read(clusterStopName),
+    read(earlyReleaseStopConfigMapName(namespace)),
+  ]);
+  return inCluster ?? inNamespace;
+}
+
+/** Creates the ConfigMap that stops early releases of locks in `namespace`, unless it exists. @throws KubeError */
+export async function stopEarlyReleasesInNamespace(
+  client: KubeClient,
+  ownNamespace: string,
+  namespace: string,
+  reason: string,
+): Promise<void> {
+  const body = {
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name: earlyReleaseStopConfigMapName(namespace) },
+    data: { reason },
+  };
+  await create(client, { ...configMaps, namespace: ownNamespace }, body).catch(
+    nullOnErrorKind('already-exists'),
+  );
+}

@@ -1,0 +1,246 @@
+/**
+ * Finds the weaknesses of a fence: the cases in which it does not do what its author wants. The LockFence's status and the commands `lint`,
+ * `explain` and `prove` all use this file. Pure.
+ */
+import { quoteUntrustedText, releaseCommandLine } from '../../core/message.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import { didYouMean } from '../lint/finding.ts';
+import { fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
+import type { FenceLockHolder, FenceNamespaceLeases } from './lease-facts.ts';
+import { fencesConflictOverSameWrites } from './overlaps.ts';
+import { workloadHolderIdentityPattern, workloadNameLengthMax } from './pods.ts';
+import { kubectlResourceNameOf, canFenceProtectResource, resourcesProtectedBy } from './resources.ts';
+import type { ServedResources } from './served.ts';
+
+export interface FenceProtectionGap {
+  /** The kind of the fence's weakness, which is also the `reason` of the LockFence's `Ready` condition. */
+  readonly kind:
+    | 'HolderNotRecognised'
+    | 'LongWorkloadName'
+    | 'TokenWithoutPod'
+    | 'OtherLock'
+    | 'UnknownResource'
+    | 'UnknownNamespace'
+    | 'LockRunOut'
+    | 'MayImpersonate'
+    | 'UnlabelledWrites';
+  /**
+   * Whether this weakness of the fence is a mistake that somebody must correct. The other weaknesses affect few writes, may never matter,
+   * or end with the next election.
+   */
+  readonly isFault: boolean;
+  readonly path: YamlFieldPath;
+  readonly why: string;
+  readonly suggestion: string;
+}
+
+export interface ClusterStateForFence extends FenceNamespaceLeases {
+  readonly served: ServedResources;
+  readonly lacksNamespace?: ((name: string) => boolean) | undefined;
+  /** All fences in the namespace of the fence that is being checked. */
+  readonly fences?: readonly LockFence[];
+  /** Whether the ServiceAccount of the fence's candidates may impersonate other users. Null if that could not be checked. */
+  readonly mayImpersonate?: boolean | null;
+}
+
+/**
+ * A fence, with two values that only its stored admission policy has. If they are absent, the values that `lockwarden fence` would print
+ * apply.
+ */
+export type FenceWithStoredPolicyValues = LockFence & {
+  /** The regular expression by which the fence's admission policy recognises the holder identities of the workload's pods. */
+  readonly identities?: string | undefined;
+  /** The renew time that the fence's admission policy treats as expired. While the lock has it, the fence rejects nothing. */
+  readonly expiredRenewal?: string | undefined;
+};
+
+/** Finds all weaknesses of a fence. Those that affect the most writes come first, and mistakes before the others. */
+export function findFenceProtectionGaps(
+  fence: FenceWithStoredPolicyValues,
+  facts: ClusterStateForFence,
+): readonly FenceProtectionGap[] {
+  const { served, holder } = facts;
+  const pathOf = (index: number): YamlFieldPath => ['spec', 'writes', index];
+  return [
+    ...(holder === null ? nameGaps(fence) : holderGaps(fence, holder)),
+    ...otherLockGaps(fence, facts),
+    ...fence.writes.flatMap((entry, index) => resourceGaps(entry, served, pathOf(index))),
+    ...fence.writes.flatMap((entry, index) => namespaceGaps(entry, facts, pathOf(index))),
+    ...expiryGaps(fence, holder),
+    ...(facts.mayImpersonate === true ? [impersonationProtectionGapOf(fence)] : []),
+    ...fence.writes.flatMap((entry, index) => labelGaps(entry, served, pathOf(index))),
+  ];
+}
+
+export function describeFenceProtectionGap({ why, suggestion }: FenceProtectionGap): string {
+  return `${why} (${suggestion})`;
+}
+
+function nameGaps(fence: LockFence): readonly FenceProtectionGap[] {
+  if (fenceWorkloadOf(fence).length <= workloadNameLengthMax) return [];
+  const why = `it rejects nobody if its workload is a Deployment: after a name of more than ${workloadNameLengthMax} characters, Kubernetes shortens the names of pods until they cannot be told from those of other workloads`;
+  const suggestion = 'give the Deployment a shorter name';
+  return [{ kind: 'LongWorkloadName', isFault: true, path: ['spec', 'candidates'], why, suggestion }];
+}
+
+function holderGaps(
+  fence: FenceWithStoredPolicyValues,
+  holder: FenceLockHolder,
+): readonly FenceProtectionGap[] {
+  const { identity, username, lacksPodToken = false } = holder;
+  const { namespace, candidates, identities = workloadHolderIdentityPattern(fenceWorkloadOf(fence)) } = fence;
+  const gap = { kind: 'HolderNotRecognised', isFault: true, path: ['spec', 'candidates'] } as const;
+  if (!new RegExp(identities).test(identity)) {
+    const tooLong = nameGaps(fence);
+    if (tooLong.length > 0) return tooLong;
+    if (new RegExp(workloadHolderIdentityPattern(fenceWorkloadOf(fence))).test(identity)) {
+      const why = 'it rejects nobody: an earlier lockwarden wrote it, and did not know shortened pod names';
+      return [{ ...gap, why, suggestion: 'print it with `lockwarden fence` and apply it again' }];
+    }
+    const why = `it rejects nobody: the holder ${quoteUntrustedText(identity)} does not begin with the name of a pod of \`${fenceWorkloadOf(fence)}\``;
+    const suggestion =
+      'correct `candidates.workload`, or let the candidates use their pod’s name instead of a node’s name or a UUID';
+    return [{ ...gap, why, suggestion }];
+  }
+  if (lacksPodToken) {
+    const why =
+      'it rejects nobody: the holder uses no token that is bound to its pod, so the API server cannot tell the candidates apart';
+    const suggestion =
+      'let the pods use the token that Kubernetes mounts, instead of a Secret or a kubeconfig';
+    return [{ ...gap, kind: 'TokenWithoutPod', why, suggestion }];
+  }
+  if (username === null || username === `system:serviceaccount:${namespace}:${candidates.serviceAccount}`)
+    return [];
+  const why = `it rejects nobody: the holder is ${quoteUntrustedText(username)}, not the ServiceAccount \`${candidates.serviceAccount}\` of \`${namespace}\``;
+  return [{ ...gap, why, suggestion: 'correct `candidates.serviceAccount`' }];
+}
+
+function otherLockGaps(
+  fence: LockFence,
+  { holder, liveLeases = [], fences = [] }: ClusterStateForFence,
+): FenceProtectionGap[] {
+  const workload = fenceWorkloadOf(fence);
+  const candidate = new RegExp(workloadHolderIdentityPattern(workload));
+  const other = liveLeases.find(({ name, identity }) => {
+    const pod = candidate.exec(identity)?.[0].replace(/[^a-z0-9]$/, '');
+    // A Lease that is named after its holder's pod only shows that this pod is alive, and is not the lock of an election.
+    if (name === fence.lock || pod === undefined || name.includes(pod)) return false;
+    // If the workload's second Lease has its own fence for other resources, the author has said which lock protects what.
+    const own = fences.filter(({ lock }) => lock === name);
+    return own.length === 0 || own.some((each) => fencesConflictOverSameWrites(fence, each));
+  });
+  if (other === undefined) return [];
+  const gap = { kind: 'OtherLock', isFault: true, path: ['spec', 'lock'] } as const;
+  const held = `a pod of \`${workload}\` holds lease/${other.name}`;
+  if (holder === null || holder.expiredRenewal !== undefined) {
+    const why = `it stops no late writes: ${held}, and none holds lease/${fence.lock}`;
+    return [{ ...gap, why, suggestion: 'if the lock was renamed, correct `lock`' }];
+  }
+  const why = `it can reject a rightful leader: ${held} too, and the two locks can go to different pods`;
+  const suggestion =
+    'give each lock a fence for the resources that only its leader writes, or remove the fence';
+  return [{ ...gap, why, suggestion }];
+}
+
+function expiryGaps(
+  fence: FenceWithStoredPolicyValues,
+  holder: FenceLockHolder | null,
+): readonly FenceProtectionGap[] {
+  if (holder?.expiredRenewal === undefined) return [];
+  const { namespace, lock, expiredRenewal } = fence;
+  const gap = { kind: 'LockRunOut', isFault: false, path: ['spec', 'lock'] } as const;
+  if (expiredRenewal === holder.expiredRenewal) {
+    const why = `it rejects nobody, because lease/${lock} has expired`;
+    return [{ ...gap, why, suggestion: 'the next renewal or takeover puts it in force again' }];
+  }
+  const why = `lease/${lock} has expired, but the fence still applies when other pods delete, scale, evict or remove a finalizer`;
+  const suggestion = `if no pod takes the lock, free it with \`${releaseCommandLine({ kind: 'Lease', namespace, name: lock })}\``;
+  return [{ ...gap, why, suggestion }];
+}
+
+/**
+ * The weakness of a fence whose ServiceAccount may impersonate other users. It does not count as a mistake, because the program may need
+ * the permission, as Flux does, or never use it. The fence still covers the writes without impersonation.
+ */
+export function impersonationProtectionGapOf({
+  candidates,
+}: Pick<LockFence, 'candidates'>): FenceProtectionGap {
+  const why = `it does not reject writes that a candidate makes as another user: the ServiceAccount \`${candidates.serviceAccount}\` may impersonate, and admission sees only the impersonated user`;
+  const suggestion =
+    'if the program never impersonates, take that permission away; if it does, an old leader can still make those writes';
+  return { kind: 'MayImpersonate', isFault: false, path: ['spec', 'candidates'], why, suggestion };
+}
+
+function resourceGaps(
+  { apiGroups = [''], resources }: FencedResourceRule,
+  served: ServedResources,
+  entry: YamlFieldPath,
+): FenceProtectionGap[] {
+  const gap = { kind: 'UnknownResource', isFault: true } as const;
+  const missingGroups = apiGroups.flatMap((group, index) => {
+    if (served.get(group)?.size !== 0) return [];
+    const why = `it has no effect on the API group \`${group}\`, which does not exist`;
+    const suggestion = 'correct the name, or install its CRDs';
+    return { ...gap, path: [...entry, 'apiGroups', index], why, suggestion };
+  });
+  const groups = apiGroups.filter((group) => served.get(group)?.size !== 0);
+  const missingResources = resources.flatMap((name, index) => {
+    const path = [...entry, 'resources', index];
+    const candidates = groups.filter((group) => name === '*' || (served.get(group)?.has(name) ?? true));
+    if (groups.length === 0 || candidates.some((group) => canFenceProtectResource(group, name))) return [];
+    if (candidates.length > 0)
+      return {
+        ...gap,
+        path,
+        why: `it has no effect on \`${name}\`, which no fence protects`,
+        suggestion: 'remove it',
+      };
+    const names = groups.map((group) => `\`${kubectlResourceNameOf(group, name)}\``).join(' or ');
+    const known = groups.flatMap((group) => [...(served.get(group)?.keys() ?? [])]);
+    const suggestion =
+      didYouMean(name, known) ??
+      'give a plural name from `kubectl api-resources`, and its group in `apiGroups`';
+    return { ...gap, path, why: `it has no effect on ${names}, which does not exist`, suggestion };
+  });
+  return [...missingGroups, ...missingResources];
+}
+
+function namespaceGaps(
+  { namespaces = [] }: FencedResourceRule,
+  facts: ClusterStateForFence,
+  entry: YamlFieldPath,
+): FenceProtectionGap[] {
+  return namespaces.flatMap((name, index) => {
+    if (facts.lacksNamespace?.(name) !== true) return [];
+    const why = `it protects nothing in the namespace \`${name}\`, which does not exist at present`;
+    const suggestion = 'correct the name, or create the namespace: the fence then covers it';
+    return {
+      kind: 'UnknownNamespace',
+      isFault: true,
+      path: [...entry, 'namespaces', index],
+      why,
+      suggestion,
+    };
+  });
+}
+
+/**
+ * The subresources for which admission sees a Scale, an Eviction or a Binding, which lacks the labels of the parent object. A label
+ * selector never matches writes to them.
+ */
+const unlabelled = ['scale', 'eviction', 'binding'];
+
+function labelGaps(
+  entry: FencedResourceRule,
+  served: ServedResources,
+  path: YamlFieldPath,
+): readonly FenceProtectionGap[] {
+  if (Object.keys(entry.objects ?? {}).length === 0) return [];
+  const missed = resourcesProtectedBy(entry, served).flatMap(({ name, subresources }) =>
+    subresources.filter((each) => unlabelled.includes(each)).map((each) => `${name}/${each}`),
+  );
+  if (missed.length === 0) return [];
+  const why = `it does not reject writes to ${missed.sort().join(', ')}: they carry no labels, so \`objects\` never selects them`;
+  const suggestion = 'if the leader uses them, narrow this entry with `namespaces` instead of `objects`';
+  return [{ kind: 'UnlabelledWrites', isFault: false, path: [...path, 'objects'], why, suggestion }];
+}

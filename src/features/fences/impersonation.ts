@@ -1,0 +1,124 @@
+/**
+ * Finds out whether the ServiceAccount of a fence's candidates may impersonate other users. Admission sees only the impersonated user, so
+ * no fence can reject such a write. An answer is null if the check failed.
+ */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import { create, type RequestOptions } from '../../kube-client/requests.ts';
+import { subjectAccessReviews } from '../../kube-client/resources.ts';
+import type { MonotonicClock } from '../../runtime/ports.ts';
+import type { FencedResourceRule, LockFence } from './api.ts';
+
+export interface FencedServiceAccount extends Pick<LockFence, 'namespace' | 'candidates'> {
+  readonly writes: readonly FencedResourceRule[];
+}
+
+/**
+ * The RBAC permissions that allow impersonation. The last two are for constrained impersonation.
+ * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/user-impersonation/
+ */
+const permissions = [
+  { group: '', resource: 'serviceaccounts', verb: 'impersonate' },
+  { group: '', resource: 'users', verb: 'impersonate' },
+  { group: 'authentication.k8s.io', resource: 'serviceaccounts', verb: 'impersonate:serviceaccount' },
+  { group: 'authentication.k8s.io', resource: 'users', verb: 'impersonate:user-info' },
+] as const;
+
+/** A RoleBinding can grant only the impersonation of ServiceAccounts, because users belong to no namespace. */
+const namespacedPermissions = permissions.filter(({ resource }) => resource === 'serviceaccounts');
+
+type Rule = Partial<Record<'apiGroups' | 'resources' | 'verbs', readonly string[]>>;
+
+/** Whether an RBAC rule allows impersonation. `resourceNames` are ignored: one name is enough to get past a fence. */
+export function allowsImpersonation(rule: Rule, scope: 'cluster' | 'namespace'): boolean {
+  const has = (values: readonly string[] | undefined, wanted: string): boolean =>
+    values?.some((value) => value === wanted || value === '*') === true;
+  return (scope === 'cluster' ? permissions : namespacedPermissions).some(
+    ({ group, resource, verb }) =>
+      has(rule.apiGroups, group) && has(rule.resources, resource) && has(rule.verbs, verb),
+  );
+}
+
+export function fencedServiceAccountUserOf({ namespace, candidates }: FencedServiceAccount): {
+  readonly user: string;
+  readonly groups: readonly string[];
+} {
+  return {
+    user: `system:serviceaccount:${namespace}:${candidates.serviceAccount}`,
+    groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'],
+  };
+}
+
+export function namespacesOfFence({ namespace, writes }: FencedServiceAccount): readonly string[] {
+  return [...new Set([namespace, ...writes.flatMap((entry) => entry.namespaces ?? [])])];
+}
+
+/**
+ * Asks with SubjectAccessReviews whether the fence's ServiceAccount may impersonate. LIMIT: such a request is about one name or all names,
+ * so this misses a permission to impersonate only certain names, and a permission in a namespace that the fence does not name. @throws
+ * KubeError
+ */
+export async function checkImpersonationPermission(
+  client: KubeClient,
+  fence: FencedServiceAccount,
+  options?: RequestOptions,
+): Promise<boolean> {
+  const isAllowed = async (resourceAttributes: object): Promise<boolean> => {
+    const spec = { ...fencedServiceAccountUserOf(fence), resourceAttributes };
+    return (await create(client, subjectAccessReviews, { spec }, options)).status?.allowed === true;
+  };
+  const rounds = [
+    permissions,
+    ...namespacesOfFence(fence).map((namespace) =>
+      namespacedPermissions.map((each) => ({ ...each, namespace })),
+    ),
+  ];
+  for (const round of rounds) if ((await Promise.all(round.map(isAllowed))).includes(true)) return true;
+  return false;
+}
+
+/** LIMIT: how long an impersonation check is cached. Roles change rarely, and a check usually costs six requests or more. */
+const answersMs = 300_000;
+/**
+ * LIMIT: the timeout of a SubjectAccessReview, and how long no more are sent after one has failed. An authorizer that hangs thus delays the
+ * reconciliation of fences by only two seconds in a minute.
+ */
+const [timeoutMs, pauseMs] = [2_000, 60_000];
+
+/** Caches whether the ServiceAccounts of fences may impersonate. A failed check never keeps a fence from being enforced. */
+export class ImpersonationPermissionCache {
+  readonly #client: KubeClient;
+  readonly #clock: MonotonicClock;
+  #answers = new Map<string, boolean>();
+  /** The answers of the previous cache period. They bridge a brief failure, so that a fence's `Ready` condition does not flap. */
+  #earlier = new Map<string, boolean>();
+  #expiresAt = -Infinity;
+  #pausedUntil = -Infinity;
+
+  constructor({ client, clock }: { readonly client: KubeClient; readonly clock: MonotonicClock }) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  async mayImpersonate(fence: FencedServiceAccount, signal: AbortSignal): Promise<boolean | null> {
+    const now = this.#clock.monotonicMs();
+    if (now >= this.#expiresAt)
+      [this.#earlier, this.#answers, this.#expiresAt] = [
+        this.#answers,
+        new Map<string, boolean>(),
+        now + answersMs,
+      ];
+    const key = [fencedServiceAccountUserOf(fence).user, ...namespacesOfFence(fence)].join();
+    if (!this.#answers.has(key) && now >= this.#pausedUntil)
+      try {
+        this.#answers.set(
+          key,
+          await checkImpersonationPermission(this.#client, fence, { timeoutMs, signal }),
+        );
+      } catch (error) {
+        if (!(error instanceof KubeError) || signal.aborted) throw error;
+        this.#pausedUntil = this.#clock.monotonicMs() + pauseMs;
+      }
+    return this.#answers.get(key) ?? this.#earlier.get(key) ?? null;
+  }
+}

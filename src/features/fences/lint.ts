@@ -1,0 +1,124 @@
+/** Lints the fences in manifest files for mistakes, conflicts with each other, and slowing down the same writes. Pure. */
+import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
+import type { ErrorAtFieldPath } from '../../text/input/yaml.ts';
+import { locateLintRemarksInFile, type LintFinding, type LintRemark } from '../lint/finding.ts';
+import { jsonValueAt, textAt } from '../../core/locks/json.ts';
+import { describeFence, fenceWorkloadOf, type LockFence } from './api.ts';
+import { findFenceProtectionGaps } from './gaps.ts';
+import { policyBindingsPerWriteMax, FenceQuota, fenceQuotaExemptionLabel } from './limits.ts';
+import { fencesConflictOverSameWrites, fencesOverlap } from './overlaps.ts';
+import { readFences } from './parse.ts';
+import { builtInResources } from './resources.ts';
+
+/** Counts and lints the fences in the files. Files that are not valid YAML are skipped. */
+export function lintFences(files: readonly SourceFile[]): {
+  fences: number;
+  findings: readonly LintFinding[];
+} {
+  const read = files.map(readFences).flatMap((file) => ('fences' in file ? file.fences : []));
+  const valid = read.flatMap(({ parsed }) => ('fence' in parsed ? [parsed.fence] : []));
+  const faults: LintFinding[] = [];
+  const conflicts: LintFinding[] = [];
+  const allowances = new Map(valid.map(({ namespace }) => [namespace, new FenceQuota(builtInResources)]));
+  const onNodes = valid.length === 0 ? [] : files.flatMap(hostNetworkWorkloads);
+  for (const { manifest, parsed } of read) {
+    if ('faults' in parsed)
+      faults.push(...locateLintRemarksInFile(manifest, parsed.faults.map(invalidFenceLintRemark)));
+    else {
+      const { fence } = parsed;
+      const overlapping = [...overlapRemarks(fence, valid)];
+      const limit = allowances.get(fence.namespace)?.add(fence) ?? null;
+      // `CostlyFences` (too many fences on the same resources) and an exceeded quota share cause and remedy, so only one is reported.
+      const isSaid = overlapping.some(({ rule }) => rule === 'CostlyFences');
+      const limits = limit === null || isSaid ? [] : [limitRemark(fence, limit)];
+      faults.push(
+        ...locateLintRemarksInFile(manifest, [
+          ...fenceProtectionGapLintRemarks(fence),
+          ...nodeRemarks(fence, onNodes),
+        ]),
+      );
+      conflicts.push(...locateLintRemarksInFile(manifest, [...overlapping, ...limits]));
+    }
+  }
+  return { fences: read.length, findings: [...faults, ...conflicts] };
+}
+
+/** The lint remarks for those weaknesses of a fence that can be found without access to a cluster. */
+export function* fenceProtectionGapLintRemarks(fence: LockFence): Generator<LintRemark> {
+  for (const { kind, path, why, suggestion } of findFenceProtectionGaps(fence, {
+    served: builtInResources,
+    holder: null,
+  }))
+    yield { rule: kind === 'UnknownResource' ? kind : 'FenceGap', path, message: why, suggestion };
+  for (const [index, { apiGroups = [''], resources }] of fence.writes.entries()) {
+    if (apiGroups.every((group) => builtInResources.has(group))) continue;
+    for (const name of resources.filter((each) => !/[s*]$/.test(each)))
+      yield {
+        rule: 'FenceGap',
+        path: ['spec', 'writes', index, 'resources', resources.indexOf(name)],
+        message: `\`${name}\` does not look like a plural name, and a fence has no effect on a resource that does not exist`,
+        suggestion: 'compare it with `kubectl api-resources`',
+      };
+  }
+}
+
+/**
+ * `NAMESPACE/NAME` of the workloads in a file that set `hostNetwork`, whose pods therefore have their node's host name. The namespace is
+ * empty if the file gives none.
+ */
+function hostNetworkWorkloads(file: SourceFile): readonly string[] {
+  const read = file.text.includes('hostNetwork') ? readManifests(file) : { manifests: [] };
+  return ('manifests' in read ? read.manifests : [])
+    .filter(({ value }) => jsonValueAt(value, 'spec', 'template', 'spec', 'hostNetwork') === true)
+    .map(({ value }) => `${textAt(value, 'metadata', 'namespace')}/${textAt(value, 'metadata', 'name')}`);
+}
+
+function* nodeRemarks(fence: LockFence, onNodes: readonly string[]): Generator<LintRemark> {
+  const workload = fenceWorkloadOf(fence);
+  if (!onNodes.includes(`${fence.namespace}/${workload}`) && !onNodes.includes(`/${workload}`)) return;
+  yield {
+    rule: 'FenceGap',
+    path: ['spec', 'candidates'],
+    message: `\`${workload}\` has \`hostNetwork\`, so its host name is the node’s: if that is its identity, the fence rejects nobody`,
+    suggestion: 'let the candidates use their pod’s name as their identity',
+  };
+}
+
+function limitRemark({ namespace }: LockFence, limit: string): LintRemark {
+  return {
+    rule: 'OverLimit',
+    path: ['spec', 'writes'],
+    message: `as a LockFence in a cluster it would have no effect: ${limit}`,
+    suggestion: `narrow or merge them, or put the label \`${fenceQuotaExemptionLabel(namespace)}=unlimited\` on lockwarden’s namespace`,
+  };
+}
+
+export function invalidFenceLintRemark(fault: ErrorAtFieldPath): LintRemark {
+  return { ...fault, rule: 'InvalidFence', suggestion: 'correct it; until then the fence is not enforced' };
+}
+
+function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator<LintRemark> {
+  const others = all.filter((other) => other !== fence);
+  const rival = others.find((other) => fencesConflictOverSameWrites(fence, other));
+  if (rival !== undefined)
+    yield {
+      rule: 'RivalFences',
+      path: ['spec', 'lock'],
+      message: `${describeFence(rival)} protects the same resources by the lock \`${rival.lock}\`: if two pods lead, both are rejected`,
+      suggestion:
+        'protect each resource by one lock, or do not fence pods that share work under several locks',
+    };
+
+  // An overlap of two fences does not count as slowing down writes if either has a label selector there, because the API server skips that
+  // fence's binding for objects without the labels.
+  const slowing = others.filter((other) =>
+    fencesOverlap(fence, other, (a, b) => (a.objects ?? b.objects) === undefined),
+  );
+  if (slowing.length >= policyBindingsPerWriteMax)
+    yield {
+      rule: 'CostlyFences',
+      path: ['spec', 'writes'],
+      message: `${slowing.length} other fences cover the same resources, and each slows down every write of them`,
+      suggestion: 'narrow them with `namespaces` or `objects`',
+    };
+}

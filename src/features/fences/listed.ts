@@ -1,0 +1,91 @@
+/**
+ * Lists and parses the LockFences of a cluster. Of a fence that exceeds its namespace's quota, only the name and status are kept, so that
+ * many large fences cannot exhaust the memory.
+ */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { listPages } from '../../kube-client/list.ts';
+import type { WatchedObject } from '../../kube-client/resource.ts';
+import { apiVersion } from '../../policy/api.ts';
+import {
+  lockFenceKindDefinition,
+  lockFenceResource,
+  type FenceStatus,
+  type LockFence,
+  type LockFenceObject,
+} from './api.ts';
+import {
+  policyBindingsPerNamespaceMax,
+  countNamesInFenceSpec,
+  fenceSpecNamesPerNamespaceMax,
+  tooManyPolicyBindingsMessage,
+  tooManyFenceSpecNamesMessage,
+} from './limits.ts';
+import { parseFence } from './parse.ts';
+import { notReadyCondition, fenceOverQuotaCondition, type ReadyCondition } from './status.ts';
+
+export interface ListedFence {
+  readonly namespace: string;
+  readonly name: string;
+  readonly generation: number | undefined;
+  readonly createdAt: string;
+  readonly status: FenceStatus | undefined;
+  /** The parsed fence, or the `Ready` condition that says why it is invalid or over the quota. */
+  content: LockFence | ReadyCondition;
+}
+
+/** Lists all LockFences of the cluster, by namespace and oldest first. @throws KubeError */
+export async function listFences(
+  client: KubeClient,
+  isUnlimited: (namespace: string) => boolean,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, readonly ListedFence[]>> {
+  const byNamespace = new Map<string, ListedFence[]>();
+  const add = (watched: WatchedObject<LockFenceObject>): void => {
+    const { namespace, name, object } = watched;
+    const fences = byNamespace.get(namespace) ?? [];
+    byNamespace.set(namespace, fences);
+    const createdAt = object.metadata?.creationTimestamp ?? '';
+    const position = fences.findLastIndex((other) => other.createdAt <= createdAt) + 1;
+    const isLimited = !isUnlimited(namespace);
+    const tooMany = fenceOverQuotaCondition(namespace, tooManyPolicyBindingsMessage);
+    const content =
+      isLimited && position >= policyBindingsPerNamespaceMax ? tooMany : contentOf(watched, isLimited);
+    const generation = object.metadata?.generation;
+    fences.splice(position, 0, { namespace, name, generation, createdAt, status: object.status, content });
+    // Each fence needs at least one admission policy binding. So if this older fence pushes a newer one past the namespace's quota of
+    // bindings, the newer one is over the quota whatever its spec is.
+    const displaced = fences[policyBindingsPerNamespaceMax];
+    if (isLimited && displaced !== undefined) displaced.content = tooMany;
+  };
+  await listPages(client, lockFenceResource, (page) => page.forEach(add), signal);
+  return byNamespace;
+}
+
+/**
+ * LIMIT: a fence that names more API groups, resources, namespaces and labels than this is not validated. It is far over its namespace's
+ * quota, and validating it would take too long.
+ */
+const checkedNamesMax = 4 * fenceSpecNamesPerNamespaceMax;
+
+function contentOf(
+  { namespace, name, object }: WatchedObject<LockFenceObject>,
+  isLimited: boolean,
+): ListedFence['content'] {
+  const { spec } = object;
+  if (isLimited && countNamesInFenceSpec(spec) > checkedNamesMax)
+    return fenceOverQuotaCondition(namespace, tooManyFenceSpecNamesMessage);
+  const parsed = parseFence({
+    apiVersion,
+    kind: lockFenceKindDefinition.kind,
+    metadata: { namespace, name },
+    spec,
+  });
+  if ('faults' in parsed)
+    return notReadyCondition(
+      'Invalid',
+      parsed.faults.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '),
+    );
+  return isLimited && countNamesInFenceSpec(spec) > fenceSpecNamesPerNamespaceMax
+    ? fenceOverQuotaCondition(namespace, tooManyFenceSpecNamesMessage)
+    : parsed.fence;
+}

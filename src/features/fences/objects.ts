@@ -1,0 +1,149 @@
+/** Builds the objects that enforce a fence: a ValidatingAdmissionPolicy whose parameter is the lock, and its bindings. */
+import type { AdmissionObject } from '../../webhook/registration/admission-paths.ts';
+import type {
+  AdmissionPolicy,
+  AdmissionPolicyBinding,
+  MatchResources,
+  ResourceRule,
+  AdmissionPolicyValidation,
+} from '../../kube-client/objects.ts';
+import {
+  admissionBinding,
+  admissionPolicy,
+  leaseParamKind,
+  leaseParamRef,
+  admissionMetadataOf,
+  selectNamespaces,
+} from '../../webhook/registration/admission-objects.ts';
+import type { Enforcement } from '../../core/reasons.ts';
+import { describeFence, fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
+import { isWriteByStandbyCel, fenceCelVariablesFor } from './expressions.ts';
+
+const actions: Readonly<Record<Enforcement, readonly string[]>> = {
+  Deny: ['Deny', 'Audit'],
+  Warn: ['Warn', 'Audit'],
+  Audit: ['Audit'],
+};
+
+export const fencePolicyNamePrefix = 'lockwarden-fence-';
+
+/**
+ * The name of a fence's admission policy. Fence names have no dots, so the `.N` suffix of its further bindings cannot collide with another
+ * fence's name.
+ */
+export function fenceAdmissionPolicyNameOf({
+  namespace,
+  name,
+}: Pick<LockFence, 'namespace' | 'name'>): string {
+  return `${fencePolicyNamePrefix}${namespace}.${name}`;
+}
+
+const conditionName = 'another-pod-holds-the-lock';
+
+/**
+ * Whether an admission policy enforces a fence. It is recognised by its name or its match condition, because a deployment tool may have
+ * replaced its labels.
+ */
+export function isFencePolicy(policy: AdmissionPolicy): boolean {
+  if ((policy.metadata?.name ?? '').includes(fencePolicyNamePrefix)) return true;
+  return (policy.spec?.matchConditions ?? []).some((each) => each.name === conditionName);
+}
+
+/** Builds the admission policy of a fence, followed by its bindings. Equal fences give equal objects. */
+export function fencePolicyAndBindings(fence: LockFence): readonly AdmissionObject[] {
+  return fenceObjectsWithExpiredRenewTime(fence, undefined);
+}
+
+/**
+ * Builds the admission policy and bindings of a fence. They reject nobody for as long as the lock has the renew time `expiredRenewal`,
+ * whose lease is known to have expired.
+ */
+export function fenceObjectsWithExpiredRenewTime(
+  fence: LockFence,
+  expiredRenewal: string | undefined,
+): readonly AdmissionObject[] {
+  return [policyOf(fence, expiredRenewal), ...bindingsOf(fence)];
+}
+
+const validation: AdmissionPolicyValidation = {
+  expression: 'variables.mayPass',
+  reason: 'Forbidden',
+  message: 'another pod holds the lock',
+  messageExpression: 'variables.refusal',
+};
+
+function policyOf(fence: LockFence, expiredRenewal: string | undefined): AdmissionPolicy {
+  const annotations = { 'lockwarden.dev/fence': describeFence(fence) };
+  const metadata = { ...admissionMetadataOf('fence', fenceAdmissionPolicyNameOf(fence)), annotations };
+  const resourceRules = fence.writes.map(ruleOf);
+  const expression = isWriteByStandbyCel(
+    fence.namespace,
+    fence.candidates.serviceAccount,
+    fenceWorkloadOf(fence),
+  );
+  return admissionPolicy(metadata, {
+    paramKind: leaseParamKind,
+    matchConstraints: { matchPolicy: 'Equivalent', resourceRules, excludeResourceRules: neverProtected },
+    matchConditions: [{ name: conditionName, expression }],
+    variables: fenceCelVariablesFor(expiredRenewal),
+    validations: [validation],
+  });
+}
+
+/** Whether an item of the fence's `writes` selects namespaces or labels. Each item then needs its own admission policy binding. */
+export function hasNamespaceOrLabelSelectors({ writes }: LockFence): boolean {
+  return writes.some(({ namespaces, objects }) => (namespaces ?? objects) !== undefined);
+}
+
+/**
+ * The admission policy bindings of a fence: one, or one for each item of `writes` if any has selectors. The API server applies a binding's
+ * selectors before it evaluates any CEL.
+ */
+function bindingsOf(fence: LockFence): readonly AdmissionPolicyBinding[] {
+  const { namespace, lock, writes, enforcement = 'Deny' } = fence;
+  const policyName = fenceAdmissionPolicyNameOf(fence);
+  const spec = {
+    policyName,
+    validationActions: actions[enforcement],
+    paramRef: leaseParamRef(namespace, lock),
+  };
+  if (!hasNamespaceOrLabelSelectors(fence))
+    return [admissionBinding(admissionMetadataOf('fence', policyName), spec)];
+  return writes.map((entry, index) => {
+    const name = index === 0 ? policyName : `${policyName}.${index + 1}`;
+    return admissionBinding(admissionMetadataOf('fence', name), {
+      ...spec,
+      matchResources: selectionOf(entry),
+    });
+  });
+}
+
+function ruleOf({ apiGroups = [''], resources }: FencedResourceRule): ResourceRule {
+  return {
+    apiGroups,
+    apiVersions: ['*'],
+    // The API server rejects a resource rule in which a wildcard covers another listed name.
+    resources: resources.includes('*')
+      ? ['*/*']
+      : [...new Set(resources)].flatMap((each) => [each, `${each}/*`]),
+    operations: ['CREATE', 'UPDATE', 'DELETE'],
+    scope: '*',
+  };
+}
+
+/** The resources that no fence covers, because every candidate must be able to take the lock, record Events and get a token. */
+const neverProtected = [
+  { apiGroups: ['coordination.k8s.io'], resources: ['leases', 'leasecandidates'] },
+  { apiGroups: ['', 'events.k8s.io'], resources: ['events'] },
+  { apiGroups: [''], resources: ['serviceaccounts/token'] },
+].map((rule): ResourceRule => ({ ...rule, apiVersions: ['*'], operations: ['*'], scope: '*' }));
+
+function selectionOf(entry: FencedResourceRule): MatchResources {
+  const { namespaces, objects } = entry;
+  return {
+    matchPolicy: 'Equivalent',
+    resourceRules: [ruleOf(entry)],
+    ...(namespaces !== undefined && { namespaceSelector: selectNamespaces('In', namespaces) }),
+    ...(objects !== undefined && { objectSelector: { matchLabels: objects } }),
+  };
+}

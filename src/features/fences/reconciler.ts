@@ -1,0 +1,305 @@
+/**
+ * Reconciles the admission policies of all LockFences while this replica is lockwarden's leader. Admission policies that users applied
+ * themselves, from the output of `lockwarden fence`, are left alone.
+ */
+import { admissionPolicies, admissionPolicyBindings } from '../../kube-client/resources.ts';
+import { get, patch } from '../../kube-client/requests.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { isTransientError, isKubeErrorOfKind, nullOnErrorKind } from '../../kube-client/errors.ts';
+import { ObjectReconciler } from '../../kube-client/object-reconciler.ts';
+import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
+import { list } from '../../kube-client/list.ts';
+import { Loop } from '../../runtime/loop.ts';
+import { untilAborted, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
+import { formatMetaV1Time } from '../../core/locks/recorded-time.ts';
+import {
+  kindSlashNameOf,
+  isBinding,
+  isAdmissionPolicy,
+  metadataNameOf,
+  admissionObjectPlaceOf,
+  type AdmissionObject,
+} from '../../webhook/registration/admission-paths.ts';
+import { driftedSpecFieldPaths } from '../../webhook/registration/webhook-drift.ts';
+import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
+import type { Term } from '../../election/term.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { lockFenceResource, type LockFence } from './api.ts';
+import { ImpersonationPermissionCache } from './impersonation.ts';
+import { installedFences, type InstalledFence } from './installed.ts';
+import type { FenceNamespaceLeases } from './lease-facts.ts';
+import { FenceQuota } from './limits.ts';
+import { listFences, type ListedFence } from './listed.ts';
+import { fenceObjectsWithExpiredRenewTime, fenceAdmissionPolicyNameOf } from './objects.ts';
+import { readServedResources, type ServedResources } from './served.ts';
+import {
+  notReadyCondition,
+  fenceOverQuotaCondition,
+  readyConditionOf,
+  notReadyReasonsWithoutPolicy,
+  type ReadyCondition,
+} from './status.ts';
+
+/**
+ * Why all fences reject nothing at present. `Suspended`: an administrator has suspended lockwarden, which the API server notices by itself.
+ * `TurnedOff`: the webhook configuration was deleted, so lockwarden rewrites all fences to only audit.
+ */
+export type FencesDisabledReason = keyof typeof stopMessages;
+
+const stopMessages = {
+  Suspended: 'lockwarden is suspended, so the fence rejects nothing',
+  TurnedOff: 'lockwarden’s webhook configuration is deleted, so the fence only audits',
+};
+
+export interface FenceReconcilerOptions {
+  readonly client: KubeClient;
+  readonly clock: MonotonicClock;
+  /** The API server's time, in Unix milliseconds; null: not known yet. */
+  readonly nowMs: () => number | null;
+  readonly logger: Logger;
+  readonly sleep: Sleep;
+  /** The holder of a fence's lock, and the other unexpired Leases in its namespace. Default: nothing is known. */
+  readonly leaseFactsOf?: (fence: LockFence, signal: AbortSignal) => Promise<FenceNamespaceLeases>;
+  /** Whether an administrator has exempted a namespace from the quota on fences. Default: none is exempt. */
+  readonly isUnlimited?: (namespace: string) => boolean;
+  /** Whether a namespace is known not to exist. Default: every namespace may exist. */
+  readonly lacksNamespace?: (name: string) => boolean;
+  /** lockwarden's namespace, and whether lockwarden is suspended or turned off. If absent, fences ignore both. */
+  readonly stops?: { readonly namespace: string; readonly current: () => FencesDisabledReason | null };
+  /** Resolves once the replica has listed all locks and namespaces. Fences are not reconciled before then. */
+  readonly synced?: Promise<unknown>;
+}
+
+/**
+ * LIMIT: within this time, a new fence is in force, and a fence whose lease has expired stops rejecting. Three list requests in that time
+ * cost an API server next to nothing.
+ */
+const tickMs = 10_000;
+/** The label on the admission policies and bindings that lockwarden has generated from a LockFence, and deletes with it. */
+const keptBy = 'lockwarden.dev/kept-by';
+/**
+ * LIMIT: the pause between two reconciliations is at least this many times as long as listing the LockFences takes. So even if a tenant
+ * makes that list slow, lockwarden's leader spends only a fifth of its time on it.
+ */
+const restFactor = 4;
+
+/** The state of one reconciliation of all fences in the cluster. */
+interface Pass {
+  readonly term: Term;
+  readonly served: ServedResources;
+  /** The valid fences of the namespace that is being reconciled. */
+  readonly fences: readonly LockFence[];
+  /**
+   * The generated admission policies and bindings that no LockFence has needed so far in this reconciliation, by policy name. They are
+   * deleted at its end, bindings first, so that no binding outlives its policy.
+   */
+  readonly unclaimed: Map<string, readonly AdmissionObject[]>;
+}
+
+export class FenceReconciler implements LeaderTask {
+  readonly #options: FenceReconcilerOptions;
+  readonly #reviews: ImpersonationPermissionCache;
+  #loop: Loop | null = null;
+  /** Whether lockwarden was suspended or turned off when the fences were last reconciled; null if neither. */
+  #stop: FencesDisabledReason | null = null;
+  #lastListMs = 0;
+
+  constructor(options: FenceReconcilerOptions) {
+    this.#options = options;
+    this.#reviews = new ImpersonationPermissionCache(options);
+  }
+
+  wake(): void {
+    // Fences are reconciled at once only if lockwarden was suspended, resumed, or turned off or on. Other events do not affect them.
+    if ((this.#options.stops?.current() ?? null) !== this.#stop) this.#loop?.wake();
+  }
+
+  async run(term: Term): Promise<void> {
+    const { logger, sleep, synced } = this.#options;
+    await Promise.race([synced, untilAborted(term.signal)]);
+    this.#loop = new Loop({
+      check: () => this.#check(term),
+      onError: (error, retryInMs) =>
+        logger.warn({ reason: messageOf(error), retryInMs }, 'fences not written'),
+      // After a transient error, the retry waits at least the usual interval between reconciliations. Each one lists three kinds in the
+      // whole cluster, which would burden an API server in trouble.
+      retryAfterMs: (error) => (isTransientError(error) ? Math.max(tickMs, error.retryAfterMs) : 0),
+      sleep,
+    });
+    await this.#loop.run(term.signal);
+  }
+
+  async #check(term: Term): Promise<number> {
+    const { client, clock, isUnlimited = () => false } = this.#options;
+    this.#stop = this.#options.stops?.current() ?? null;
+    const startedAt = clock.monotonicMs();
+    const byNamespace = await listFences(client, isUnlimited, term.signal);
+    const listMs = clock.monotonicMs() - startedAt;
+    // The pause between reconciliations grows only if listing the LockFences was slow twice in a row, as it is with a tenant's large
+    // fences. A single slow list may have waited out an outage, and new fences must not then wait four times as long.
+    const usualListMs = Math.min(listMs, this.#lastListMs);
+    this.#lastListMs = listMs;
+    const unclaimed = await this.#managedObjects(term.signal);
+    const all = [...byNamespace.values()].flat();
+    const versions = all.flatMap((listed) =>
+      'lock' in listed.content
+        ? listed.content
+        : storedVersionsOf(unclaimed.get(fenceAdmissionPolicyNameOf(listed))),
+    );
+    const served = await readServedResources(client, versions, term.signal);
+    for (const [namespace, ofNamespace] of byNamespace) {
+      const allowance = isUnlimited(namespace) ? null : new FenceQuota(served);
+      const fences = ofNamespace.flatMap(({ content }) => ('lock' in content ? content : []));
+      const pass = { term, unclaimed, served, fences };
+      for (const listed of ofNamespace)
+        await this.#writeStatus(listed, await this.#keep(listed, allowance, pass), term);
+    }
+    for (const object of [...unclaimed.values()].flat()) await this.#remove(object, term);
+    return Math.max(tickMs, restFactor * usualListMs);
+  }
+
+  async #managedObjects(signal: AbortSignal): Promise<Pass['unclaimed']> {
+    const { client } = this.#options;
+    const labelSelector = `${keptBy}=lockwarden`;
+    const bindings = await list(client, { ...admissionPolicyBindings, labelSelector }, signal);
+    const policies = await list(client, { ...admissionPolicies, labelSelector }, signal);
+    // The items of a list response have no `kind`.
+    const found: readonly AdmissionObject[] = [
+      ...bindings.map((each) => ({ ...each, kind: 'ValidatingAdmissionPolicyBinding' })),
+      ...policies.map((each) => ({ ...each, kind: 'ValidatingAdmissionPolicy' })),
+    ];
+    return Map.groupBy(found, (object) =>
+      isAdmissionPolicy(object) ? metadataNameOf(object) : (object.spec?.policyName ?? ''),
+    );
+  }
+
+  /**
+   * Writes the admission policy and bindings of one fence, and takes those that it needs off the list of objects to delete. Returns the
+   * fence's `Ready` condition.
+   */
+  async #keep(listed: ListedFence, allowance: FenceQuota | null, pass: Pass): Promise<ReadyCondition> {
+    const { content, namespace } = listed;
+    const policyName = fenceAdmissionPolicyNameOf(listed);
+    const stored = pass.unclaimed.get(policyName) ?? [];
+    const limit = 'lock' in content ? (allowance?.add(content) ?? null) : null;
+    if (limit !== null) return fenceOverQuotaCondition(namespace, limit);
+    const ready = 'lock' in content ? await this.#enforce(content, pass) : content;
+    // If a LockFence is invalid, or the API server rejects its admission policy, the previous policy stays in force, and so counts against
+    // the namespace's quota.
+    const isMistake = ready.reason === 'Invalid' || ready.reason === 'Refused';
+    if (isMistake && storedVersionsOf(stored).every((fence) => (allowance?.add(fence) ?? null) === null))
+      pass.unclaimed.delete(policyName);
+    return ready;
+  }
+
+  async #enforce(fence: LockFence, { term, served, fences, unclaimed }: Pass): Promise<ReadyCondition> {
+    const stored = new Map(
+      unclaimed.get(fenceAdmissionPolicyNameOf(fence))?.map((object) => [kindSlashNameOf(object), object]),
+    );
+    const leases = await this.#options.leaseFactsOf?.(fence, term.signal);
+    // A renew time that the stored admission policy already treats as expired is kept. It is harmless once the lock has been renewed, and a
+    // replica that has just become leader may not know the lock's state yet.
+    const expiredRenewal =
+      leases?.holder?.expiredRenewal ?? storedVersionsOf([...stored.values()])[0]?.expiredRenewal;
+    const desired = this.#desired(fence, expiredRenewal);
+    try {
+      for (const object of desired)
+        if (!stored.has(kindSlashNameOf(object)) && (await this.#isAppliedByHand(object, term)))
+          return notReadyCondition(
+            'AppliedByHand',
+            `${kindSlashNameOf(object)} was applied by hand, and stays as it is. Delete it, or give this LockFence another name`,
+          );
+      for (const object of desired) {
+        if (driftedSpecFieldPaths(stored.get(kindSlashNameOf(object)), object).length > 0)
+          await this.#write(object, term);
+        stored.delete(kindSlashNameOf(object));
+      }
+      unclaimed.set(fenceAdmissionPolicyNameOf(fence), [...stored.values()]);
+      if (this.#stop !== null) return notReadyCondition(this.#stop, stopMessages[this.#stop]);
+      const { lacksNamespace } = this.#options;
+      const mayImpersonate = await this.#reviews.mayImpersonate(fence, term.signal);
+      const facts = { served, fences, lacksNamespace, mayImpersonate, holder: null, ...leases };
+      return readyConditionOf({ ...fence, expiredRenewal }, facts, leases?.holder !== null);
+    } catch (error) {
+      // One fence whose admission policy the API server rejects must not keep the others from being reconciled.
+      if (!isKubeErrorOfKind(error, 'invalid') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
+      return notReadyCondition('Refused', error.message);
+    }
+  }
+
+  #desired(fence: LockFence, expiredRenewal: string | undefined): readonly AdmissionObject[] {
+    const { stops } = this.#options;
+    const enforced: LockFence = this.#stop === 'TurnedOff' ? { ...fence, enforcement: 'Audit' } : fence;
+    const objects = fenceObjectsWithExpiredRenewTime(enforced, expiredRenewal).map(withLabel);
+    return stops === undefined
+      ? objects
+      : objects.map((object) => withSuspensionCheck(object, stops.namespace));
+  }
+
+  async #isAppliedByHand(object: AdmissionObject, { signal }: Term): Promise<boolean> {
+    const found = await get(this.#options.client, admissionObjectPlaceOf(object), { signal });
+    return found !== null && !isManaged(found);
+  }
+
+  async #write(desired: AdmissionObject, term: Term): Promise<void> {
+    const result = await this.#objectOf(desired).keep(desired, {
+      ...leaderOnlyWriteOptions(term),
+      mayCreate: true,
+    });
+    if (result.kind === 'missing' && result.rejection !== null) throw result.rejection;
+    this.#options.logger.info({ object: kindSlashNameOf(desired) }, 'fence written');
+  }
+
+  async #remove(object: AdmissionObject, term: Term): Promise<void> {
+    term.guard();
+    await this.#objectOf(object).remove(isManaged, term.signal);
+    this.#options.logger.info({ object: kindSlashNameOf(object) }, 'fence removed');
+  }
+
+  #objectOf(object: AdmissionObject): ObjectReconciler<AdmissionObject> {
+    const { client, clock } = this.#options;
+    // An object without lockwarden's label is never overwritten: somebody may have applied one of this name since the list.
+    const drift = (stored: AdmissionObject, desired: AdmissionObject): readonly string[] =>
+      isManaged(stored) ? driftedSpecFieldPaths(stored, desired) : [];
+    return new ObjectReconciler({ client, clock, place: admissionObjectPlaceOf(object), drift });
+  }
+
+  async #writeStatus(listed: ListedFence, ready: ReadyCondition, term: Term): Promise<void> {
+    const { client, nowMs, logger } = this.#options;
+    const { namespace, name, status, generation: observedGeneration } = listed;
+    const before = status?.conditions?.[0];
+    const isSame =
+      before?.status === ready.status && before.reason === ready.reason && before.message === ready.message;
+    const now = nowMs();
+    const isWritten = isSame && status?.observedGeneration === observedGeneration;
+    if (isWritten || now === null) return;
+    const fields = { fence: `${namespace}/${name}`, reason: ready.message };
+    if (ready.status === 'False' && ready.reason !== this.#stop)
+      logger.warn(
+        fields,
+        notReadyReasonsWithoutPolicy.includes(ready.reason) ? 'fence not written' : 'fence has a gap',
+      );
+    const lastTransitionTime =
+      before?.status === ready.status ? before.lastTransitionTime : formatMetaV1Time(now);
+    const conditions = [{ type: 'Ready', ...ready, observedGeneration, lastTransitionTime }];
+    term.guard();
+    const place = { ...lockFenceResource, namespace, name, subresource: 'status' };
+    // A LockFence that was deleted meanwhile must not keep the other fences from being reconciled.
+    await patch(client, place, { status: { observedGeneration, conditions } }).catch(
+      nullOnErrorKind('not-found'),
+    );
+  }
+}
+
+function withLabel(object: AdmissionObject): AdmissionObject {
+  const labels = { ...object.metadata?.labels, [keptBy]: 'lockwarden' };
+  return { ...object, metadata: { ...object.metadata, labels } };
+}
+
+function isManaged(object: AdmissionObject): boolean {
+  return object.metadata?.labels?.[keptBy] === 'lockwarden';
+}
+
+function storedVersionsOf(objects: readonly AdmissionObject[] = []): readonly InstalledFence[] {
+  return installedFences(objects.filter(isAdmissionPolicy), objects.filter(isBinding));
+}

@@ -1,0 +1,178 @@
+/**
+ * Determines when a write to a lock happened, given its watch event. The API server's managedFields timestamps are preferred to the event's
+ * arrival time, because a watch may lag.
+ */
+import {
+  emptyLockRecord,
+  protectedLeaseDurationMaxMs,
+  releasedLeaseDurationMs,
+  type LockRecord,
+  type LockState,
+  type ManagedFieldsStamp,
+} from '../../core/lock.ts';
+import {
+  serverTimeOfLastRenewal,
+  lockRecordOf,
+  startOfLease,
+  managedFieldsEntryOfWrite,
+} from '../../core/stamps.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
+import { serverTimestampResolutionMs, type MonotonicMs } from '../../core/time.ts';
+import { classifyNonHolderFieldManager, type LockReleaserKind, type LockWriteEvent } from './event.ts';
+import { isLeaseLiveAtAge } from './term.ts';
+
+/**
+ * LIMIT: two clocks count as agreeing on the time of a write if they differ by at most this much. A managedFields timestamp is up to a
+ * second early, and a request may take another second.
+ */
+const agreeMs = 2_000;
+
+/** When a replica read a watch event, by its own monotonic clock (`at`) and by the API server's clock (`serverMs`). */
+export interface WatchEventArrivalTime {
+  readonly at: MonotonicMs;
+  /** How long the watch event may have waited unread, because the replica's own process was stalled. */
+  readonly waitedMs: number;
+  readonly serverMs: number;
+}
+
+/** Returns a write's managedFields timestamp; null if it only removed fields or the object, or there are no managedFields. */
+export function managedFieldsTimeOfWrite(before: LockState | null, after: LockState | null): number | null {
+  return after && (stampedEntry(before, after)?.at ?? null);
+}
+
+/**
+ * Computes whether the lease in the earlier lock version `promise` was unexpired when the version `after` was written, and how much of the
+ * lease was left. The result is used to detect thefts after they were stored. The managedFields timestamps of the two versions decide; the
+ * watch event's arrival time counts only if a timestamp is missing, or to expose an API server's wrong clock.
+ */
+export function remainingLeaseAtWrite(
+  promise: ObservedStoredLock,
+  after: LockState | null,
+  stamp: number | null,
+  arrival: WatchEventArrivalTime,
+): { readonly isLive: boolean; readonly leftMs: number } {
+  const leaseMs = Math.min(lockRecordOf(promise.state)?.leaseDurationMs ?? 0, protectedLeaseDurationMaxMs);
+  const ageMs = Math.max(0, ageOf(promise, after, stamp, arrival));
+  return { isLive: isLeaseLiveAtAge(ageMs, leaseMs), leftMs: leaseMs - ageMs };
+}
+
+function ageOf(
+  promise: ObservedStoredLock,
+  after: LockState | null,
+  stamp: number | null,
+  arrival: WatchEventArrivalTime,
+): number {
+  const { state, stampedAt, since } = promise;
+  const seenMs = arrival.at - arrival.waitedMs - since.max;
+  const start = stampedAt ?? startOfLease(state).stamp;
+  const writtenMs = writtenAt(after) - writtenAt(state);
+  // For a lock without managedFields, only the clients' own renewTime values date the writes. Those values may make the lease seem older
+  // than the watch observed, but never younger.
+  if (start === null || after?.stamps.count === 0)
+    return writtenMs >= seenMs - agreeMs ? Math.max(writtenMs, seenMs) : seenMs + arrival.waitedMs;
+  // If the lease was read from a list rather than from a watch event, its age is also measured from its managedFields timestamp, because
+  // the renewal happened some time before the list arrived.
+  if (stamp === null)
+    return stampedAt === null ? Math.max(seenMs, arrival.serverMs - arrival.waitedMs - start) : seenMs;
+  const stampedMs = subsecondManagedFieldsTimeMs(stamp, after) - subsecondManagedFieldsTimeMs(start, state);
+  if (agree(stampedMs, writtenMs) || agree(stampedMs, seenMs)) return stampedMs;
+  // For a lock that was read from a list, the managedFields timestamp may belong to a later write to another field, so the larger of the
+  // two estimates of the lease's age is used.
+  if (stampedAt === null) return Math.max(stampedMs, seenMs);
+  return agree(writtenMs, seenMs) || stamp > arrival.serverMs + agreeMs ? seenMs : stampedMs;
+}
+
+/**
+ * Refines a managedFields timestamp, which has whole seconds, with the fraction of a second from the writer's renewTime. The result stays
+ * within the second of the managedFields timestamp.
+ */
+export function subsecondManagedFieldsTimeMs(stamp: number, state: LockState | null): number {
+  const writtenMs = writtenAt(state);
+  return agree(writtenMs, stamp)
+    ? Math.min(Math.max(writtenMs, stamp), stamp + serverTimestampResolutionMs)
+    : stamp;
+}
+
+function writtenAt(state: LockState | null): number {
+  return lockRecordOf(state)?.renewTime?.at ?? NaN;
+}
+
+function agree(aMs: number, bMs: number): boolean {
+  return Math.abs(aMs - bMs) <= agreeMs;
+}
+
+/**
+ * Converts two successive versions of a watched lock into a write for the lock's history of holders. Null if the write changed nothing that
+ * the history uses. `nowMs` dates a write that has no managedFields timestamp.
+ */
+export function lockWriteEventFromWatch(
+  before: ObservedStoredLock | null,
+  after: ObservedStoredLock,
+  nowMs: () => number,
+): LockWriteEvent | null {
+  const record = lockRecordOf(after.state) ?? emptyLockRecord;
+  const isRepeat = before !== null && isSameRenewal(before, after);
+  if (isRepeat && hasSameSettings(lockRecordOf(before.state) ?? emptyLockRecord, record)) return null;
+  const isHeld = record.holder !== null && !isRepeat;
+  const stamp =
+    (isRepeat ? null : after.stampedAt) ?? (isHeld ? serverTimeOfLastRenewal(after.state) : null) ?? nowMs();
+  const mayBeRelease = before !== null && (!isHeld || record.leaseDurationMs === releasedLeaseDurationMs);
+  return {
+    did: 'stored',
+    record,
+    atMs: subsecondManagedFieldsTimeMs(stamp, after.state),
+    isNext: before !== null && after.stampedAt !== null && isSteady(before, after),
+    client: null,
+    pod: null,
+    watched: {
+      by: mayBeRelease ? writerOf(before.state, after.state) : 'holder',
+      isClockOff: Math.abs(writtenAt(after.state) - stamp) > agreeMs,
+      wasLive: before && wasLiveAtTakeover(before, after, nowMs),
+    },
+  };
+}
+
+function hasSameSettings(a: LockRecord, b: LockRecord): boolean {
+  return a.leaseDurationMs === b.leaseDurationMs && a.preferredHolder === b.preferredHolder;
+}
+
+/** Whether the old lease was unexpired at a takeover. Null if the holder did not change, or managedFields do not date the write. */
+function wasLiveAtTakeover(
+  before: ObservedStoredLock,
+  after: ObservedStoredLock,
+  nowMs: () => number,
+): boolean | null {
+  if (before.holder === after.holder || after.stampedAt === null) return null;
+  const arrival = { at: after.since.max as MonotonicMs, waitedMs: 0, serverMs: nowMs() };
+  return remainingLeaseAtWrite(before, after.state, after.stampedAt, arrival).isLive;
+}
+
+/**
+ * Whether the replica's clock or the holder's clock confirms the time between two writes that their managedFields timestamps show. The
+ * timestamps alone can mislead, because the clocks of API servers may differ or be reset.
+ */
+function isSteady(before: ObservedStoredLock, after: ObservedStoredLock): boolean {
+  const stampedMs =
+    (after.stampedAt ?? NaN) - (before.stampedAt ?? serverTimeOfLastRenewal(before.state) ?? NaN);
+  const writtenMs = writtenAt(after.state) - writtenAt(before.state);
+  return agree(after.since.max - before.since.max, stampedMs) || agree(writtenMs, stampedMs);
+}
+
+function stampedEntry(before: LockState | null, after: LockState): ManagedFieldsStamp | undefined {
+  const known = new Map(before?.stamps.entries.map(({ key, at }) => [key, at]));
+  return (
+    managedFieldsEntryOfWrite(before, after) ??
+    after.stamps.entries.findLast(({ key, at }) => known.get(key) !== at)
+  );
+}
+
+/**
+ * Tells from the field manager in managedFields whether the holder, lockwarden, kubectl or another program made a write. Field managers
+ * tell programs apart, but not the pods of one program.
+ */
+function writerOf(before: LockState, after: LockState): LockReleaserKind {
+  const { manager } = stampedEntry(before, after) ?? {};
+  const renewers = before.stamps.entries.filter(({ ownsRenewTime }) => ownsRenewTime);
+  if (manager === undefined || renewers.some((each) => each.manager === manager)) return 'holder';
+  return classifyNonHolderFieldManager(manager);
+}

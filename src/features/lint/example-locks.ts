@@ -1,0 +1,164 @@
+/** Makes up example locks that several policies cover at once, so that lint can see how the policies affect each other. */
+import type { LockRef } from '../../core/lock.ts';
+import type { EffectivePolicy } from '../../policy/effective.ts';
+import { patternsWithTheirOverlaps } from '../../policy/overlaps.ts';
+import { isPatternSubsetOf, patternsOverlap } from '../../policy/pattern.ts';
+import type { Policy } from '../../policy/policy.ts';
+import { resolveEffectivePolicy } from '../../policy/resolve.ts';
+import {
+  namespaceNameLabel,
+  selectorAsRequirements,
+  selectorMatches,
+  type Labels,
+  type PolicyNamespaceSelector,
+  type LabelSelectorRequirement,
+} from '../../policy/selector.ts';
+import { exampleNameForPattern, type LockOrNamespaceNameKind } from '../../policy/names.ts';
+
+export interface LintContext {
+  readonly ownNamespace: string;
+  /** The labels of the namespaces that lint knows, by namespace name. */
+  readonly namespaces: Pick<ReadonlyMap<string, Labels>, 'get'>;
+}
+
+type Example = EffectivePolicy & { readonly lock: LockRef };
+
+/**
+ * LIMIT: lint makes up at most this many example locks for a combination of policies. A policy may have 64 patterns for lock names and 64
+ * for namespaces, too many to check all their combinations.
+ */
+const examplesMax = 256;
+/** LIMIT: the search for overlapping name patterns may take only milliseconds, because lint checks every pair of policies. */
+const overlapLimits = { overlaps: examplesMax, steps: 20_000 };
+
+/** Yields the effective settings of made-up locks that two policies both cover, for each pair of overlapping name patterns. */
+export function* resolveExampleLocksOfPolicyPair(
+  a: Policy,
+  b: Policy,
+  context: LintContext,
+): Generator<Example> {
+  if (!policiesMayCoverSameLock(a, b)) return;
+  for (const example of exampleLocksMatchingAllPolicies([a, b], context)) {
+    const effective = resolveEffectivePolicy({
+      ...example,
+      policies: [a, b],
+      ownNamespace: context.ownNamespace,
+    });
+    if (effective?.policies.length === 2) yield { ...effective, lock: example.lock };
+  }
+}
+
+/**
+ * Makes up an example lock for each combination of the policies' overlapping name and namespace patterns. Exclusions such as `excludeNames`
+ * are ignored, so a policy may not cover every example.
+ */
+export function* exampleLocksMatchingAllPolicies(
+  policies: readonly Policy[],
+  context: LintContext,
+): Generator<{ readonly lock: LockRef; readonly namespaceLabels: Labels }> {
+  const kind = policies[0]?.scope.kinds.find((each) =>
+    policies.every(({ scope }) => scope.kinds.includes(each)),
+  );
+  if (kind === undefined) return;
+  const names = exampleNames('lock', policies.map(namesOf));
+  let count = 0;
+  for (const namespace of exampleNames('namespace', policies.map(namespacesOf))) {
+    const namespaceLabels = labelsOf(namespace, policies, context);
+    if (namespaceLabels === null) continue;
+    for (const name of names) {
+      yield { lock: { kind, namespace, name }, namespaceLabels };
+      count += 1;
+      if (count === examplesMax) return;
+    }
+  }
+}
+
+/**
+ * Whether two policies may cover a common lock. This check is cheap: thousands of policies make millions of pairs, and most have nothing in
+ * common.
+ */
+export function policiesMayCoverSameLock(a: Policy, b: Policy): boolean {
+  return (
+    mayOverlap(namesOf(a), namesOf(b)) &&
+    !mapsDisagreeOnSomeKey(
+      a.spec.match?.namespaceSelector?.matchLabels,
+      b.spec.match?.namespaceSelector?.matchLabels,
+    ) &&
+    mayOverlap(namespacesOf(a), namespacesOf(b))
+  );
+}
+
+function mayOverlap(a: readonly string[], b: readonly string[]): boolean {
+  return a.some((one) => b.some((other) => patternsOverlap(one, other)));
+}
+
+export function mapsDisagreeOnSomeKey(a: Labels = {}, b: Labels = {}): boolean {
+  for (const key in a) if (Object.hasOwn(b, key) && b[key] !== a[key]) return true;
+  return false;
+}
+
+function exampleNames(
+  kind: LockOrNamespaceNameKind,
+  lists: readonly (readonly string[])[],
+): ReadonlySet<string> {
+  const shared = lists.reduce(sharedPatterns, ['*']);
+  // Also make an example name with each `*` replaced by `x`. The shortest name that matches `orders*` is `orders`, which a policy may
+  // exclude or select by its exact name.
+  const longer = shared.map((pattern) => pattern.replaceAll('*', 'x'));
+  return new Set([...shared, ...longer].flatMap((pattern) => exampleNameForPattern(pattern, kind) ?? []));
+}
+
+function sharedPatterns(a: readonly string[], b: readonly string[]): readonly string[] {
+  // The search for overlapping name patterns has a budget, and drops all overlaps of a pattern in the second list if they exceed it. So the
+  // shorter list goes first, which gives each pattern of the second list fewer overlaps.
+  const lists = a.length <= b.length ? [a, b] : [b, a];
+  const given = new Set(lists.flat());
+  const isShared = (pattern: string): boolean =>
+    !given.has(pattern) || lists.every((list) => list.some((wider) => isPatternSubsetOf(pattern, wider)));
+  return patternsWithTheirOverlaps(lists, overlapLimits).patterns.filter(isShared).slice(0, examplesMax);
+}
+
+const namesOf = ({ spec }: Policy): readonly string[] => spec.match?.names ?? ['*'];
+
+/** The name patterns of a policy's namespaces. Names that its selector lists for `kubernetes.io/metadata.name` take precedence. */
+function namespacesOf({ ref, spec: { match = {} } }: Policy): readonly string[] {
+  if (ref.kind === 'LockPolicy') return [ref.namespace];
+  const { namespaces = ['*'], namespaceSelector } = match;
+  if (namespaceSelector === undefined) return namespaces;
+  const names = listedValues(
+    selectorAsRequirements(namespaceSelector).filter(({ key }) => key === namespaceNameLabel),
+  );
+  return names.length === 0 ? namespaces : names;
+}
+
+/**
+ * The labels to assume for the namespace of an example lock. If the namespace is known or has a LockPolicy, they are its known labels.
+ * Otherwise they are made up to satisfy the selectors of all the policies; null if that is impossible.
+ */
+function labelsOf(namespace: string, policies: readonly Policy[], context: LintContext): Labels | null {
+  const known = context.namespaces.get(namespace);
+  const exists = known !== undefined || policies.some(({ ref }) => ref.kind === 'LockPolicy');
+  const selectors = policies.map(({ spec }) => spec.match?.namespaceSelector ?? {});
+  const name = { [namespaceNameLabel]: namespace };
+  return exists ? { ...known, ...name } : labelsSatisfyingSelectors([{ matchLabels: name }, ...selectors]);
+}
+
+/** Makes up labels that satisfy all the given selectors. Null if the selectors contradict each other. */
+export function labelsSatisfyingSelectors(selectors: readonly PolicyNamespaceSelector[]): Labels | null {
+  const labels = {};
+  // Requirements on different label keys are independent, so a value is chosen for each key separately.
+  for (const [key, matchExpressions] of Map.groupBy(
+    selectors.flatMap(selectorAsRequirements),
+    (each) => each.key,
+  )) {
+    const options = ['any-other', ...listedValues(matchExpressions)].map((value) => ({ [key]: value }));
+    const solution = [{}, ...options].find((option) => selectorMatches({ matchExpressions }, option));
+    if (solution === undefined) return null;
+    Object.assign(labels, solution);
+  }
+  return labels;
+}
+
+function listedValues(requirements: readonly LabelSelectorRequirement[]): string[] {
+  return requirements.flatMap(({ operator, values = [] }) => (operator === 'In' ? values : []));
+}

@@ -1,0 +1,189 @@
+/** Lints a policy manifest for fields and values that the API server or lockwarden would reject or drop. */
+import { quoteValueForMessage, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
+import { unknownFields } from '../../text/input/unknown-fields.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import { clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../policy/api.ts';
+import type { JsonSchema } from '../../text/input/json-schema.ts';
+import { jsonSchemaOfKind } from '../../policy/json-schema.ts';
+import { formatFieldPath, type PolicyValidationError } from '../../policy/policy.ts';
+import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
+import { didYouMean, quotedList, type LintRemark } from './finding.ts';
+
+const schemas = {
+  LockPolicy: jsonSchemaOfKind(lockPolicyKindDefinition),
+  ClusterLockPolicy: jsonSchemaOfKind(clusterLockPolicyKindDefinition),
+};
+
+type Kind = keyof typeof schemas;
+
+/**
+ * Reports the unknown fields, duplicate list items and invalid values in a policy manifest.
+ *
+ * @param faults the validation errors that `parsePolicy` has found
+ */
+export function* lintUnknownAndInvalidFields(
+  { value }: Manifest,
+  kind: Kind,
+  faults: readonly PolicyValidationError[],
+): Generator<LintRemark> {
+  yield* metadataRemarks(value, kind);
+  for (const { path } of unknownFields(value, schemas[kind])) yield unknownField(path, kind);
+  yield* duplicates(value, schemas[kind], []);
+  for (const fault of faults) yield faultRemark(fault, value, kind);
+}
+
+/** The API server ignores case when it validates annotation keys. */
+const annotationKey = new RegExp(labelKeyRegex, 'i');
+
+/** Reports invalid labels and annotations in a policy's `metadata`, and metadata fields of the wrong type. */
+function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<LintRemark> {
+  for (const [field, content] of Object.entries(valueAtFieldPath(value, ['metadata']) ?? {}) as [
+    string,
+    unknown,
+  ][]) {
+    const type = schemaAt(schemas[kind], ['metadata', field])?.type;
+    if (content === null || type === undefined || type === typeOf(content)) continue;
+    yield {
+      rule: 'InvalidValue',
+      path: ['metadata', field],
+      message: `\`metadata.${field}\` does not take ${quoteValueForMessage(content)}`,
+      suggestion: `give a value of the type ${type}`,
+    };
+  }
+  for (const field of ['labels', 'annotations']) {
+    const keyForm = field === 'labels' ? labelKeyRegex : annotationKey;
+    const texts = Object.entries(valueAtFieldPath(value, ['metadata', field]) ?? {}) as [string, unknown][];
+    for (const [key, text] of texts) {
+      const isText = text === null || typeof text === 'string';
+      const isValid = isText && (field === 'annotations' || labelValueRegex.test(text ?? ''));
+      if (isValid && keyForm.test(key)) continue;
+      yield {
+        rule: 'InvalidValue',
+        path: ['metadata', field, key],
+        message: `\`metadata.${field}\` does not take ${quoteValueForMessage(isValid ? key : text)}`,
+        suggestion: isText
+          ? 'keys and labels have at most 63 letters, digits, `-`, `_` and `.`, and begin and end with a letter or digit'
+          : 'put it in quotes; without them it is no text',
+      };
+    }
+  }
+}
+
+/** The JSON Schema type of a value. */
+function typeOf(value: unknown): string {
+  if (Array.isArray(value)) return 'array';
+  return Number.isInteger(value) ? 'integer' : typeof value;
+}
+
+/** Matches the field names with which people try to select locks by label, which policies cannot do. */
+const labelSelection = /^((lock|object|label)?selector|(match)?labels|matchexpressions)$/i;
+
+function unknownField(path: YamlFieldPath, kind: Kind): LintRemark {
+  const name = String(path.at(-1));
+  const parent = path.slice(0, -1);
+  const where = parent.length === 0 ? 'a policy' : `\`${formatFieldPath(parent)}\``;
+  if (labelSelection.test(name) && /^spec(\.match)?$/.test(formatFieldPath(parent))) {
+    return {
+      rule: 'LabelSelection',
+      path,
+      message: `locks cannot be selected by labels: clients renew with PUT of objects of their own, which drops labels, and the policy would stop matching the lock`,
+      suggestion: 'select locks by `names`, and namespaces by the `namespaceSelector` of a ClusterLockPolicy',
+    };
+  }
+  return {
+    rule: 'UnknownField',
+    path,
+    message: `${where} has no field \`${name}\`; the API server would drop it`,
+    suggestion: advice(name, parent, kind),
+  };
+}
+
+function advice(name: string, parent: YamlFieldPath, kind: Kind): string {
+  const other: Kind = kind === 'LockPolicy' ? 'ClusterLockPolicy' : 'LockPolicy';
+  if (schemaAt(schemas[other], [...parent, name]) !== undefined) return `only a ${other} has it`;
+  const known = Object.keys(schemaAt(schemas[kind], parent)?.properties ?? {});
+  const elsewhere = findField(schemas[kind], name);
+  const fallback = elsewhere === null ? `it has ${quotedList(known)}` : `did you mean \`${elsewhere}\`?`;
+  return didYouMean(name, known) ?? fallback;
+}
+
+/** Finds duplicates in lists that the API server treats as sets or keyed maps. */
+function* duplicates(value: unknown, schema: JsonSchema, path: YamlFieldPath): Generator<LintRemark> {
+  if (typeof value !== 'object' || value === null) return;
+  if (Array.isArray(value)) yield* duplicateEntries(value, schema, path);
+  for (const [name, child] of Object.entries(value) as [string, unknown][]) {
+    const step = Array.isArray(value) ? Number(name) : name;
+    const inner = schemaAt(schema, [step]);
+    if (inner !== undefined) yield* duplicates(child, inner, [...path, step]);
+  }
+}
+
+function* duplicateEntries(
+  list: readonly unknown[],
+  schema: JsonSchema,
+  path: YamlFieldPath,
+): Generator<LintRemark> {
+  const [key] = (schema['x-kubernetes-list-map-keys'] ?? []) as readonly string[];
+  if (key === undefined && schema['x-kubernetes-list-type'] !== 'set') return;
+  const seen = new Set<unknown>();
+  for (const index of list.keys()) {
+    const at = key === undefined ? [index] : [index, key];
+    const id = valueAtFieldPath(list, at);
+    if (typeof id === 'string' && seen.has(id)) {
+      yield {
+        rule: 'DuplicateEntry',
+        path: [...path, ...at],
+        message: `\`${id}\` stands twice in \`${formatFieldPath(path)}\`, and the API server takes each once`,
+        suggestion: 'remove one of the two',
+      };
+    }
+    seen.add(id);
+  }
+}
+
+function faultRemark(
+  { path, field, why, isMisformed }: PolicyValidationError,
+  value: Manifest['value'],
+  kind: Kind,
+): LintRemark {
+  const found = valueAtFieldPath(value, path);
+  const values = schemaAt(schemas[kind], path)?.enum;
+  const remark = { rule: 'InvalidValue', path, suggestion: descriptionAt(path, kind) } as const;
+  if (found === undefined) return { ...remark, message: `\`${field}\` is missing` };
+  const message = `\`${field}\` does not take ${quoteValueForMessage(found)}`;
+  if (values !== undefined) return { ...remark, message, suggestion: oneOf(found, values) };
+  if (isMisformed) return { ...remark, message };
+  return { ...remark, message: `\`${field}\`: ${why.charAt(0).toLowerCase()}${why.slice(1)}` };
+}
+
+function oneOf(found: unknown, values: readonly string[]): string {
+  const completions = typeof found === 'string' ? values.filter((each) => each.startsWith(found)) : [];
+  return didYouMean(found, values) ?? `it takes ${quotedList(completions.length > 0 ? completions : values)}`;
+}
+
+/**
+ * The description of a policy field in the JSON Schema. A field without one gets that of its nearest parent that has one; `spec` always
+ * does.
+ */
+function descriptionAt(path: YamlFieldPath, kind: Kind): string {
+  const description = schemaAt(schemas[kind], path)?.description;
+  if (description === undefined) return descriptionAt(path.slice(0, -1), kind);
+  return `${formatFieldPath(path)}: ${description}`;
+}
+
+function schemaAt(schema: JsonSchema, path: YamlFieldPath): JsonSchema | undefined {
+  return path.reduce<JsonSchema | undefined>(
+    (current, step) => (typeof step === 'number' ? current?.items : current?.properties?.[String(step)]),
+    schema,
+  );
+}
+
+/** The dotted path of the first field with the given name, at any depth of a schema. Null if there is none. */
+function findField({ properties = {}, items }: JsonSchema, name: string): string | null {
+  if (name in properties) return name;
+  for (const [key, property] of Object.entries(properties)) {
+    const found = findField(property, name);
+    if (found !== null) return `${key}.${found}`;
+  }
+  return items === undefined ? null : findField(items, name);
+}

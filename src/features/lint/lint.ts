@@ -1,0 +1,162 @@
+/**
+ * Implements `lockwarden lint`, which finds mistakes in policy files before they are applied: within each policy, and between policies that
+ * cover the same locks. The functions take the text of the files, and do no I/O.
+ */
+import {
+  readManifests,
+  valueAtFieldPath,
+  type Manifest,
+  type SourceFile,
+} from '../../text/input/manifests.ts';
+import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
+import { namespaceNameLabel, type Labels } from '../../policy/selector.ts';
+import { PolicyStore } from '../../policy/store.ts';
+import { lintAgainstPoliciesInFiles } from './combinations.ts';
+import { lintConflictingPolicies } from './conflicts.ts';
+import {
+  lintFindingAtPosition,
+  locateLintRemarksInFile,
+  type LintFinding,
+  type LintRemark,
+} from './finding.ts';
+import { lintRulesMissingRequiredSetting } from './needs.ts';
+import { lintSinglePolicy } from './policy-remarks.ts';
+import { isPolicy, readPolicy, type PolicyFromFile } from './read-policy.ts';
+
+/** The result of linting policy files: the findings, sorted by file and line, and the number of policies that were checked. */
+export interface LintResult {
+  readonly findings: readonly LintFinding[];
+  readonly policies: number;
+}
+
+export interface PoliciesLoadedFromFiles {
+  readonly store: PolicyStore;
+  /** The loaded policies that have a `namespaceSelector`. Labels are known only for the Namespaces that the files define. */
+  readonly byLabels: readonly PolicyRef[];
+  /** The lint findings of severity `error` in the policy files, which may keep the policies from being used. */
+  readonly errors: readonly LintFinding[];
+}
+
+interface Contents {
+  readonly findings: LintFinding[];
+  /** The valid policies in the linted files, by their kind, namespace and name. */
+  readonly policies: Map<string, PolicyFromFile>;
+  readonly namespaces: Map<string, Labels>;
+  /** The number of policies in the linted files, including invalid ones. */
+  count: number;
+}
+
+export function lint(files: readonly SourceFile[], ownNamespace: string): LintResult {
+  const { findings, policies, namespaces, count } = readFiles(files, ownNamespace);
+  const context = { ownNamespace, namespaces };
+  const byNamespace = Map.groupBy(policies.values(), ({ ref }) => ref.namespace);
+  const conflicts = [...byNamespace.values()].flatMap((group) => [
+    ...lintConflictingPolicies(group, context),
+  ]);
+  const combined = [...byNamespace].flatMap(([namespace, group]) => {
+    const around = namespace === '' ? group : [...(byNamespace.get('') ?? []), ...group];
+    return group.flatMap((policy) =>
+      locateLintRemarksInFile(
+        policy.manifest,
+        lintAgainstPoliciesInFiles(policy, around, context).map((remark) => named(policy, remark)),
+      ),
+    );
+  });
+  const all = [...policies.values()];
+  const unmet = all.flatMap((policy) =>
+    locateLintRemarksInFile(policy.manifest, lintRulesMissingRequiredSetting(policy, all)),
+  );
+  return {
+    findings: sortByPlace([...findings, ...conflicts, ...combined, ...unmet], files),
+    policies: count,
+  };
+}
+
+/** Loads the policies and namespace labels in the given files into a store, for commands that work without a cluster. */
+export function loadPoliciesFromFiles(
+  files: readonly SourceFile[],
+  ownNamespace: string,
+): PoliciesLoadedFromFiles {
+  const { findings, policies, namespaces } = readFiles(files, ownNamespace);
+  const store = new PolicyStore(ownNamespace);
+  for (const [name, labels] of namespaces) store.putNamespace(name, labels);
+  for (const policy of policies.values()) store.put(policy);
+  const withSelector = [...policies.values()].filter(({ spec }) => spec.match?.namespaceSelector);
+  const errors = sortByPlace(findings, files).filter(({ severity }) => severity === 'error');
+  return { store, byLabels: withSelector.map(({ ref }) => ref), errors };
+}
+
+/** Prefixes a lint message with its policy's name, because a line number says little in an export of all of a cluster's policies. */
+function named({ ref }: PolicyFromFile, remark: LintRemark): LintRemark {
+  return { ...remark, message: `${describePolicy(ref)}: ${remark.message}` };
+}
+
+function sortByPlace(findings: readonly LintFinding[], files: readonly SourceFile[]): readonly LintFinding[] {
+  const order = new Map(files.map(({ name }, index) => [name, index]));
+  const indexOf = ({ file }: LintFinding): number => order.get(file) ?? 0;
+  return findings.toSorted((a, b) => indexOf(a) - indexOf(b) || a.line - b.line || a.column - b.column);
+}
+
+const noPolicy = {
+  rule: 'NoPolicy',
+  message: 'there is no policy in this file',
+  suggestion: 'leave the file out, or put a LockPolicy or ClusterLockPolicy into it',
+} as const;
+
+function readFiles(files: readonly SourceFile[], ownNamespace: string): Contents {
+  const contents: Contents = { findings: [], policies: new Map(), namespaces: new Map(), count: 0 };
+  for (const file of files) {
+    const read = readManifests(file);
+    if ('faults' in read) {
+      const suggestion = 'mend the YAML; nothing else of this file was looked at';
+      for (const { message, ...place } of read.faults)
+        contents.findings.push(
+          lintFindingAtPosition(file.name, place, { rule: 'InvalidYaml', message, suggestion }),
+        );
+      continue;
+    }
+    for (const manifest of read.manifests) {
+      if (manifest.value['kind'] === 'Namespace') addNamespace(contents, manifest);
+      if (isPolicy(manifest)) addPolicy(contents, manifest, ownNamespace);
+    }
+    if (
+      !read.manifests.some(
+        (manifest) =>
+          isPolicy(manifest) || ['LockFence', 'Namespace'].includes(String(manifest.value['kind'])),
+      )
+    )
+      contents.findings.push(lintFindingAtPosition(file.name, { line: 1, column: 1 }, noPolicy));
+  }
+  return contents;
+}
+
+function addNamespace({ namespaces }: Contents, { value }: Manifest): void {
+  const name = valueAtFieldPath(value, ['metadata', 'name']);
+  const labels = Object.entries(valueAtFieldPath(value, ['metadata', 'labels']) ?? {});
+  const asText = Object.fromEntries(labels.map(([key, label]) => [key, String(label)]));
+  if (typeof name === 'string') namespaces.set(name, { [namespaceNameLabel]: name, ...asText });
+}
+
+function addPolicy(contents: Contents, manifest: Manifest, ownNamespace: string): void {
+  const report = (remarks: Iterable<LintRemark>): number =>
+    contents.findings.push(...locateLintRemarksInFile(manifest, remarks));
+  const { policy, remarks } = readPolicy(manifest);
+  contents.count += 1;
+  report(remarks);
+  if (policy === null) return;
+
+  const earlier = contents.policies.get(describePolicy(policy.ref));
+  contents.policies.set(describePolicy(policy.ref), policy);
+  if (earlier !== undefined) report([duplicateOf(earlier)]);
+  lintSinglePolicy(policy, ownNamespace).forEach(report);
+}
+
+function duplicateOf({ manifest, ref }: PolicyFromFile): LintRemark {
+  const path = ['metadata', 'name'];
+  return {
+    rule: 'DuplicatePolicy',
+    path,
+    message: `${describePolicy(ref)} stands already at ${manifest.file}:${manifest.placeOf(path).line}, and the later one would replace it`,
+    suggestion: 'give one of the two another name',
+  };
+}

@@ -1,0 +1,199 @@
+/** Checks whether the policies would let a lock's holder acquire it again. If not, the next failover may leave no leader. */
+import { ruleContextOf } from '../../core/context.ts';
+import { emptyDecisionFacts } from '../../core/facts.ts';
+import type { RuleFinding } from '../../core/finding.ts';
+import { isExempt } from '../../core/identity.ts';
+import {
+  describeLock,
+  managedFieldsStampsForRenewalAt,
+  type LockRecord,
+  type LockRef,
+  type LockState,
+  type Requester,
+} from '../../core/lock.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
+import {
+  policyConditionsRule,
+  forbiddenCandidateRule,
+  holderMustMatchPodRule,
+  durationBoundsRule,
+} from '../../core/policy-rules.ts';
+import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
+import { responsiblePolicyFor, floorAndOwnSettings, type Settings } from '../../core/settings.ts';
+import { serverMs } from '../../core/time.ts';
+import type { EffectivePolicy } from '../../policy/effective.ts';
+import {
+  policyFieldsWithTrait,
+  rulesConfiguredByField,
+  type PolicyFieldWithTrait,
+} from '../../policy/field-traits.ts';
+import { conditionDependsOnRequester, type Policy } from '../../policy/policy.ts';
+
+export interface LockRecordWithHolderUser {
+  readonly record: LockRecord;
+  /** The user who acquired the lock, as the API server authenticated it. Null if that user is not known. */
+  readonly requester: Requester | null;
+}
+
+/** Whether a lock's holder could acquire it again. `unknown` means that this depends on the holder's unknown user or pod. */
+export type HolderReelectionVerdict =
+  | { readonly kind: 'allowed' | 'unknown' }
+  | {
+      readonly kind: 'refused'; /** The name of the policy that would reject the holder. */
+      readonly policy: string;
+      readonly why: string;
+    };
+
+const restrictingFields = policyFieldsWithTrait('locksOut');
+
+/** The rules that can reject a candidate even after the lease has expired. */
+const lasting: readonly ViolationReason[] = [
+  ...restrictingFields.flatMap(rulesConfiguredByField),
+  'ConditionNotMet',
+];
+
+/** Whether a policy sets `candidates`, `leaseDuration` or `conditions`, which restrict who may acquire a lock and how. */
+export function restrictsCandidates({ spec }: Policy): boolean {
+  return spec.conditions !== undefined || restrictingFields.some((field) => spec[field] !== undefined);
+}
+
+/** Whether a lock's settings could reject a candidate after the lease has expired, and so leave the lock without a leader. */
+export function mayRejectTakeoverOfExpiredLock(settings: Settings): boolean {
+  return floorAndOwnSettings(settings).some(hasLastingRule);
+}
+
+function hasLastingRule(settings: Settings): boolean {
+  const { leaseDurationMs, conditions, enforcement } = settings;
+  const isRestrictedBy: Record<PolicyFieldWithTrait<'locksOut'> | 'conditions', boolean> = {
+    candidates: asksWho(settings) || settings.candidates.holderCondition !== null,
+    leaseDuration: (leaseDurationMs.min ?? leaseDurationMs.max) !== null,
+    conditions: conditions.length > 0,
+  };
+  return (
+    Object.values(isRestrictedBy).includes(true) && lasting.some((reason) => enforcement[reason] === 'Deny')
+  );
+}
+
+/**
+ * LIMIT: a policy's CEL condition may make candidates wait after the lease has expired. If the holder would still be rejected this long
+ * after expiry, it counts as unable to acquire the lock again.
+ */
+const patienceMs = 3_600_000;
+
+export function checkHolderCanBeReelected(
+  lock: LockRef,
+  holding: LockRecordWithHolderUser,
+  { settings }: EffectivePolicy,
+): HolderReelectionVerdict {
+  const results = floorAndOwnSettings(settings)
+    .filter((each) => each === settings || hasLastingRule(each))
+    .map((each) => reelectionUnder(lock, holding, each));
+  return (
+    results.find(({ kind }) => kind === 'refused') ??
+    results.find(({ kind }) => kind === 'unknown') ?? { kind: 'allowed' }
+  );
+}
+
+function reelectionUnder(
+  lock: LockRef,
+  { record, requester }: LockRecordWithHolderUser,
+  settings: Settings,
+): HolderReelectionVerdict {
+  const { usernames, groups } = settings.exempt;
+  if (requester === null && usernames.length + groups.length > 0) return { kind: 'unknown' };
+  if (requester !== null && isExempt(requester, settings.exempt)) return { kind: 'allowed' };
+  const known = requester === null ? withoutRequester(settings) : settings;
+  const writer = requester ?? { username: '', groups: [], pod: null };
+  const rejectionAfter = (waitedMs: number): RuleFinding | undefined =>
+    rejectionOf(lock, record, writer, known, waitedMs);
+  const rejection = rejectionAfter(1_000) && rejectionAfter(patienceMs);
+  if (rejection === undefined)
+    return { kind: requester === null && asksWho(settings) ? 'unknown' : 'allowed' };
+  const why = `${describeLock(lock)} may have no leader after a failover, because its holder ${quoteUntrustedText(record.holder ?? '')} could not take it again: ${violationReasonDescriptions[rejection.reason]} (${rejection.detail}) [${rejection.reason}]`;
+  return {
+    kind: 'refused',
+    policy: rejection.policy ?? responsiblePolicyFor(settings, rejection.reason),
+    why,
+  };
+}
+
+function asksWho({ candidates: { usernames, holder, holderCondition }, conditions }: Settings): boolean {
+  return (
+    usernames !== null ||
+    holder !== 'Any' ||
+    [holderCondition ?? [], conditions].flat().some(conditionDependsOnRequester)
+  );
+}
+
+function withoutRequester(settings: Settings): Settings {
+  const { holderCondition: own } = settings.candidates;
+  return {
+    ...settings,
+    candidates: {
+      usernames: null,
+      holder: 'Any',
+      holderCondition: own === null || conditionDependsOnRequester(own) ? null : own,
+    },
+    conditions: settings.conditions.filter((condition) => !conditionDependsOnRequester(condition)),
+  };
+}
+
+/** An arbitrary renew time for the simulated takeover: CEL expressions see only how much time has passed. */
+const renewedAtMs = Date.UTC(2026, 0);
+
+/**
+ * Simulates that the lock's current holder acquires it again from another holder, whose lease expired `waitedMs` ago. Returns the violation
+ * that would reject that write, if any.
+ */
+function rejectionOf(
+  lock: LockRef,
+  record: LockRecord,
+  requester: Requester,
+  settings: Settings,
+  waitedMs: number,
+): RuleFinding | undefined {
+  const ageMs = Math.ceil(record.leaseDurationMs ?? 0) + waitedMs;
+  const transitions = record.transitions ?? 0;
+  const before = stateOf({ ...record, holder: `${record.holder ?? ''}-before`, transitions }, renewedAtMs);
+  const after = stateOf({ ...record, transitions: transitions + 1 }, renewedAtMs + ageMs);
+  const facts = {
+    ...emptyDecisionFacts,
+    serverNow: { min: renewedAtMs + ageMs, max: renewedAtMs + ageMs },
+    observation: { ageMs: { min: ageMs, max: ageMs }, stampedAt: serverMs(renewedAtMs) },
+  };
+  const context = ruleContextOf(
+    { operation: 'UPDATE', lock, before, after, requester, dryRun: true },
+    facts,
+    settings,
+  );
+  return [durationBoundsRule, forbiddenCandidateRule, holderMustMatchPodRule, policyConditionsRule]
+    .flatMap((rule) => rule(context) ?? [])
+    .find(({ reason }) => lasting.includes(reason) && settings.enforcement[reason] === 'Deny');
+}
+
+function stateOf(record: LockRecord, atMs: number): LockState {
+  const time = { raw: String(atMs), at: serverMs(atMs) };
+  const reading = { kind: 'record', record: { ...record, acquireTime: time, renewTime: time } } as const;
+  return {
+    uid: '',
+    version: null,
+    reading,
+    stamps: managedFieldsStampsForRenewalAt(time.at),
+    createdAt: null,
+    terminating: false,
+  };
+}
+
+/**
+ * Returns a message for each ServiceAccount in a policy's `candidates.serviceAccounts` that does not exist. The callback `exists` takes
+ * `namespace/name`, and returns null if it cannot tell.
+ */
+export function describeMissingServiceAccounts(
+  { ref, spec }: Policy,
+  exists: (account: string) => boolean | null,
+): readonly string[] {
+  return (spec.candidates?.serviceAccounts ?? [])
+    .map((account) => (account.includes('/') ? account : `${ref.namespace}/${account}`))
+    .filter((account) => exists(account) === false)
+    .map((account) => `the ServiceAccount \`${account}\` of spec.candidates.serviceAccounts does not exist`);
+}

@@ -1,0 +1,218 @@
+/**
+ * Finds policy values that have little or no effect without another setting, such as a rule about renewals without `inspectRenewals`.
+ * `lockwarden lint`, `lockwarden explain` and the warnings of `kubectl apply` report them.
+ */
+import { hasRecordInAnnotation, type LockKind } from '../../core/lock.ts';
+import {
+  milderEnforcement,
+  enforcementSeverity,
+  type Enforcement,
+  type ViolationReason,
+} from '../../core/reasons.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import { isExcludedNamespace } from '../../policy/built-in.ts';
+import { parseDurationToMs } from '../../policy/duration.ts';
+import type { EffectivePolicy } from '../../policy/effective.ts';
+import { toleranceMsMax, type Policy } from '../../policy/policy.ts';
+import { policiesMayCoverSameLock } from './example-locks.ts';
+import type { LintRemark } from './finding.ts';
+
+/** The values in which to look for a setting that a rule requires: those of one policy, or a lock's effective settings. */
+type Given = Pick<Policy, 'layer' | 'conditions'> & { readonly kinds: readonly LockKind[] };
+
+export interface SettingRequiredByRule {
+  /** Whether the values include the setting that the rule needs. Undefined if they leave that field to other policies. */
+  readonly isMet: (given: Given, wanted: Enforcement) => boolean | undefined;
+  readonly isMetByDefault?: true;
+  /** Set if the rule is still useful without the setting that it requires. Only `lockwarden explain` then mentions the missing setting. */
+  readonly isMinor?: true;
+  /** The setting that the rule requires, as messages name it, such as `inspectRenewals: true`. */
+  readonly setting: string;
+  /** A phrase for messages that says how the rule behaves without its required setting, such as "never applies". */
+  readonly without: string;
+}
+
+const neverApplies = 'never applies';
+
+const inspection = (without: string): SettingRequiredByRule => ({
+  isMet: ({ layer }) => layer.inspectRenewals,
+  setting: '`inspectRenewals: true`',
+  without,
+});
+
+const takeoversRejected: SettingRequiredByRule = {
+  isMet: ({ layer }, wanted) => {
+    const takeovers = layer['rules[PrematureTakeover]'] ?? layer.enforcement;
+    return takeovers && enforcementSeverity[takeovers] >= enforcementSeverity[wanted];
+  },
+  isMetByDefault: true,
+  setting: 'a PrematureTakeover that is as strict',
+  without: 'is only as strict as PrematureTakeover',
+};
+
+const annotations: SettingRequiredByRule = {
+  isMet: ({ kinds }) => kinds.some(hasRecordInAnnotation),
+  setting: 'a ConfigMap or Endpoints lock',
+  without: neverApplies,
+};
+
+/**
+ * For each rule that a policy can list in `rules`, the other setting that the rule needs to take full effect, or null.
+ * INVARIANT: every rule is listed, so that a new rule does not compile until somebody has decided what it needs.
+ */
+const needs: Readonly<Record<ViolationReason, SettingRequiredByRule | null>> = {
+  PrematureTakeover: null,
+  PrematureRecreation: null,
+  HandedOn: takeoversRejected,
+  DeadHolderTakeover: takeoversRejected,
+  LockOfAnotherKind: {
+    isMet: ({ kinds }) => kinds.includes('Lease'),
+    setting: 'a Lease',
+    without: neverApplies,
+  },
+  StaleRenewTime: null,
+  StrippedTiming: null,
+  StrippedRecord: annotations,
+  ForeignRelease: null,
+  ForeignRenewal: inspection('sees only unusual renewals'),
+  DuplicateIdentity: inspection('sees only unusual renewals'),
+  EvidenceTampered: null,
+  LiveLockDeleted: {
+    isMet: ({ layer }, wanted) => wanted === 'Audit' || (layer.deletion && layer.deletion === 'Deny'),
+    setting: '`deletion: Deny`',
+    without: 'only records',
+  },
+  UncertainExpiry: null,
+  UntimedRecord: null,
+  UnreadableRecord: annotations,
+  RenewTimeSkewed: { ...inspection('misses renewals by a slow clock'), isMinor: true },
+  RenewTimeBackward: null,
+  TransitionsOdd: { ...inspection('misses renewals of a Lease'), isMinor: true },
+  AcquireTimeChanged: inspection('misses renewals of a Lease'),
+  LeaseDurationOutOfBounds: {
+    isMet: ({ layer: { leaseDuration } }) =>
+      leaseDuration && (leaseDuration.min ?? leaseDuration.max) !== null,
+    setting: '`leaseDuration`',
+    without: neverApplies,
+  },
+  CandidateNotAllowed: {
+    isMet: ({ layer: { candidates } }) => candidates && candidates.usernames !== null,
+    setting: '`candidates.serviceAccounts`',
+    without: neverApplies,
+  },
+  HolderMismatch: {
+    isMet: ({ layer: { candidates } }) =>
+      candidates && (candidates.holder !== 'Any' || candidates.holderCondition !== null),
+    setting: '`candidates.holder`',
+    without: neverApplies,
+  },
+  // A policy without `conditions` may get them from another policy, because the conditions of all matching policies apply together.
+  ConditionNotMet: {
+    isMet: ({ conditions }) => conditions.length > 0 || undefined,
+    setting: '`conditions`',
+    without: neverApplies,
+  },
+  CouldNotJudge: null,
+};
+
+/**
+ * Whether to tell the user that a rule lacks its required setting. A rule that is set to `Audit` is reported only if it would never apply
+ * at all; otherwise it still records violations as asked, even if it sees fewer writes.
+ */
+function isWorthSaying({ without }: SettingRequiredByRule, wanted: Enforcement): boolean {
+  return wanted !== 'Audit' || without === neverApplies;
+}
+
+/**
+ * Reports each item of a policy's `rules` that has little or no effect, because no policy has a setting that the rule requires.
+ *
+ * @param others the other policies, which may supply the required setting
+ */
+export function* lintRulesMissingRequiredSetting(
+  policy: Policy,
+  others: readonly Policy[],
+): Generator<LintRemark> {
+  const givenBy = (each: Policy): Given => ({ ...each, kinds: each.scope.kinds });
+  const lists: [YamlFieldPath, Policy['spec']['rules']][] = [
+    [['spec', 'rules'], policy.spec.rules],
+    [['spec', 'floor', 'rules'], policy.spec.floor?.rules],
+  ];
+  for (const [path, rules = []] of lists)
+    for (const [index, { reason, enforcement }] of rules.entries()) {
+      const need = needs[reason];
+      if (need === null || need.isMinor || !isWorthSaying(need, enforcement)) continue;
+      const supplies = (other: Policy): boolean =>
+        need.isMet(givenBy(other), enforcement) === true && policiesMayCoverSameLock(policy, other);
+      if (need.isMet(givenBy(policy), enforcement) ?? need.isMetByDefault ?? others.some(supplies)) continue;
+      const suggestion = 'add that, unless another policy or a flag of the replicas sets it for these locks';
+      yield {
+        rule: 'NeedsSetting',
+        path: [...path, index],
+        message: describeRequiredSetting(reason, need),
+        suggestion,
+      };
+    }
+}
+
+/** Reports the values of a policy that have no effect, whatever other policies set. */
+export function* lintValuesWithoutEffect({ spec }: Policy): Generator<LintRemark> {
+  const idle = (path: YamlFieldPath, message: string, suggestion: string): LintRemark => ({
+    rule: 'NoEffect',
+    path: ['spec', ...path],
+    message,
+    suggestion,
+  });
+  const { deadHolder, floor, inspectRenewals, match } = spec;
+  if (deadHolder?.container !== undefined && (deadHolder.action ?? 'Wait') === 'Wait')
+    yield idle(
+      ['deadHolder', 'container'],
+      'with the action `Wait`, no container is looked at',
+      'set `deadHolder.action`',
+    );
+  const system = match?.namespaces?.find(isExcludedNamespace);
+  if (inspectRenewals === true && system !== undefined)
+    yield idle(
+      ['inspectRenewals'],
+      `renewals in \`${system}\` are never inspected`,
+      `leave \`${system}\` to another policy`,
+    );
+  if ((parseDurationToMs(floor?.toleranceMax ?? '') ?? 0) > toleranceMsMax)
+    yield idle(
+      ['floor', 'toleranceMax'],
+      `no policy may have a tolerance above ${toleranceMsMax / 1_000}s anyway`,
+      'give a shorter one',
+    );
+}
+
+export function describeRequiredSetting(
+  reason: ViolationReason,
+  { without, setting }: SettingRequiredByRule,
+): string {
+  return `\`${reason}\` ${without} without ${setting}`;
+}
+
+/** The enforcement that a rule really has for a lock, and the missing setting, if any, that keeps it from taking full effect. */
+export function actualEnforcementOfRule(
+  reason: ViolationReason,
+  { settings, renewals }: EffectivePolicy,
+  kind: LockKind,
+): { readonly enforcement: Enforcement; readonly need: SettingRequiredByRule | null } {
+  const { deletion, candidates, conditions, enforcement, leaseDurationMs: leaseDuration } = settings;
+  const { PrematureTakeover: takeovers, [reason]: wanted } = enforcement;
+  const layer = {
+    deletion,
+    candidates,
+    leaseDuration,
+    enforcement: takeovers,
+    inspectRenewals: renewals === 'inspect',
+  };
+  const need = needs[reason];
+  if (
+    need === null ||
+    !isWorthSaying(need, wanted) ||
+    need.isMet({ layer, conditions, kinds: [kind] }, wanted) === true
+  )
+    return { enforcement: wanted, need: null };
+  const atMost = reason === 'LiveLockDeleted' ? 'Audit' : need === takeoversRejected ? takeovers : wanted;
+  return { enforcement: milderEnforcement(wanted, atMost), need };
+}

@@ -1,0 +1,158 @@
+/**
+ * Checks policies for mistakes, using the cluster's actual locks and ServiceAccounts. The results become warnings on `kubectl apply`, and
+ * the policy conditions `LocksOut`, `Mistaken` and `HasWarnings`.
+ */
+import type { WorkTimeSlicer } from '../../runtime/pacer.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { PolicyAdmissionLinter } from './policy-review.ts';
+import { lintAgainstPoliciesInCluster } from './combinations.ts';
+import {
+  checkHolderCanBeReelected,
+  mayRejectTakeoverOfExpiredLock,
+  describeMissingServiceAccounts,
+  type HolderReelectionVerdict,
+} from './lock-out.ts';
+import {
+  describeLintRemark,
+  hasErrorSeverity,
+  warnsOfMisleadingValue,
+  lintSinglePolicy,
+} from './policy-remarks.ts';
+import type { EffectivePolicy } from '../../policy/effective.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { PickDependencies } from '../../webhook/replica/context.ts';
+import type { HolderPodResolver } from '../../webhook/facts/holders.ts';
+import type { ServiceAccountNameWatch } from './service-accounts.ts';
+
+interface Evaluation {
+  readonly effective: EffectivePolicy;
+  /**
+   * The cache key for whether a lock's holder could be elected again, apart from the policy: the holder identity, lease duration,
+   * transition count and user name.
+   */
+  readonly inputs: string;
+  readonly reelection: HolderReelectionVerdict;
+}
+
+/**
+ * LIMIT: up to this many locks are grouped by namespace afresh on every call, which takes a millisecond. With more locks, the grouping is
+ * cached for ten seconds, and not repeated for each admission request.
+ */
+const sortedAnewMax = 2_000;
+const sortedForMs = 10_000;
+/**
+ * LIMIT: one pass spends at most this long on evaluating policies for the locks of one namespace, because a tenant's CEL expressions may
+ * take milliseconds for each lock. The remaining locks are evaluated in the next pass.
+ */
+const namespaceMsMax = 100;
+
+interface Options extends PickDependencies<'clock' | 'memories', 'namespace'> {
+  readonly store: PolicyStore;
+  readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
+  readonly accounts: Pick<ServiceAccountNameWatch, 'has'>;
+}
+
+export class PolicyMistakeChecker {
+  readonly reviewer: PolicyAdmissionLinter;
+  readonly #options: Options;
+  readonly #mistakes = new WeakMap<Policy, readonly string[]>();
+  /**
+   * The cached lint warnings of each policy. `among` is the list of all policies that apply in the policy's namespace. The store replaces
+   * that list on any relevant change, which invalidates the cached warnings.
+   */
+  readonly #warnings = new WeakMap<
+    Policy,
+    { readonly among: readonly Policy[]; readonly warnings: readonly string[] }
+  >();
+  #sorted: { readonly at: number; readonly locks: ReadonlyMap<string, readonly LockRef[]> } | null = null;
+  /** For each lock, the result of the latest check whether its policies would let the current holder acquire it again. */
+  #evaluations = new Map<string, Evaluation>();
+
+  constructor(options: Options) {
+    const { config, clock, memories, store, holders, accounts } = options;
+    this.#options = options;
+    this.reviewer = new PolicyAdmissionLinter({
+      store,
+      ownNamespace: config.namespace,
+      monotonicMs: () => clock.monotonicMs(),
+      locksIn: (namespace) => (namespace === '' ? memories.locks() : this.locksIn(namespace)),
+      holdingOf: (lock) => holders.holdingOf(lock),
+      hasAccount: (account) => accounts.has(account),
+    });
+  }
+
+  mistakesIn(policy: Policy): readonly string[] {
+    const mistakes =
+      this.#mistakes.get(policy) ??
+      lintSinglePolicy(policy, this.#options.config.namespace)
+        .flat()
+        .filter(hasErrorSeverity)
+        .map(describeLintRemark);
+    this.#mistakes.set(policy, mistakes);
+    return mistakes;
+  }
+
+  /** Returns the lint warnings about policy values that do not do what they seem to. They do not depend on which locks exist. */
+  async warningsAbout(policy: Policy, pacer: WorkTimeSlicer): Promise<readonly string[]> {
+    const among = this.#options.store.policiesFor(policy.ref.namespace);
+    const known = this.#warnings.get(policy);
+    if (known?.among === among) return known.warnings;
+    const { namespace } = this.#options.config;
+    const warnings: string[] = [];
+    const combinations = lintAgainstPoliciesInCluster(policy, this.#options.store, namespace);
+    await pacer.forEach(combinations, (remarks) => warnings.push(...remarks.map(describeLintRemark)));
+    warnings.push(
+      ...lintSinglePolicy(policy, namespace).flat().filter(warnsOfMisleadingValue).map(describeLintRemark),
+    );
+    this.#warnings.set(policy, { among, warnings });
+    return warnings;
+  }
+
+  missingAccountsOf(policy: Policy): readonly string[] {
+    return describeMissingServiceAccounts(policy, (account) => this.#options.accounts.has(account));
+  }
+
+  /**
+   * Begins a pass over all locks. The returned function says whether a lock's policies would let its current holder acquire it again. That
+   * function returns null if the lock has no holder, or if its policies restrict nobody.
+   */
+  beginPass(): (lock: LockRef, effective: EffectivePolicy) => HolderReelectionVerdict | null {
+    const { clock } = this.#options;
+    const earlier = this.#evaluations;
+    const spentMs = new Map<string, number>();
+    this.#evaluations = new Map();
+    return (lock, effective) => {
+      const holding = mayRejectTakeoverOfExpiredLock(effective.settings)
+        ? this.#options.holders.holdingOf(lock)
+        : null;
+      if (holding === null) return null;
+      const { record, requester } = holding;
+      const inputs = [
+        record.holder?.slice(0, 256),
+        record.leaseDurationMs,
+        record.transitions,
+        requester?.username,
+      ].join();
+      let evaluation = earlier.get(describeLock(lock));
+      if (evaluation?.effective !== effective || evaluation.inputs !== inputs) {
+        const spent = spentMs.get(lock.namespace) ?? 0;
+        if (spent > namespaceMsMax) return { kind: 'unknown' };
+        const startedAt = clock.monotonicMs();
+        evaluation = { effective, inputs, reelection: checkHolderCanBeReelected(lock, holding, effective) };
+        spentMs.set(lock.namespace, spent + clock.monotonicMs() - startedAt);
+      }
+      this.#evaluations.set(describeLock(lock), evaluation);
+      return evaluation.reelection;
+    };
+  }
+
+  /** Returns the locks in a namespace. In a large cluster the list is cached, and may be ten seconds old. */
+  locksIn(namespace: string): readonly LockRef[] {
+    const { memories, clock } = this.#options;
+    const at = clock.monotonicMs();
+    if (this.#sorted === null || memories.size <= sortedAnewMax || at - this.#sorted.at > sortedForMs)
+      this.#sorted = { at, locks: Map.groupBy(memories.locks(), (lock) => lock.namespace) };
+    return this.#sorted.locks.get(namespace) ?? [];
+  }
+}

@@ -1,0 +1,49 @@
+/** The lint checks for a single valid policy. `lockwarden lint`, the warnings of `kubectl apply` and the status all use them. */
+import { formatFieldPath, type Policy } from '../../policy/policy.ts';
+import { lintImpossibleCelComparisons } from './comparisons.ts';
+import { lintRules, lintRemarksPerPolicyMax, type LintRule, type LintRemark } from './finding.ts';
+import { lintValuesWithoutEffect } from './needs.ts';
+import { lintNamePatterns } from './patterns.ts';
+import {
+  lintDeadHolderAction,
+  lintLeaseDurationAndTolerance,
+  lintOverbroadExemptions,
+  lintFailurePolicy,
+} from './settings.ts';
+import { lintExemptUserAndGroupNames } from './subjects.ts';
+
+/** Lints one policy, and returns a capped list of problems for each check, so that many of one kind do not hide the others. */
+export function lintSinglePolicy(policy: Policy, ownNamespace: string): readonly (readonly LintRemark[])[] {
+  return [
+    lintNamePatterns(policy, ownNamespace),
+    lintLeaseDurationAndTolerance(policy),
+    lintFailurePolicy(policy, ownNamespace),
+    lintDeadHolderAction(policy),
+    lintOverbroadExemptions(policy),
+    lintExemptUserAndGroupNames(policy),
+    lintImpossibleCelComparisons(policy),
+    lintValuesWithoutEffect(policy),
+  ].map((remarks) => [...remarks].slice(0, lintRemarksPerPolicyMax));
+}
+
+export function hasErrorSeverity({ rule }: LintRemark): boolean {
+  return lintRules[rule] === 'error';
+}
+
+const surprising: readonly LintRule[] = [
+  'ExemptsEverybody',
+  'MatchesNobody',
+  'NoEffect',
+  'NeverReleased',
+  'FailBeyondNames',
+];
+
+/** Whether a lint warning is about a value that does not do what it seems to, such as an exemption that matches nobody. */
+export function warnsOfMisleadingValue({ rule }: LintRemark): boolean {
+  return surprising.includes(rule);
+}
+
+/** Formats a lint problem as one line with its field path, for output that has no file position. */
+export function describeLintRemark({ path, message, suggestion, rule }: LintRemark): string {
+  return `${formatFieldPath(path)}: ${message} (${suggestion}) [${rule}]`;
+}

@@ -1,0 +1,226 @@
+/**
+ * Returns admission warnings about mistakes in a policy or a fence when it is written, using only what the replica has in memory. The write
+ * is never rejected, because correcting a policy must not depend on lockwarden's approval.
+ */
+import type { LockRef } from '../../core/lock.ts';
+import { lockFenceKindDefinition } from '../fences/api.ts';
+import { invalidFenceLintRemark, fenceProtectionGapLintRemarks } from '../fences/lint.ts';
+import {
+  countNamesInFenceSpec,
+  fenceSpecNamesPerNamespaceMax,
+  tooManyFenceSpecNamesMessage,
+} from '../fences/limits.ts';
+import { parseFence } from '../fences/parse.ts';
+import { lintAgainstPoliciesInCluster } from './combinations.ts';
+import { conflictsBetween } from './conflicts.ts';
+import {
+  checkHolderCanBeReelected,
+  mayRejectTakeoverOfExpiredLock,
+  describeMissingServiceAccounts,
+  type LockRecordWithHolderUser,
+} from './lock-out.ts';
+import { lintRulesMissingRequiredSetting } from './needs.ts';
+import {
+  describeLintRemark,
+  hasErrorSeverity,
+  warnsOfMisleadingValue,
+  lintSinglePolicy,
+} from './policy-remarks.ts';
+import { asUnchecked } from '../../core/locks/json.ts';
+import { apiVersion } from '../../policy/api.ts';
+import { parsePolicy, type Policy } from '../../policy/policy.ts';
+import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { AdmissionRequest } from '../../webhook/judge/review.ts';
+
+/** What a replica knows about the cluster, for warning of mistakes in a policy that is being written. */
+export interface ClusterStateForPolicyWarnings {
+  readonly store: PolicyStore;
+  readonly ownNamespace: string;
+  readonly monotonicMs: () => number;
+  /** The locks of a namespace, or of all namespaces for the empty string. */
+  readonly locksIn: (namespace: string) => Iterable<LockRef>;
+  /** The lock's election record, and the user that its holder writes as; null if the lock is free. */
+  readonly holdingOf: (lock: LockRef) => LockRecordWithHolderUser | null;
+  /** Whether the ServiceAccount `namespace/name` exists; null: not known. */
+  readonly hasAccount: (account: string) => boolean | null;
+}
+
+/**
+ * LIMIT: the most time for checking a written policy against the cluster, because admission requests for locks wait meanwhile. Findings
+ * that take longer appear later, in the policy's status.
+ */
+const reviewMsMax = 50;
+/** LIMIT: checking the policies that one namespace writes may take a twentieth of the replica's time, with a burst of one second. */
+const restFactor = 20;
+const debtMsMax = 1_000 * restFactor;
+/** LIMIT: the most locks, ServiceAccounts or other policies that a policy's warnings name. The first few show the mistake. */
+const locksShownMax = 3;
+
+const unfinished = 'lockwarden had no time to check all of this; its status will say what is wrong';
+
+export class PolicyAdmissionLinter {
+  readonly #facts: ClusterStateForPolicyWarnings;
+  /**
+   * For each namespace, the time at which its budget of time for checking written policies is full again. The namespace that was checked
+   * longest ago comes first.
+   */
+  readonly #paidAt = new Map<string, number>();
+
+  constructor(facts: ClusterStateForPolicyWarnings) {
+    this.#facts = facts;
+  }
+
+  warningsFor(request: AdmissionRequest): readonly string[] {
+    const { monotonicMs } = this.#facts;
+    const startedAt = monotonicMs();
+    const paidAt = Math.max(startedAt, this.#paidAt.get(request.namespace) ?? 0);
+    if (paidAt - startedAt > debtMsMax) return [unfinished];
+    const warnings = warningsForPolicyOrFence(request, (policy) => this.#inCluster(policy));
+    for (const [namespace, time] of this.#paidAt) {
+      if (time > startedAt) break;
+      this.#paidAt.delete(namespace);
+    }
+    this.#paidAt.delete(request.namespace);
+    this.#paidAt.set(request.namespace, paidAt + restFactor * (monotonicMs() - startedAt));
+    return warnings;
+  }
+
+  #inCluster(policy: Policy): readonly string[] {
+    const { store, ownNamespace, hasAccount, monotonicMs } = this.#facts;
+    const remarks = lintSinglePolicy(policy, ownNamespace).flat();
+    const limit = store.exceededWith(policy);
+    const warnings = [
+      ...(limit === null ? [] : [`this policy or a newer one will have no effect: ${limit}`]),
+      ...describeMissingServiceAccounts(policy, hasAccount).slice(0, locksShownMax),
+      ...remarks
+        .filter((remark) => hasErrorSeverity(remark) || warnsOfMisleadingValue(remark))
+        .map(describeLintRemark),
+    ];
+    // Only a limited number of warnings reach the client, so the worst come first: those about current holders that this policy would keep
+    // from taking their locks again.
+    const lockOuts: string[] = [];
+    const deadline = monotonicMs() + reviewMsMax;
+    const isFinished =
+      collect(this.#lockOuts(policy), lockOuts, () => monotonicMs() > deadline) &&
+      collect(this.#idleValues(policy), warnings, () => monotonicMs() > deadline) &&
+      collect(this.#conflicts(policy), warnings, () => monotonicMs() > deadline) &&
+      collect(this.#affected(policy), warnings, () => monotonicMs() > deadline);
+    return [...lockOuts, ...warnings, ...(isFinished ? [] : [unfinished])];
+  }
+
+  /**
+   * Warns of current holders that this policy would keep from taking their locks again. The generator yields after each lock, so that the
+   * caller can stop at its deadline.
+   */
+  *#lockOuts(policy: Policy): Generator<readonly string[]> {
+    const { store, locksIn, holdingOf } = this.#facts;
+    const effectiveFor = store.resolverWith(policy);
+    let shown = 0;
+    let unknown = 0;
+    for (const lock of locksIn(policy.ref.namespace)) {
+      const effective = effectiveFor(lock);
+      const holding =
+        effective !== null && mayRejectTakeoverOfExpiredLock(effective.settings) ? holdingOf(lock) : null;
+      const reelection = effective && holding && checkHolderCanBeReelected(lock, holding, effective);
+      if (reelection?.kind === 'unknown') unknown += 1;
+      yield reelection?.kind === 'refused' ? [reelection.why] : [];
+      if (reelection?.kind === 'refused' && (shown += 1) === locksShownMax) return;
+    }
+    if (unknown > 0 && shown === 0)
+      yield [
+        `lockwarden does not know yet who holds ${unknown} of these locks; the condition LocksOut will say whether they could take them again`,
+      ];
+  }
+
+  /**
+   * Warns of values in a policy that need a setting that no policy supplies, that a floor overrules, or that discard values inherited from
+   * another policy.
+   */
+  *#idleValues(policy: Policy): Generator<readonly string[]> {
+    const { store, ownNamespace } = this.#facts;
+    const { namespace } = policy.ref;
+    const others = (namespace === '' ? store.inForceIn('') : store.policiesFor(namespace)).filter(
+      ({ ref }) => describePolicy(ref) !== describePolicy(policy.ref),
+    );
+    yield [...lintRulesMissingRequiredSetting(policy, others)].map(describeLintRemark);
+    for (const remarks of lintAgainstPoliciesInCluster(policy, store, ownNamespace))
+      yield remarks.map(describeLintRemark);
+  }
+
+  /** Warns of the first few LockPolicies that a ClusterLockPolicy would overrule, or that would discard its values. */
+  *#affected(policy: Policy): Generator<readonly string[]> {
+    const { store, ownNamespace } = this.#facts;
+    if (policy.ref.kind === 'LockPolicy') return;
+    let shown = 0;
+    for (const { ref, inForce } of store.policies) {
+      if (inForce === null || ref.kind !== 'LockPolicy') continue;
+      if (policy.scope.namespaceRank(ref.namespace, store.labelsOf(ref.namespace)) === null) continue;
+      const known = new Set<string>();
+      for (const remarks of lintAgainstPoliciesInCluster(inForce, store, ownNamespace)) {
+        for (const { message } of remarks) known.add(message);
+        yield [];
+      }
+      for (const remarks of lintAgainstPoliciesInCluster(inForce, store, ownNamespace, policy)) {
+        const added = remarks.filter(({ message }) => !known.has(message));
+        yield added.map((remark) => `${describePolicy(ref)}: ${describeLintRemark(remark)}`);
+        shown += added.length;
+      }
+      if (shown >= locksShownMax) {
+        yield ['more LockPolicies may be affected; their condition HasWarnings will say so'];
+        return;
+      }
+      yield [];
+    }
+  }
+
+  *#conflicts(policy: Policy): Generator<readonly string[]> {
+    const { store, ownNamespace } = this.#facts;
+    const { namespace, name } = policy.ref;
+    const namespaces = new Map(namespace === '' ? [] : [[namespace, store.labelsOf(namespace)]]);
+    for (const other of store.inForceIn(namespace).filter(({ ref }) => ref.name !== name))
+      yield [...conflictsBetween(policy, other, { ownNamespace, namespaces })].map(
+        ({ field, winner }) =>
+          `${field}: ${describePolicy(other.ref)} is as specific and disagrees; what ${describePolicy(winner)} says holds [ConflictingPolicies]`,
+      );
+  }
+}
+
+/** Appends the warnings of each step to `found`. Returns false if the deadline passed before the last step. */
+function collect(steps: Iterable<readonly string[]>, found: string[], isLate: () => boolean): boolean {
+  let hasOverrun = false;
+  for (const step of steps) {
+    found.push(...step);
+    if (hasOverrun) return false;
+    hasOverrun = isLate();
+  }
+  return true;
+}
+
+/** The admission warnings about a written policy or fence. For a valid policy, `inCluster` adds those that depend on the cluster. */
+export function warningsForPolicyOrFence(
+  { kind, namespace, name, object }: AdmissionRequest,
+  inCluster: (policy: Policy) => readonly string[] = () => [],
+): readonly string[] {
+  const { spec } = asUnchecked<{ spec: unknown }>(object);
+  if (kind.kind === lockFenceKindDefinition.kind)
+    return reviewFence({ namespace, name: name || 'generated' }, spec);
+  const ref: PolicyRef =
+    kind.kind === 'LockPolicy'
+      ? { kind: 'LockPolicy', namespace, name }
+      : { kind: 'ClusterLockPolicy', namespace: '', name };
+  const parsed = parsePolicy({ ref, generation: 1, spec });
+  if (parsed.ok) return inCluster(parsed.policy);
+  return parsed.faults.map(({ field, why }) => `lockwarden cannot use this policy: ${field}: ${why}`);
+}
+
+function reviewFence(metadata: object, spec: unknown): readonly string[] {
+  if (countNamesInFenceSpec(spec) > fenceSpecNamesPerNamespaceMax)
+    return [`this fence has no effect unless an administrator allows it: ${tooManyFenceSpecNamesMessage}`];
+  const parsed = parseFence({ apiVersion, kind: lockFenceKindDefinition.kind, metadata, spec });
+  return (
+    'faults' in parsed
+      ? parsed.faults.map(invalidFenceLintRemark)
+      : [...fenceProtectionGapLintRemarks(parsed.fence)]
+  ).map(describeLintRemark);
+}

@@ -1,0 +1,91 @@
+/** Reads policies from manifests, and reports what the API server or lockwarden would reject. */
+import { quoteValueForMessage, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import { apiGroup, apiVersion } from '../../policy/api.ts';
+import { parsePolicy, type Policy } from '../../policy/policy.ts';
+import type { PolicyRef } from '../../policy/policy-ref.ts';
+import { lintUnknownAndInvalidFields } from './fields.ts';
+import { didYouMean, type LintRemark } from './finding.ts';
+import { isValidName } from '../../policy/names.ts';
+
+export interface PolicyFromFile extends Policy {
+  readonly manifest: Manifest;
+}
+
+const kinds = ['LockPolicy', 'ClusterLockPolicy'];
+
+/** Whether a manifest is meant to be a LockPolicy or ClusterLockPolicy, even with a misspelled kind. */
+export function isPolicy({ value: { apiVersion: version, kind } }: Manifest): boolean {
+  if (kind === 'LockTest' || kind === 'LockFence') return false;
+  return isKind(kind) || (typeof version === 'string' && version.startsWith(`${apiGroup}/`));
+}
+
+/**
+ * Parses a policy from a manifest, and returns it with the lint problems of its fields. The policy is null if it is invalid. A LockPolicy
+ * without a namespace gets `defaultNamespace`, as with kubectl.
+ */
+export function readPolicy(
+  manifest: Manifest,
+  defaultNamespace = 'default',
+): { readonly policy: PolicyFromFile | null; readonly remarks: Iterable<LintRemark> } {
+  const ref = refOf(manifest.value, defaultNamespace);
+  if ('rule' in ref) return { policy: null, remarks: [ref] };
+  const parsed = parsePolicy({ ref, generation: 1, spec: withoutNulls(manifest.value['spec']) });
+  const remarks = lintUnknownAndInvalidFields(manifest, ref.kind, parsed.ok ? [] : parsed.faults);
+  return { policy: parsed.ok ? { ...parsed.policy, manifest } : null, remarks };
+}
+
+/**
+ * Removes null fields recursively, as the API server does.
+ * SOURCE: https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions/#defaulting-and-nullable
+ */
+function withoutNulls(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutNulls);
+  if (typeof value !== 'object' || value === null) return value;
+  const fields = Object.entries(value).filter(([, child]) => child !== null);
+  return Object.fromEntries(fields.map(([name, child]) => [name, withoutNulls(child)]));
+}
+
+function isKind(kind: unknown): kind is PolicyRef['kind'] {
+  return typeof kind === 'string' && kinds.includes(kind);
+}
+
+/** Reads the kind, namespace and name of a policy. Returns a lint error if they or `apiVersion` are invalid, or `spec` is missing. */
+function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | LintRemark {
+  const { apiVersion: version, kind, spec } = value;
+  const name = valueAtFieldPath(value, ['metadata', 'name']);
+  const namespace = valueAtFieldPath(value, ['metadata', 'namespace']) ?? '';
+  if (!isKind(kind)) {
+    const message =
+      kind === undefined ? 'the policy has no `kind`' : `${quoteValueForMessage(kind)} is no kind of policy`;
+    return invalid(['kind'], message, didYouMean(kind, kinds) ?? 'it is `LockPolicy` or `ClusterLockPolicy`');
+  }
+  if (version !== apiVersion)
+    return invalid(
+      ['apiVersion'],
+      version === undefined
+        ? `the \`apiVersion\` of a ${kind} is missing`
+        : `${quoteValueForMessage(version)} is not the version of a ${kind}`,
+      `it is \`${apiVersion}\``,
+    );
+  if (typeof name !== 'string' || !isValidName(name, 'lock')) {
+    const message =
+      name === undefined ? 'the policy has no name' : `${quoteValueForMessage(name)} is no name of an object`;
+    return invalid(['metadata', 'name'], message, 'give one of lower case letters, digits, `-` and `.`');
+  }
+  if (spec === undefined || spec === null)
+    return invalid(['spec'], 'the policy has no `spec`', 'give one, if only `spec: {}`');
+  // A namespace on a ClusterLockPolicy is no error: the API server ignores it, and some tools add one to every manifest.
+  if (kind === 'ClusterLockPolicy') return { kind, name, namespace: '' };
+  if (namespace === '') return { kind, name, namespace: defaultNamespace };
+  if (typeof namespace === 'string' && isValidName(namespace, 'namespace')) return { kind, name, namespace };
+  return invalid(
+    ['metadata', 'namespace'],
+    `${quoteValueForMessage(namespace)} is no name of a namespace`,
+    'give one of at most 63 lower case letters, digits and `-`',
+  );
+}
+
+function invalid(path: YamlFieldPath, message: string, suggestion: string): LintRemark {
+  return { rule: 'InvalidObject', path, message, suggestion };
+}

@@ -1,0 +1,215 @@
+/**
+ * Detects and reports lockouts. In a lockout, an election has no working leader because lockwarden rejects its candidates, by whichever
+ * rule. Pure.
+ */
+import { z } from 'zod';
+import type { ConfigMap } from '../../kube-client/objects.ts';
+import type { Decision } from '../../core/decision.ts';
+import { isLeaseWithDurationAndTime } from '../../core/expiry.ts';
+import { parseLockRef, describeLock, type LockWrite } from '../../core/lock.ts';
+import { releaseCommandLine } from '../../core/message.ts';
+import type { ViolationReason } from '../../core/reasons.ts';
+import type { RecentRenewTimesByHolder } from '../../core/renew-times.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import { parseJson } from '../../core/locks/json.ts';
+import { printable } from '../../text/print/text.ts';
+
+/**
+ * The name of the ConfigMap in which replicas report lockouts: locks that have no leader because lockwarden rejects their candidates. Each
+ * replica has a key with its list.
+ */
+export const lockoutsConfigMapName = 'lockwarden-lockouts';
+
+/** The log messages for a lock that has no leader because lockwarden rejects its candidates, and for the end of that state. */
+export const lockoutMessage = 'lock has no leader because of lockwarden';
+export const lockoutEndMessage = 'lockout ended';
+
+/**
+ * LIMIT: a lock stops being reported as leaderless this long after a candidate was last rejected. Candidates try again every few seconds,
+ * some only twice a minute, so after a longer pause nobody is waiting.
+ */
+export const lockoutReportExpiryMs = 90_000;
+/** LIMIT: the longest name in a report of rejected candidates. It fits any lock's name with its namespace and kind. */
+const textMax = 330;
+
+export const lockoutSchema = z.object({
+  lock: z.string(),
+  /** The user whose attempt to take the lock was rejected last. `reason` and `policy` describe the same rejection. */
+  requester: z.string(),
+  reason: z.string(),
+  policy: z.string(),
+  /** When the candidate was last rejected, in Unix milliseconds by the API server's clock. */
+  refusedAtMs: z.number(),
+  /** When a candidate was first rejected. Earlier lockwarden versions write neither this key nor the following ones. */
+  sinceMs: z.number().optional(),
+  /** Whether releasing the lock would let the rejected candidate take it. */
+  isReleasable: z.boolean().optional(),
+  /**
+   * The time of the last renewal by the holder whose lease keeps the candidate out. lockwarden notices only some time later that the lock
+   * has no leader.
+   */
+  renewedAtMs: z.number().optional(),
+});
+
+export type Lockout = z.infer<typeof lockoutSchema>;
+
+/** A holder's recent activity, which shows whether it is still working while candidates are rejected. */
+export interface HolderRenewalHistory {
+  readonly renewTimes: RecentRenewTimesByHolder;
+  /** For how long candidates have been rejected without any write to the lock being stored. */
+  readonly unchangedMs: number;
+}
+
+/**
+ * Builds the report that a lock has no leader because of lockwarden. Null unless the rejected write would have given the lock a leader, and
+ * no holder is working.
+ */
+export function lockoutShownByRejection(
+  write: LockWrite,
+  decision: Decision,
+  atMs: number,
+  history: HolderRenewalHistory = { renewTimes: [], unchangedMs: 0 },
+): Lockout | null {
+  if (!rejectsCandidate(write, decision) || mayBeLed(write, decision, history)) return null;
+  const reasons = decision.violations.flatMap((each) => (each.enforcement === 'Deny' ? each.reason : []));
+  const { expiry } = decision;
+  const isReleasable = reasons.every(ruleProtectsOnlyLastHolder);
+  return {
+    lock: printable(describeLock(write.lock), textMax),
+    requester: printable(write.requester.username, textMax),
+    reason: reasons[0] ?? '',
+    policy: decision.policy,
+    refusedAtMs: Math.round(atMs),
+    isReleasable,
+    ...(isReleasable &&
+      isLeaseWithDurationAndTime(expiry) && { renewedAtMs: Math.round(atMs - expiry.ageMs.min) }),
+  };
+}
+
+/**
+ * Whether the decision rejects an attempt to take the lock. Any creation counts, because some clients create an empty lock, and take it
+ * with a second write.
+ */
+export function rejectsCandidate({ dryRun, operation, after }: LockWrite, { outcome }: Decision): boolean {
+  return outcome === 'Deny' && !dryRun && (lockRecordOf(after)?.holder != null || operation === 'CREATE');
+}
+
+/**
+ * LIMIT: a holder whose renewal interval is unknown counts as no longer working after this long without a renewal, or after half its lease
+ * if that is longer. Nearly all holders renew more often, and a leaderless lock is to be reported within a minute.
+ */
+export const defaultRenewalOverdueAfterMs = 45_000;
+
+/**
+ * The time without a renewal after which a holder that renews every `gapMs` counts as no longer working: a missed renewal, plus the usual
+ * renew deadline of ten seconds. That is 13 s with client-go's defaults.
+ */
+export function renewalOverdueAfterMs(gapMs: number): number {
+  return 1.5 * gapMs + 10_000;
+}
+
+/**
+ * Whether the lock's holder may still be working as leader. An unexpired lease does not prove that, and a deleted lock does not disprove
+ * it, because a living holder creates the lock again.
+ */
+function mayBeLed(
+  write: LockWrite,
+  { expiry, violations }: Decision,
+  history: HolderRenewalHistory,
+): boolean {
+  const breaks = (reason: ViolationReason): boolean => violations.some((each) => each.reason === reason);
+  const isHidden = breaks('PrematureRecreation');
+  const isOver = expiry.verdict === 'free' || expiry.verdict === 'expired';
+  if ((isOver && !isHidden) || breaks('DeadHolderTakeover')) return false;
+  const silentMs = Math.max(history.unchangedMs, isLeaseWithDurationAndTime(expiry) ? expiry.ageMs.min : 0);
+  const gapMs = renewalGapMs(
+    history.renewTimes,
+    isLeaseWithDurationAndTime(expiry) ? expiry.holder : lockRecordOf(write.before)?.holder,
+  );
+  if (gapMs !== null) return silentMs < renewalOverdueAfterMs(gapMs);
+  // A lock to which neither holder nor candidate gives a lease duration is a mutex, whose holder never renews.
+  if (expiry.verdict === 'untimed' && lockRecordOf(write.after)?.leaseDurationMs == null) return true;
+  // While the holder's renewal interval is unknown, it is given at least half of its lease to renew, because holders of long leases may
+  // renew rarely.
+  const halfMs = expiry.verdict === 'live' && !isHidden ? expiry.leaseDurationMs / 2 : 0;
+  return silentMs < Math.max(defaultRenewalOverdueAfterMs, halfMs);
+}
+
+/**
+ * The longest of the last three intervals between the holder's renewals; null if fewer than two are known. One interval says nothing,
+ * because client-go renews at once after it has taken a lock.
+ */
+function renewalGapMs(renewTimes: RecentRenewTimesByHolder, holder: string | null = null): number | null {
+  const times = renewTimes.find((each) => each.holder === holder)?.times.slice(-4) ?? [];
+  const gaps = times.slice(1).map((time, index) => Math.abs(time - (times[index] ?? time)));
+  return gaps.length < 2 ? null : Math.max(...gaps);
+}
+
+/** The rules that only protect the last holder's lease, and so reject no candidate once the lock is released. */
+const ofLastHolder: readonly string[] = [
+  'PrematureTakeover',
+  'PrematureRecreation',
+  'HandedOn',
+  'DeadHolderTakeover',
+  'StaleRenewTime',
+  'ForeignRenewal',
+  'DuplicateIdentity',
+  'UncertainExpiry',
+  'UntimedRecord',
+] satisfies ViolationReason[];
+
+export function ruleProtectsOnlyLastHolder(reason: string): boolean {
+  return ofLastHolder.includes(reason);
+}
+
+/**
+ * A clause to append to the report of a leaderless lock, if the reason for the rejection shows that the lock was deleted or shortened while
+ * it was held. The stored lock does not show that any more.
+ */
+export function describeLockoutOrigin(reason: string): string {
+  return reason === 'PrematureRecreation' ? '; the lock was deleted or cut short while it was held' : '';
+}
+
+/**
+ * The least drastic command that lets rejected candidates take a leaderless lock: releasing the lock if that is enough, or else suspending
+ * lockwarden, which works for any rule.
+ */
+export function commandToEndLockout({ lock, isReleasable }: Pick<Lockout, 'lock' | 'isReleasable'>): string {
+  return isReleasable === true
+    ? releaseCommandLine(parseLockRef(lock), { force: true })
+    : 'lockwarden suspend --reason TEXT';
+}
+
+/**
+ * Advice for a lock that has no leader because lockwarden rejects its candidates, as a sentence that ends with a command. The command is
+ * left to a person, who alone can rule out that a holder that is cut off still works.
+ */
+export function lockoutRemedy(lockout: Pick<Lockout, 'lock' | 'isReleasable'>): string {
+  const lead =
+    lockout.isReleasable === true
+      ? 'If its last holder no longer runs, free the lock'
+      : `Correct the policy that \`lockwarden explain ${lockout.lock}\` names, or run`;
+  return `${lead}: ${commandToEndLockout(lockout)}`;
+}
+
+/** Reads from the replicas' ConfigMap the recent reports of locks that have no leader because of lockwarden, the latest for each lock. */
+export function readLockouts(configMap: ConfigMap | null, nowMs: number): readonly Lockout[] {
+  const recent = Object.values(configMap?.data ?? {})
+    .flatMap((text = '') => z.array(lockoutSchema).safeParse(parseJson(text)).data ?? [])
+    .filter(({ refusedAtMs }) => nowMs - refusedAtMs <= lockoutReportExpiryMs)
+    .sort((a, b) => a.refusedAtMs - b.refusedAtMs);
+  return [...new Map(recent.map((each) => [each.lock, each])).values()];
+}
+
+/**
+ * The outdated keys of the ConfigMap in which each replica reports leaderless locks under its own key. A replica that exits while it
+ * reports such a lock leaves its key behind.
+ */
+export function outdatedLockoutConfigMapKeys(configMap: ConfigMap | null, nowMs: number): readonly string[] {
+  return Object.entries(configMap?.data ?? {})
+    .filter(
+      ([key, text = '']) =>
+        readLockouts({ data: { [key]: text } }, nowMs - lockoutReportExpiryMs).length === 0,
+    )
+    .map(([key]) => key);
+}

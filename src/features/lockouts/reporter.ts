@@ -1,0 +1,169 @@
+/**
+ * Tracks lockouts: locks that have no leader because this replica rejects their candidates. Lockouts are logged, and published in a
+ * ConfigMap for the CLI. Only the rejecting replica knows of a lockout, so each replica writes its own key in that ConfigMap.
+ */
+import type { Decision } from '../../core/decision.ts';
+import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
+import type { ResourceVersion } from '../../core/resource-version.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import {
+  commandToEndLockout,
+  lockoutEndMessage,
+  lockoutMessage,
+  lockoutShownByRejection,
+  lockoutsConfigMapName,
+  lockoutReportExpiryMs,
+  outdatedLockoutConfigMapKeys,
+  rejectsCandidate,
+  type Lockout,
+} from './lockout.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+import type { PickDependencies } from '../../webhook/replica/context.ts';
+import { ConfigMapPublisher, type ConfigMapPublisherOptions } from '../../webhook/replica/publisher.ts';
+
+/**
+ * LIMIT: the maximum numbers of lockouts (locks left leaderless because their candidates are rejected) that a replica tracks and publishes,
+ * at about 1 KiB each. One bad policy can cause more, but the first few show the cause, and the metric still fires the alert.
+ */
+const trackedMax = 1_000;
+const publishedMax = 20;
+/**
+ * LIMIT: even during a flood of rejections, the list of locks whose candidates are rejected is written to its ConfigMap at most this often.
+ */
+const intervalMs = 1_000;
+/**
+ * LIMIT: if a lock's candidate was rejected only once, the lock counts in the lockout metric for only this long. A client that does not
+ * retry is no real candidate. The time is shorter than the alert's delay, even with a scrape interval added.
+ */
+const singleRejectionMs = 20_000;
+/**
+ * LIMIT: a lock whose candidates are rejected is reported as leaderless only after this time. A replica that was paused answers old
+ * admission requests before its watch has caught up, and would think that a healthy holder has stopped renewing.
+ */
+const confirmMs = 2_000;
+
+type Options = ConfigMapPublisherOptions & PickDependencies<'controls' | 'memories' | 'metrics' | 'nowMs'>;
+
+export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
+  /** The leaderless locks whose candidates this replica rejects, ordered by their last rejection, oldest first. */
+  readonly #lockouts = new Map<string, Lockout>();
+  /**
+   * For each lock, the resourceVersion that a rejected candidate tried to replace, and the time of the first such attempt. This shows how
+   * long the lock has gone unrenewed if the lock itself does not reveal that.
+   */
+  readonly #contested = new Map<string, { version: ResourceVersion; sinceMs: number }>();
+  readonly #logged = new Map<string, Lockout>();
+  #published = { locks: '', atMs: -Infinity };
+
+  constructor(options: Options) {
+    super(options, {
+      name: lockoutsConfigMapName,
+      check: (signal) => this.#publish(signal),
+      onError: (error, retryInMs) =>
+        options.logger.warn({ reason: messageOf(error), retryInMs }, 'lockouts not written'),
+      outdatedIn: (configMap) => outdatedLockoutConfigMapKeys(configMap, options.nowMs()),
+    });
+    options.memories.onShown((lock, before, after) => this.#shown(lock, before, after));
+    options.metrics.protection.lockedOut.follow(() => this.#alarming().length);
+  }
+
+  decided(write: LockWrite, decision: Decision): void {
+    if (!rejectsCandidate(write, decision)) return;
+    const atMs = this.options.nowMs();
+    const { renewTimes, stored } = this.options.memories.memoryOf(write.lock);
+    // An admission request is ignored if the watch has already shown a newer version of the lock than the request's old object. It says
+    // nothing about the present holder.
+    if (stored !== null && stored.version > (write.before?.version ?? stored.version)) return;
+    const lockout = lockoutShownByRejection(write, decision, atMs, {
+      renewTimes,
+      unchangedMs: this.#unchangedMs(write, atMs),
+    });
+    if (lockout === null) return;
+    const isFirst = this.#lockouts.size === 0;
+    const sinceMs = this.#lockouts.get(lockout.lock)?.sinceMs ?? lockout.refusedAtMs;
+    setInLruMap(this.#lockouts, lockout.lock, { ...lockout, sinceMs }, trackedMax);
+    if (isFirst) this.wake();
+  }
+
+  #unchangedMs({ lock, before }: LockWrite, atMs: number): number {
+    if (before?.version == null) return 0;
+    const known = this.#contested.get(describeLock(lock));
+    const sinceMs = known?.version === before.version ? known.sinceMs : atMs;
+    setInLruMap(this.#contested, describeLock(lock), { version: before.version, sinceMs }, trackedMax);
+    return atMs - sinceMs;
+  }
+
+  /**
+   * Stops reporting that a lock's candidates are locked out once somebody takes or renews the lock, or releases it as lockwarden has
+   * advised. If the release has not helped, the next rejection starts a new report.
+   */
+  #shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
+    if (this.#lockouts.size === 0 || after === null) return;
+    const key = describeLock(lock);
+    const hasEnded =
+      after.holder === null
+        ? this.#lockouts.get(key)?.isReleasable === true && before?.version !== after.version
+        : before === null || !isSameRenewal(before, after);
+    if (hasEnded) this.#lockouts.delete(key);
+  }
+
+  #current(): readonly Lockout[] {
+    const { controls, nowMs } = this.options;
+    for (const [lock, { refusedAtMs }] of this.#lockouts)
+      if (controls.suspension !== null || nowMs() - refusedAtMs > lockoutReportExpiryMs)
+        this.#lockouts.delete(lock);
+    return [...this.#lockouts.values()];
+  }
+
+  #alarming(): readonly Lockout[] {
+    const nowMs = this.options.nowMs();
+    return this.#current().filter(
+      ({ sinceMs, refusedAtMs }) => sinceMs !== refusedAtMs || nowMs - refusedAtMs <= singleRejectionMs,
+    );
+  }
+
+  /**
+   * Publishes the list of locks that are leaderless because their candidates are rejected. It does so when the list has changed, and before
+   * readers would consider the last one outdated.
+   */
+  async #publish(signal: AbortSignal): Promise<number> {
+    const atMs = this.options.nowMs();
+    const all = this.#current().filter(({ sinceMs = 0 }) => atMs - sinceMs >= confirmMs);
+    this.#log(all.slice(-publishedMax));
+    const locks = all
+      .map(({ lock }) => lock)
+      .sort()
+      .join();
+    const isDue = all.length > 0 && atMs - this.#published.atMs >= lockoutReportExpiryMs / 3;
+    if (locks !== this.#published.locks || isDue) {
+      await this.write(all.length === 0 ? null : all.slice(-publishedMax), signal);
+      this.#published = { locks, atMs };
+    }
+    // The list of locks whose candidates are rejected is checked again before the loop goes idle, because it may have changed while the
+    // ConfigMap was being written.
+    return all.length === 0 && this.#lockouts.size === 0 ? Infinity : intervalMs;
+  }
+
+  /**
+   * Logs when the rejection of a lock's candidates begins, continues and ends. The log outlives the ConfigMap's record, so `lockwarden
+   * diagnose` can report the lockout later.
+   */
+  #log(latest: readonly Lockout[]): void {
+    const { logger } = this.options;
+    for (const [lock, last] of this.#logged) {
+      if (this.#lockouts.get(lock)?.sinceMs === last.sinceMs) continue;
+      this.#logged.delete(lock);
+      logger.info({ ...last, endedAtMs: Math.round(this.options.nowMs()) }, lockoutEndMessage);
+    }
+    for (const each of latest) {
+      if (
+        each.refusedAtMs - (this.#logged.get(each.lock)?.refusedAtMs ?? -Infinity) <
+        lockoutReportExpiryMs / 3
+      )
+        continue;
+      this.#logged.set(each.lock, each);
+      logger.warn({ ...each, command: commandToEndLockout(each) }, lockoutMessage);
+    }
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * Derives from lockwarden's objects in the cluster whether the webhook is called, and whether the stand-in is active. Replicas and CLI
+ * commands both use this file. Pure.
+ */
+import type { Webhook, WebhookConfiguration } from '../../kube-client/objects.ts';
+import { canaryLeaseWebhookName } from '../../webhook/registration/webhook-configuration.ts';
+import { lockKindApiInfo, type LockRef } from '../../core/lock.ts';
+import type { LeaseRecord } from '../../election/record.ts';
+import type { InstallationState } from './protection.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
+import { nonElectionLeases } from '../../policy/built-in.ts';
+import { selectorMatches } from '../../policy/selector.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { ApiServerHealthReport } from '../../webhook/heartbeat/server-report.ts';
+import { heartbeatLeaseDurationSeconds } from '../../webhook/heartbeat/heartbeat-record.ts';
+import { standInSettingsFor, type StandInScope } from '../stand-in/scope.ts';
+
+export interface InstallationStateInput {
+  /**
+   * lockwarden's webhook configuration; null if it does not exist. `unread` if the caller may not read it, in which case it is assumed to
+   * match the policies.
+   */
+  readonly configuration: WebhookConfiguration | 'unread' | null;
+  readonly heartbeat: LeaseRecord | null;
+  /**
+   * Whether a dry-run theft has just proven that the API server calls the webhook. Null if none was tried; the heartbeat Lease, which
+   * replicas renew after their own tests, then decides.
+   */
+  readonly isProven: boolean | null;
+  /**
+   * Whether dry-run tests of the webhook have just failed on each of many new connections. That outweighs an unexpired heartbeat Lease,
+   * which shows only that calls worked some seconds ago.
+   */
+  readonly isUncalledEverywhere?: boolean;
+  /**
+   * Whether a replica has reported that calls of the webhook fail on and off. One successful dry-run test then does not show that the
+   * webhook works.
+   */
+  readonly isIntermittent?: boolean;
+  /**
+   * What is known about the individual API servers, such as which of them do not call the webhook. The worst one decides, because a thief
+   * can choose its API server.
+   */
+  readonly servers?: ApiServerHealthReport | null;
+  /**
+   * The clock skew between API servers that is annotated on the heartbeat Lease, and that the stand-in adds to its tolerance. Default: the
+   * skew in `servers`.
+   */
+  readonly notedSkewMs?: number;
+  readonly isSuspended: boolean;
+  /** The locks that the installed stand-in covers. Null if the stand-in is off or missing. */
+  readonly standIn: StandInScope | null;
+  readonly store: Pick<PolicyStore, 'labelsOf' | 'effectiveFor'>;
+  /** The API server's time, in Unix milliseconds. */
+  readonly nowMs: number;
+}
+
+export function installationStateOf(facts: InstallationStateInput): InstallationState {
+  const { configuration, heartbeat, servers, isSuspended, standIn, store, nowMs } = facts;
+  const hasUncalled = (servers?.uncalled.length ?? 0) > 0 || facts.isIntermittent === true;
+  const isProven = hasUncalled ? false : facts.isProven;
+  const skew = servers?.clockSkewMs ?? { min: 0, max: 0 };
+  const isAsleep = isHeartbeatLeaseUnexpired(heartbeat, nowMs);
+  const stored = configuration === 'unread' ? null : configuration;
+  const entries = stored?.webhooks ?? [];
+  // A renewal of the heartbeat Lease proves that API servers call the webhook only if the renewal came after the webhook configuration was
+  // created. Replicas also renew that Lease while there is no configuration.
+  const createdMs = parseTimestampMs(stored?.metadata?.creationTimestamp ?? '') ?? 0;
+  const isCalled = isProven ?? (isAsleep && (parseTimestampMs(heartbeat?.renewTime ?? '') ?? 0) >= createdMs);
+  const isRegistered = configuration === 'unread' || entries.length > 0;
+  return {
+    webhook: !isRegistered ? 'absent' : isCalled ? 'called' : 'silent',
+    isPartlyCalled: !isCalled && (hasUncalled || (isAsleep && facts.isUncalledEverywhere !== true)),
+    isSuspended,
+    failurePolicyFor:
+      configuration === 'unread'
+        ? (lock) => store.effectiveFor(lock)?.failurePolicy ?? null
+        : failurePolicies(entries, store),
+    standInFor: (lock) => {
+      const isSelected =
+        standIn !== null && selectorMatches(standIn.selector ?? {}, store.labelsOf(lock.namespace));
+      const settings = isSelected ? standInSettingsFor(standIn, lock) : null;
+      return settings && { ...settings, toleranceMs: settings.toleranceMs + (facts.notedSkewMs ?? skew.max) };
+    },
+    isStandInAwake: !isAsleep,
+    ...(servers?.isViewStale === true && { isViewStale: true }),
+    ...(skew.min > 0 && { clockSkewMs: skew.min }),
+  };
+}
+
+/**
+ * Makes a function that finds the failure policy of the webhooks that select a lock. Webhooks select whole namespaces, so a policy that
+ * fails closed for one lock does so for the others in its namespace too.
+ */
+function failurePolicies(
+  entries: readonly Webhook[],
+  store: InstallationStateInput['store'],
+): InstallationState['failurePolicyFor'] {
+  const known = new Map<string, ReturnType<InstallationState['failurePolicyFor']>>();
+  return (lock) => {
+    if (nonElectionLeases.some(({ name }) => name === lock.name) && store.effectiveFor(lock) === null)
+      return null;
+    const key = `${lock.kind} ${lock.namespace}`;
+    if (!known.has(key)) {
+      const selecting = entries.filter((entry) => isFor(entry, lock, store));
+      const fails = selecting.some((entry) => entry.failurePolicy === 'Fail');
+      known.set(key, selecting.length === 0 ? null : fails ? 'Fail' : 'Ignore');
+    }
+    return known.get(key) ?? null;
+  };
+}
+
+function isFor(
+  entry: Webhook,
+  { kind, namespace }: LockRef,
+  store: InstallationStateInput['store'],
+): boolean {
+  return (
+    entry.name !== canaryLeaseWebhookName &&
+    (entry.rules ?? []).some((rule) => rule.resources?.includes(lockKindApiInfo[kind].resource)) &&
+    selectorMatches(entry.namespaceSelector ?? {}, store.labelsOf(namespace))
+  );
+}
+
+/** Whether the heartbeat Lease is held, and recent enough to keep the stand-in inactive. */
+export function isHeartbeatLeaseUnexpired(heartbeat: LeaseRecord | null, nowMs: number): boolean {
+  const renewedMs =
+    heartbeat === null || heartbeat.holder === '' ? null : parseTimestampMs(heartbeat.renewTime);
+  return renewedMs !== null && Math.abs(nowMs - renewedMs) <= heartbeatLeaseDurationSeconds * 1_000;
+}

@@ -1,0 +1,179 @@
+/**
+ * Computes how well each lock is protected against theft, from this replica's knowledge. The leading replica also counts the locks at each
+ * level of protection, for the metrics.
+ */
+import { Loop } from '../../runtime/loop.ts';
+import type { LockRef } from '../../core/lock.ts';
+import type { Settings } from '../../core/settings.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import type { LeaderTask } from '../../election/leader-task.ts';
+import type { Term } from '../../election/term.ts';
+import {
+  emptyProtectionCounts,
+  protectionStatesInOrder,
+  exemptsAnyServiceAccount,
+  whyProtectionIsUncertain,
+  protectionOf,
+  protectionWhileWebhookIsDown,
+  protectionWithoutLeaseDuration,
+  type InstallationState,
+  type Protection,
+  type ProtectionCounts,
+  type ProtectionWhileWebhookIsDown,
+} from './protection.ts';
+import type { TheftTarget } from './thefts.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { installationStateOf } from './installation-state.ts';
+import type { HeartbeatLeaseRenewer } from '../../webhook/heartbeat/heartbeat.ts';
+import type { StandInReconciler } from '../stand-in/reconciler.ts';
+import type { ApiServerProber } from '../../webhook/canary/prober.ts';
+import type { ReplicaRoster } from '../../webhook/replica/roster.ts';
+import type { PickDependencies } from '../../webhook/replica/context.ts';
+import type { HolderPodResolver } from '../../webhook/facts/holders.ts';
+import { WorkTimeSlicer } from '../../runtime/pacer.ts';
+import type { WebhookConfigurationWriter } from '../../webhook/replica/webhook-writer.ts';
+
+interface Options extends PickDependencies<
+  'clock' | 'controls' | 'logger' | 'memories' | 'metrics' | 'nowMs' | 'sleep'
+> {
+  readonly store: PolicyStore;
+  readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
+  readonly roster: Pick<ReplicaRoster, 'failures'>;
+  readonly webhookWriter: Pick<WebhookConfigurationWriter, 'configuration'>;
+  readonly standInKeeper: Pick<StandInReconciler, 'activeScope'>;
+  readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'record' | 'isIntermittent'> | null;
+  readonly canary: Pick<ApiServerProber, 'isProven' | 'servers'>;
+}
+
+/** LIMIT: the locks need not be counted more often, because Prometheus scrapes the gauges only every fifteen seconds or so. */
+const intervalMs = 5_000;
+/**
+ * LIMIT: the locks are counted again at least this often, because some changes of protection trigger no count: a lease expires, a holder's
+ * pod is found, or the webhook configuration is edited.
+ */
+const recountMs = 60_000;
+/**
+ * LIMIT: the pause after counting the protected locks, for each lock counted. Policy changes can trigger a count ten times a second, and a
+ * lock takes about 20 us. With this pause, counting uses at most a twentieth of the leader's time.
+ */
+const restMsPerLock = 0.4;
+
+export class LockProtectionReporter implements LeaderTask {
+  readonly #options: Options;
+  /** The number of locks at each level of protection. Null on a follower, and while the protection cannot be determined. */
+  #counts: ProtectionCounts | null = null;
+  /** The inputs of the last count of protected locks, to skip a count if nothing has changed. Null if a lock has changed since. */
+  #counted: string | null = null;
+  #loop: Loop | null = null;
+
+  constructor(options: Options) {
+    this.#options = options;
+    for (const state of protectionStatesInOrder)
+      options.metrics.protection.locks.follow(() => this.#counts?.[state] ?? null, { state });
+  }
+
+  get installation(): InstallationState {
+    // A failing background task on any replica lowers the reported protection, because a thief can retry until its write reaches that
+    // replica.
+    return { ...installationStateOf(this.#facts()), failures: this.#options.roster.failures() };
+  }
+
+  of(
+    lock: LockRef,
+    installation = this.installation,
+  ): { readonly now: Protection; readonly whileDown: ProtectionWhileWebhookIsDown } {
+    const [target, settings] = this.#targetOf(lock, installation);
+    return {
+      now: this.#protectionOf(installation, target, settings),
+      whileDown: protectionWhileWebhookIsDown(installation, target, settings),
+    };
+  }
+
+  #protectionOf(installation: InstallationState, target: TheftTarget, settings: Settings | null): Protection {
+    const { lock, memory } = target;
+    const protection = protectionOf(installation, target, settings);
+    const isLeaseless =
+      memory.stored?.holder === null && this.#options.memories.entryOf(lock)?.notes?.isLeaseless === true;
+    return isLeaseless && settings !== null ? protectionWithoutLeaseDuration(lock, protection) : protection;
+  }
+
+  #targetOf(lock: LockRef, installation: InstallationState): [TheftTarget, Settings | null] {
+    const { memories, clock, store, holders } = this.#options;
+    const settings = store.effectiveFor(lock)?.settings ?? null;
+    const needsHolder =
+      settings !== null &&
+      [settings, installation.standInFor(lock) ?? settings].some(exemptsAnyServiceAccount);
+    const holder = needsHolder ? (holders.holdingOf(lock)?.requester ?? null) : null;
+    const now = memories.serverTimeAt(clock.monotonicMs());
+    return [{ lock, memory: memories.memoryOf(lock), now, holder }, settings];
+  }
+
+  /** Marks the counts of protected locks as outdated, unless the change is a plain renewal, which changes no protection. */
+  shown(before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
+    const [was, is] = [lockRecordOf(before?.state ?? null), lockRecordOf(after?.state ?? null)];
+    const isSame =
+      before !== null &&
+      after !== null &&
+      was?.holder === is?.holder &&
+      was?.leaseDurationMs === is?.leaseDurationMs &&
+      (before.state.stamps.count === 0) === (after.state.stamps.count === 0);
+    if (!isSame) this.#counted = null;
+  }
+
+  wake(): void {
+    this.#loop?.wake();
+  }
+
+  async run(term: Term): Promise<void> {
+    const { logger, sleep } = this.#options;
+    this.#counted = null;
+    this.#loop = new Loop({
+      check: (signal) => this.#count(signal),
+      onError: (error) => logger.error({ err: error }, 'locks not counted'),
+      sleep,
+    });
+    await this.#loop.run(term.signal);
+    this.#counts = null;
+  }
+
+  #facts() {
+    const { controls, nowMs, webhookWriter, standInKeeper, heartbeat, canary, store } = this.#options;
+    return {
+      configuration: webhookWriter.configuration,
+      heartbeat: heartbeat?.record ?? null,
+      isIntermittent: heartbeat?.isIntermittent === true,
+      isProven: canary.isProven,
+      servers: canary.servers,
+      isSuspended: controls.suspension !== null,
+      standIn: standInKeeper.activeScope,
+      store,
+      nowMs: nowMs(),
+    };
+  }
+
+  async #count(signal: AbortSignal): Promise<number> {
+    const { memories, clock, sleep } = this.#options;
+    const { installation } = this;
+    // While API servers are not calling the webhook, the stand-in may become active at any time. So the locks are then counted again on
+    // every pass, even if no input has changed.
+    const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
+    const failing = [installation.isViewStale, installation.failures?.map(({ task }) => task)].join();
+    const inputs =
+      installation.webhook === 'called'
+        ? `${installation.isSuspended} ${installation.clockSkewMs} ${this.#options.store.version} ${period} ${failing}`
+        : null;
+    if (inputs !== null && inputs === this.#counted) return intervalMs;
+    this.#counted = inputs;
+    const counts = emptyProtectionCounts();
+    let seen = 0;
+    await new WorkTimeSlicer(this.#options, signal).forEach(memories.locks(), (lock) => {
+      seen += 1;
+      counts[this.#protectionOf(installation, ...this.#targetOf(lock, installation)).state] += 1;
+    });
+    this.#counts = whyProtectionIsUncertain(installation) === null ? counts : null;
+    const restMs = Math.floor(restMsPerLock * seen);
+    if (restMs > 0) await sleep(restMs, signal);
+    return Math.max(0, intervalMs - restMs);
+  }
+}

@@ -1,0 +1,344 @@
+/**
+ * Simulates the known ways to steal a lock. Each write of the thief goes through the webhook's real decision function, and updates a copy
+ * of what a replica remembers about the lock. So this file only describes a thief's writes, and the real rules decide which are rejected.
+ * Pure. test/search looks for thefts that this list misses.
+ *
+ * A theft needs a live holder, so each simulation starts with the holder's next renewal. If the lock is free or has expired, an ordinary
+ * pod takes it first.
+ */
+import { decide } from '../../core/decide.ts';
+import type { Decision } from '../../core/decision.ts';
+import { expiryOf } from '../../core/expiry.ts';
+import { emptyDecisionFacts, type KnownHolderPods } from '../../core/facts.ts';
+import { holderIdentityLengthMax } from '../../core/holder-pod.ts';
+import { garbageCollectorUser, requesterPodOf } from '../../core/identity.ts';
+import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/lock-memory.ts';
+import {
+  emptyLockRecord,
+  protectedLeaseDurationMaxMs,
+  hasRecordInAnnotation,
+  managedFieldsStampsForRenewalAt,
+  type LockRecord,
+  type LockRef,
+  type LockState,
+  type LockWrite,
+  type ClientWrittenTime,
+  type Requester,
+} from '../../core/lock.ts';
+import type { HolderProcessState } from '../../core/process.ts';
+import { decisionFactsFromLockMemory } from '../../core/recall.ts';
+import { laterVersion, versionPlus } from '../../core/resource-version.ts';
+import type { Settings } from '../../core/settings.ts';
+import { noSharedLockFacts } from '../../core/shared-facts.ts';
+import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
+import { monotonicMs, serverMs, serverTimestampResolutionMs, type Interval } from '../../core/time.ts';
+
+export interface TheftTarget {
+  readonly lock: LockRef;
+  readonly memory: LockMemory;
+  /** The earliest and latest value that the API server's clock can have now; null if unknown. */
+  readonly now: Interval | null;
+  /**
+   * The user that the holder writes as, if it is known. The simulated thief uses the same one, because the other pods of the holder's
+   * program are the likeliest thieves.
+   */
+  readonly holder?: Requester | null;
+  /** Whether the holder's process still runs, according to a lookup of its pod. Default: it runs. */
+  readonly holderProcess?: HolderProcessState;
+}
+
+/**
+ * One write of a simulated thief. It returns the lock's new election record, or `gone` to delete the object, `stripped` to remove the
+ * leader annotation, or `unstamped` to remove managedFields.
+ */
+type TheftStep = (record: LockRecord, claim: LockRecord) => LockRecord | 'gone' | 'stripped' | 'unstamped';
+
+const take: TheftStep = (_, claim) => claim;
+
+/** The sequence of writes for each way to steal a lock. The keys are public API: they appear in JSON output. */
+const steps = {
+  Take: [take],
+  EmptyAndTake: [(record) => ({ ...record, holder: null }), take],
+  ShortenAndTake: [(record) => ({ ...record, leaseDurationMs: record.leaseDurationMs && 1_000 }), take],
+  DeleteAndCreate: [() => 'gone', take],
+  StripTimesAndTake: [(record) => ({ ...record, leaseDurationMs: null, renewTime: null }), take],
+  StripRecordAndTake: [() => 'stripped', take],
+  StripStampsAndTake: [() => 'unstamped', take],
+} as const satisfies Record<string, readonly TheftStep[]>;
+
+export type TheftMethod = keyof typeof steps;
+
+/**
+ * The theft that first removes the lock's managedFields. It needs several lockwarden replicas and some luck, so it is reported only if no
+ * other theft passes.
+ */
+export const managedFieldsStrippingTheft: TheftMethod = 'StripStampsAndTake';
+
+/**
+ * The ways to steal a lock of this kind, without the one that removes its managedFields. Removing the leader annotation is listed only for
+ * ConfigMap and Endpoints locks.
+ */
+export function theftMethodsFor({ kind }: LockRef): readonly TheftMethod[] {
+  const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== managedFieldsStrippingTheft);
+  return ways.filter((way) => way !== 'StripRecordAndTake' || hasRecordInAnnotation(kind));
+}
+
+export interface TheftAttempt {
+  readonly isRejected: boolean;
+  /** The webhook's decision on each of the thief's writes, up to the one that was rejected. */
+  readonly decisions: readonly Decision[];
+  /** What was known about the holder's pod and process when the thief's first write was checked. */
+  readonly bindings: KnownHolderPods;
+}
+
+/** The state of the simulated lock between two writes. */
+interface LockMoment {
+  readonly memory: LockMemory;
+  /** The simulated time of the API server. It also serves as the monotonic time, because only differences count. */
+  readonly atMs: number;
+}
+
+/** LIMIT: the lease duration that is assumed for a holder that has yet to take the lock. It is client-go's default. */
+const usualLeaseMs = 15_000;
+/** LIMIT: a simulated thief's wait after shortening a lease to one second. By then it has expired, whatever the tolerance is. */
+const shortenedLeaseWaitMs = 2_000;
+const uuid = '00000000-0000-4000-8000-000000000000';
+
+/** Makes up the user info of a request by `username` from the pod `name`. A user that is not a ServiceAccount gets no pod. */
+export function simulatedPodRequester(username: string, name: string): Requester {
+  const [, namespace] = /^system:serviceaccount:([^:]+):/.exec(username) ?? [];
+  if (namespace === undefined) return { username, groups: ['system:authenticated'], pod: null };
+  const groups = ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'];
+  return { username, groups, pod: { name, uid: `uid of ${name}`, node: 'another-node' } };
+}
+
+/** Whether the lock has a holder who may still lead. */
+export function isTheftTargetHeld({ memory, now, holderProcess }: TheftTarget): boolean {
+  const { verdict } = expiryOf(memory.stored?.state ?? null, null, now, 0);
+  return verdict !== 'free' && verdict !== 'expired' && holderProcess !== 'ended';
+}
+
+/**
+ * Whether the lock has no managedFields. The API server never adds them to such an object, so its writes leave no timestamp that proves
+ * when the lock was renewed.
+ */
+export function lacksManagedFields({ memory }: Pick<TheftTarget, 'memory'>): boolean {
+  return memory.stored?.state.stamps.count === 0;
+}
+
+/** The election record of the simulated theft's victim: the present holder, or a made-up next one if the lock is not held. */
+export function victimLockRecordOf(target: TheftTarget): LockRecord {
+  const record = lockRecordOf(target.memory.stored?.state ?? null) ?? emptyLockRecord;
+  if (isTheftTargetHeld(target)) return record;
+  const untimed = { ...emptyLockRecord, holder: `next_${uuid}` };
+  // A program that leaves an acquire time without a duration, as Pekko does, writes no duration for its next holder either.
+  if (record.acquireTime !== null && record.leaseDurationMs === null && record.renewTime === null)
+    return untimed;
+  return { ...untimed, leaseDurationMs: usualLeaseMs, renewTime: timeAt(0) };
+}
+
+/**
+ * Simulates one way to steal the lock. The thief writes right after a renewal, but in the next second. That is the worst case, because
+ * managedFields timestamps have whole seconds, so the lease looks a second older than it is.
+ */
+export function simulateTheft(
+  way: TheftMethod,
+  target: TheftTarget,
+  settings: Settings,
+  thief: Requester,
+): TheftAttempt {
+  const holderProcess = isTheftTargetHeld(target) ? (target.holderProcess ?? 'running') : 'running';
+  const renewed = afterRenewal(target);
+  const claimed = victimLockRecordOf(target);
+  let moment = { ...renewed, atMs: renewed.atMs + serverTimestampResolutionMs };
+  const decisions: Decision[] = [];
+  let bindings: KnownHolderPods | undefined;
+  for (const step of steps[way]) {
+    let write = writeOf(target, moment, step, claimed, thief);
+    const now = { min: moment.atMs, max: moment.atMs + serverTimestampResolutionMs - 1 };
+    const known = decisionFactsFromLockMemory(moment.memory, write, monotonicMs(moment.atMs), now, null);
+    const facts = { ...known, bindings: { ...known.bindings, holderProcess } };
+    let decision = decide(write, facts, settings);
+    if (decision.outcome === 'Deny' && write.operation === 'DELETE') {
+      // If its deletion is rejected, a thief can add an owner reference to an object that does not exist, and the garbage collector deletes
+      // the lock instead.
+      write = { ...write, requester: { username: garbageCollectorUser, groups: [], pod: null } };
+      decision = decide(write, facts, settings);
+    }
+    decisions.push(decision);
+    bindings ??= facts.bindings;
+    if (decision.outcome === 'Deny') return { isRejected: true, decisions, bindings };
+    const waits = way === 'ShortenAndTake' && settings.toleranceMs < 1_000;
+    const memory = afterWrite(moment, write, decision.effect);
+    moment = { memory, atMs: moment.atMs + (waits ? shortenedLeaseWaitMs : 0) };
+    // In this theft, the holder renews between the thief's writes. With managedFields removed, that renewal leaves no timestamp, and
+    // another replica may check it than the one that saw the removal.
+    if (way === 'StripStampsAndTake') moment = afterRenewal({ ...target, memory, now });
+  }
+  return { isRejected: false, decisions, bindings: bindings ?? emptyDecisionFacts.bindings };
+}
+
+/** Whether the thief could take the lock honestly, long after its lease has expired. */
+export function mayTakeOverAfterExpiry(target: TheftTarget, settings: Settings, thief: Requester): boolean {
+  const { memory, atMs } = afterRenewal(target);
+  const write = writeOf(
+    target,
+    { memory, atMs: atMs + 2 * protectedLeaseDurationMaxMs },
+    take,
+    victimLockRecordOf(target),
+    thief,
+  );
+  return decide(write, emptyDecisionFacts, settings).outcome === 'Allow';
+}
+
+/**
+ * The stand-in's decision on a simulated takeover. The stand-in remembers nothing, and dates the last renewal by its managedFields
+ * timestamp, or by the holder's own renew time if that is earlier and the holder also writes the Lease's metadata (`mayBeRestamped` in
+ * src/features/stand-in/expressions.ts).
+ */
+export function standInDecisionOnTakeover(
+  target: TheftTarget,
+  settings: Settings,
+  thief: Requester,
+): Decision {
+  const renewedAtMs = nextSecond(target);
+  const stampedAtMs = renewedAtMs - holderClockLagMs(target);
+  const victim = victimLockRecordOf(target);
+  const renew: TheftStep = () => ({
+    ...victim,
+    acquireTime: null,
+    renewTime: victim.renewTime && timeAt(stampedAtMs),
+  });
+  const first = { memory: target.memory, atMs: stampedAtMs };
+  const { after } = writeOf(target, first, renew, victim, thief);
+  const state = after && { ...after, createdAt: null };
+  const memory =
+    state === null
+      ? emptyLockMemory
+      : nextLockMemory(emptyLockMemory, {
+          kind: 'shown',
+          state,
+          source: 'list',
+          at: monotonicMs(0),
+          serverNow: null,
+        });
+  const write = writeOf(
+    target,
+    { memory, atMs: renewedAtMs + serverTimestampResolutionMs },
+    take,
+    victim,
+    thief,
+  );
+  return decide(write, emptyDecisionFacts, settings);
+}
+
+/** How much the stand-in overestimates the last renewal's age because the holder's clock is behind, rounded to whole seconds. */
+export function holderClockLagMs(target: TheftTarget): number {
+  const state = isTheftTargetHeld(target) ? (target.memory.stored?.state ?? null) : null;
+  if (!state?.stamps.entries.some((each) => each.ownsRenewTime && each.ownsMetadata)) return 0;
+  const lagMs =
+    (serverTimeOfLastRenewal(state) ?? -Infinity) - (lockRecordOf(state)?.renewTime?.at ?? Infinity);
+  return Math.max(0, Math.round(lagMs / serverTimestampResolutionMs)) * serverTimestampResolutionMs;
+}
+
+/** Builds the write by which a simulated thief would take the lock now, whether the lock is held, free or missing. */
+export function simulatedTakeoverWrite(target: TheftTarget, thief: Requester): LockWrite {
+  const atMs = nextSecond(target) - serverTimestampResolutionMs;
+  return writeOf(target, { memory: target.memory, atMs }, take, victimLockRecordOf(target), thief);
+}
+
+function nextSecond({ now }: TheftTarget): number {
+  return (Math.floor((now?.max ?? 0) / serverTimestampResolutionMs) + 1) * serverTimestampResolutionMs;
+}
+
+/**
+ * The simulated lock after its holder's next renewal. Ordinary renewals skip the webhook, so a replica sees the renewal only through its
+ * watch.
+ */
+function afterRenewal(target: TheftTarget): LockMoment {
+  const { lock } = target;
+  // Replicas do not tell each other which pod holds a lock if its identity is too long. The thief may then reach a replica that does not
+  // know the holder's pod.
+  const isShared = (target.memory.stored?.holder?.length ?? 0) <= holderIdentityLengthMax;
+  const memory = isShared ? target.memory : { ...target.memory, known: noSharedLockFacts };
+  const atMs = nextSecond(target);
+  const moment = { memory, atMs };
+  const victim = victimLockRecordOf(target);
+  const renewTime = victim.renewTime && timeAt(atMs);
+  const successor = simulatedPodRequester(`system:serviceaccount:${lock.namespace}:next`, 'next');
+  // A lease without a renew time may count from its acquire time, so the simulated renewal moves that instead.
+  const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
+  const acquireTime = renewTime === null ? (isLive ? timeAt(atMs) : null) : victim.acquireTime;
+  const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, successor);
+  const storedAt = { memory, atMs: atMs + serverTimestampResolutionMs - 1 };
+  if (isTheftTargetHeld(target)) return { memory: afterWrite(storedAt, write, null), atMs };
+  const { holder } = victim;
+  const taken = {
+    kind: 'asserted',
+    uid: '',
+    replaces: null,
+    holder: holder ?? '',
+    renewTime: renewTime?.raw ?? null,
+  } as const;
+  const seen = afterWrite(moment, write, { ...taken, pod: requesterPodOf(successor) });
+  // The made-up next holder renews once more: it must also be protected after an ordinary renewal, which skips the webhook.
+  return afterRenewal({ lock, memory: seen, now: { min: atMs, max: atMs } });
+}
+
+function afterWrite({ memory, atMs }: LockMoment, write: LockWrite, effect: Decision['effect']): LockMemory {
+  const at = monotonicMs(atMs);
+  const admitted = effect === null ? memory : nextLockMemory(memory, { kind: 'admitted', effect, at });
+  const serverNow = { min: atMs, max: atMs };
+  if (write.after !== null)
+    return nextLockMemory(admitted, { kind: 'shown', state: write.after, source: 'watch', at, serverNow });
+  const version = versionPlus(memory.stored?.version ?? 0, 1);
+  return nextLockMemory(admitted, {
+    kind: 'gone',
+    state: write.before && { ...write.before, version },
+    at,
+    serverNow,
+  });
+}
+
+/**
+ * Builds one write of a simulated thief. The thief runs the holder's program, so its election record has the same form as the holder's, and
+ * is as well-formed as client-go's.
+ */
+function writeOf(
+  target: TheftTarget,
+  { memory, atMs }: LockMoment,
+  step: TheftStep,
+  { leaseDurationMs }: LockRecord,
+  requester: Requester,
+): LockWrite {
+  const before = memory.stored?.state ?? null;
+  const record = lockRecordOf(before) ?? emptyLockRecord;
+  const changed = step(record, {
+    holder: `${requester.pod?.name ?? 'thief'}_${uuid}`,
+    leaseDurationMs,
+    acquireTime: timeAt(atMs),
+    renewTime: timeAt(atMs),
+    transitions: record.transitions === null ? null : record.transitions + 1,
+  });
+  const write = { lock: target.lock, before, requester, dryRun: false };
+  if (changed === 'gone') return { ...write, operation: 'DELETE', after: null };
+  const latest = [memory.stored?.version ?? 0, memory.heldAt, memory.known.deleted?.version ?? 0];
+  const after: LockState = {
+    uid: before?.uid ?? `created at ${atMs}`,
+    version: versionPlus(latest.reduce(laterVersion), 2),
+    reading:
+      changed === 'stripped'
+        ? { kind: 'none' }
+        : { kind: 'record', record: changed === 'unstamped' ? record : changed },
+    stamps: managedFieldsStampsForRenewalAt(
+      changed === 'unstamped' || lacksManagedFields({ memory }) ? null : serverMs(atMs),
+    ),
+    createdAt: before?.createdAt ?? null,
+    terminating: before?.terminating ?? false,
+  };
+  return { ...write, operation: before === null ? 'CREATE' : 'UPDATE', after };
+}
+
+function timeAt(ms: number): ClientWrittenTime {
+  return { raw: String(ms), at: serverMs(ms) };
+}

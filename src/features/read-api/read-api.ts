@@ -1,0 +1,53 @@
+/** The HTTPS listener of the read API, which serves locks and recent rejections. The API is off unless `--read-port` is set. */
+import type { RequestListener } from 'node:http';
+import type { Metrics } from '../../webhook/metrics/metrics.ts';
+import { readApiRoot } from '../../webhook/replica/names.ts';
+import { HttpsListener } from '../../webhook/https/https.ts';
+import { createRouter } from '../../webhook/https/router.ts';
+import type { ReadApiDependencies } from './context.ts';
+import { ReadApiRequestHandler } from './handler.ts';
+import { readApiConnectionLimits, readApiLimits } from './limits.ts';
+import { readApiResourceNames } from './query.ts';
+import { StatusError } from './status-error.ts';
+
+export interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits' | 'metrics'> {
+  readonly metrics: Pick<Metrics, 'readApi' | 'webhook'>;
+}
+
+/** LIMIT: the shutdown wait for read requests in flight. They take milliseconds, unless the API server is unresponsive. */
+const graceMs = 2_000;
+
+export class ReadApi extends HttpsListener {
+  readonly #handler: ReadApiRequestHandler;
+
+  constructor({ metrics, ...options }: ReadApiOptions, limits = readApiLimits) {
+    const handler = new ReadApiRequestHandler({ ...options, metrics: metrics.readApi, limits });
+    super({
+      handler: routesOf(handler),
+      limits: readApiConnectionLimits,
+      metrics: metrics.webhook,
+      errorBody: (code, message) => {
+        metrics.readApi.requests.inc({ resource: 'other', code: String(code) });
+        return new StatusError(code, 'BadRequest', message).toStatus();
+      },
+      flag: '--read-port',
+    });
+    this.#handler = handler;
+  }
+
+  async close(): Promise<void> {
+    this.#handler.closeStreams();
+    await this.drain({ settleMs: 0, graceMs });
+  }
+}
+
+/** Requests with a wrong method or path go to the handler too, because they must count against its rate limits. */
+function routesOf(handler: ReadApiRequestHandler): RequestListener {
+  return createRouter(
+    (router) => {
+      for (const resource of readApiResourceNames)
+        router.all(`${readApiRoot}/${resource}`, (_, response) => void handler.serve(response, resource));
+    },
+    (_, response) => void handler.serve(response, 'other'),
+  );
+}

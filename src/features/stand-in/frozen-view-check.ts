@@ -1,0 +1,124 @@
+/**
+ * A task of the leading replica that detects API servers whose admission policies read Leases from a frozen informer cache. It asks each
+ * server which renewal of lockwarden's heartbeat Lease it sees, and records the outdated answers on that Lease.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { LeaderTask } from '../../election/leader-task.ts';
+import type { Term } from '../../election/term.ts';
+import type { CachedHeartbeatRenewTime } from '../../webhook/heartbeat/frozen-view.ts';
+import { isHeartbeatLeaseUnexpired } from '../protection/installation-state.ts';
+import type { HeartbeatLeaseRenewer } from '../../webhook/heartbeat/heartbeat.ts';
+import type { StandInReconciler } from './reconciler.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { Loop } from '../../runtime/loop.ts';
+import { fetchHeartbeatsSeenByApiServers } from '../../webhook/canary/canary-path.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../../webhook/replica/context.ts';
+import type { ApiServerProber } from '../../webhook/canary/prober.ts';
+import {
+  updateStaleLeaseCacheEvidence,
+  renewTimesInFrozenLeaseViews,
+  cacheEvidenceFromPreviousLeader,
+  isLeaseCacheEvidenceStable,
+  type StaleLeaseCacheEvidence,
+} from './cache-evidence.ts';
+
+interface Options extends PickDependencies<CommonDependencyKeys | 'metrics' | 'nowMs', 'namespace'> {
+  readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'record' | 'frozenViews' | 'foundFrozen'>;
+  readonly standInKeeper: Pick<StandInReconciler, 'answersQuestion' | 'wake'>;
+  readonly canary: Pick<ApiServerProber, 'addresses'>;
+}
+
+/**
+ * LIMIT: the interval between checks for frozen Lease caches. Each check is a rejected dry run, which shows in the API servers' rejection
+ * metrics. So checks are frequent only while the result is uncertain.
+ */
+const gapMs = { inDoubt: 2_500, settled: 60_000 };
+/**
+ * LIMIT: the loop that looks for frozen Lease caches in API servers can tick this often, because it sends requests only when a check is
+ * due.
+ */
+const tickMs = 500;
+/**
+ * The number of connections that each check for frozen Lease caches opens through the load balancer, in addition to one for each known API
+ * server address. `quiet` applies while no API server is suspected of such a cache.
+ */
+const connections = { usual: 4, quiet: 2 };
+
+const remedy =
+  'restart the API servers; until then, the stand-in protects nothing at such a server, and fences there go by outdated Leases';
+
+export class FrozenLeaseViewDetector implements LeaderTask {
+  readonly #options: Options;
+  /**
+   * The evidence so far of API servers with stale Lease caches. Null unless this replica leads and the stand-in's admission policy, which
+   * answers the checks, is installed.
+   */
+  #sightings: StaleLeaseCacheEvidence | null = null;
+  #dueAt = -Infinity;
+  /**
+   * The frozen Lease caches that were recorded on lockwarden's heartbeat Lease at the last look. When that list changes, the controller of
+   * the stand-in's admission policies is told to reconcile.
+   */
+  #noted: readonly CachedHeartbeatRenewTime[] = [];
+
+  constructor(options: Options) {
+    this.#options = options;
+    options.metrics.apiServers.frozenView.follow(
+      () => this.#sightings && Number(renewTimesInFrozenLeaseViews(this.#sightings).length > 0),
+    );
+  }
+
+  async run(term: Term): Promise<void> {
+    const { logger, sleep } = this.#options;
+    const onError = (error: unknown) =>
+      logger.warn({ reason: messageOf(error) }, 'view of Leases not checked');
+    await new Loop({ check: () => this.#tick(term.signal), onError, sleep }).run(term.signal);
+    this.#forget();
+  }
+
+  wake(): void {
+    // This task ignores wake-ups, because its loop runs every half second anyway.
+  }
+
+  async #tick(signal: AbortSignal): Promise<number> {
+    const { heartbeat, standInKeeper, clock, nowMs } = this.#options;
+    if (!isDeepStrictEqual(heartbeat.frozenViews, this.#noted)) standInKeeper.wake();
+    this.#noted = heartbeat.frozenViews;
+    const { record } = heartbeat;
+    if (!standInKeeper.answersQuestion || record === null) {
+      this.#forget();
+      return tickMs;
+    }
+    const before = (this.#sightings ??= cacheEvidenceFromPreviousLeader(this.#noted));
+    const at = clock.monotonicMs();
+    // Frozen Lease caches cannot be detected while lockwarden's heartbeat Lease is not being renewed: a frozen cache then shows the same
+    // renewTime as a healthy cache.
+    if (at < this.#dueAt || !isHeartbeatLeaseUnexpired(record, nowMs())) return tickMs;
+    const isQuiet = isLeaseCacheEvidenceStable(before) && before.suspects.length === 0;
+    const seen = await this.#ask(isQuiet ? connections.quiet : connections.usual, signal);
+    const after = updateStaleLeaseCacheEvidence(before, { at, stored: record.renewTime, seen });
+    this.#sightings = after;
+    this.#log(renewTimesInFrozenLeaseViews(before), renewTimesInFrozenLeaseViews(after));
+    heartbeat.foundFrozen(renewTimesInFrozenLeaseViews(after));
+    this.#dueAt = at + (isLeaseCacheEvidenceStable(after) ? gapMs.settled : gapMs.inDoubt);
+    return tickMs;
+  }
+
+  #forget(): void {
+    [this.#sightings, this.#dueAt] = [null, -Infinity];
+    this.#options.heartbeat.foundFrozen(null);
+  }
+
+  #ask(balanced: number, signal: AbortSignal): Promise<readonly CachedHeartbeatRenewTime[]> {
+    const { client, clock, config, canary } = this.#options;
+    const addresses = [...canary.addresses, ...Array.from({ length: balanced }, () => null)];
+    return fetchHeartbeatsSeenByApiServers(client, addresses, { clock, namespace: config.namespace, signal });
+  }
+
+  #log(before: readonly CachedHeartbeatRenewTime[], after: readonly CachedHeartbeatRenewTime[]): void {
+    const { logger } = this.#options;
+    if (after.some((each) => !before.includes(each)))
+      logger.warn({ seenHeartbeats: after, remedy }, 'an API server has a frozen view of Leases');
+    if (before.length > 0 && after.length === 0) logger.info({}, 'no API server has a frozen view of Leases');
+  }
+}

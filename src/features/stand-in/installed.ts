@@ -1,0 +1,113 @@
+/**
+ * Reads from the stand-in's installed admission policy which locks it covers: the inverse of `tables.ts`. That can differ from what the
+ * LockPolicies ask for, because they may have changed since, or an earlier lockwarden version or `lockwarden render` may have written the
+ * admission policy. Pure.
+ */
+import { z } from 'zod';
+import type { AdmissionPolicySpec } from '../../kube-client/objects.ts';
+import {
+  isBinding,
+  isAdmissionPolicy,
+  type AdmissionObject,
+} from '../../webhook/registration/admission-paths.ts';
+import { parseJson } from '../../core/locks/json.ts';
+import { noOpStandInObjects, standInAdmissionPolicyNames } from './policies.ts';
+import type { StandInNamespaceCoverage, StandInScope, StandInSettings } from './scope.ts';
+
+/** The stand-in's admission policy against thefts, and its binding, in the no-op form that the manifests install. */
+export const standInTheftPolicyAndBinding = noOpStandInObjects.filter(
+  (object) => object.metadata?.name === standInAdmissionPolicyNames.locks,
+);
+
+const texts = z.array(z.string());
+
+/**
+ * The locks that the installed stand-in covers. Null if its objects reject nothing, or are not understood.
+ *
+ * @param objects the stand-in's stored admission policy and binding (`standInTheftPolicyAndBinding`); null for one that does not exist
+ */
+export function installedStandInScope(objects: readonly (AdmissionObject | null)[]): StandInScope | null {
+  const found = objects.filter((each) => each !== null);
+  const [policy, binding] = [found.find(isAdmissionPolicy)?.spec ?? {}, found.find(isBinding)?.spec ?? {}];
+  const rejects =
+    (policy.validations ?? []).length > 0 &&
+    (binding.validationActions ?? []).includes('Deny') &&
+    binding.policyName === standInAdmissionPolicyNames.locks &&
+    (binding.paramRef?.name ?? '') !== '';
+  if (!rejects) return null;
+  const numbers = tableOf(policy, 'number', z.number());
+  const names = tableOf(policy, 'names', texts);
+  const overrides = tableOf(policy, 'overrides', z.array(texts));
+  const settings = tableOf(policy, 'settings', z.array(texts));
+
+  const coverageOf = (number: number): StandInNamespaceCoverage | null => {
+    const [index = '', included = '', excluded = ''] = names.get(String(number)) ?? [];
+    if (!settings.has(index)) return null;
+    return {
+      ...settingsOf(settings.get(index)),
+      names: included === '.*' ? null : patternsOf(included),
+      excludeNames: patternsOf(excluded),
+      overrides: (overrides.get(String(number)) ?? []).map(([other = '', pattern = '']) => ({
+        names: patternsOf(pattern),
+        settings: settingsOf(settings.get(other)),
+      })),
+    };
+  };
+  const groups = [...Map.groupBy(numbers.keys(), (namespace) => numbers.get(namespace) ?? -1)].map(
+    ([number, namespaces]) => ({ coverage: coverageOf(number), namespaces }),
+  );
+  return {
+    unguarded: groups.flatMap(({ coverage, namespaces }) => (coverage === null ? namespaces : [])),
+    others: coverageOf(0),
+    classes: groups.flatMap(({ coverage, namespaces }) =>
+      coverage === null ? [] : { coverage, namespaces },
+    ),
+    leftOut: [],
+    selector: binding.matchResources?.namespaceSelector ?? {},
+  };
+}
+
+/** Reads a CEL map literal back from the stand-in's admission policy, where it may be split over several variables. */
+function tableOf<Value>(
+  { variables = [] }: AdmissionPolicySpec,
+  name: string,
+  value: z.ZodType<Value>,
+): ReadonlyMap<string, Value> {
+  const schema = z.record(z.string(), value);
+  const parts = variables.filter((each) => (each.name ?? '').startsWith(`${name}In`));
+  return new Map(
+    parts.flatMap((each) =>
+      Object.entries(schema.safeParse(parseJson(asJson(each.expression ?? ''))).data ?? {}),
+    ),
+  );
+}
+
+/** Converts a CEL map literal to JSON, by replacing its single quotes and quoting its numeric keys. */
+function asJson(map: string): string {
+  const parts: string[] = [];
+  for (let at = 0; at < map.length;) {
+    const start = map.includes("'", at) ? map.indexOf("'", at) : map.length;
+    let end = start + 1;
+    while (end < map.length && map[end] !== "'") end += map[end] === '\\' ? 2 : 1;
+    parts.push(map.slice(at, start).replaceAll(/\b(\d{1,9}):/g, '"$1":'));
+    if (start < map.length) parts.push(`"${map.slice(start + 1, end).replaceAll("\\'", "'")}"`);
+    at = end + 1;
+  }
+  return parts.join('');
+}
+
+function settingsOf(lists: readonly (readonly string[])[] = []): StandInSettings {
+  const [first = [], usernames = [], groups = []] = lists;
+  const [tolerance, ...rules] = first;
+  return {
+    toleranceMs: Number(tolerance ?? Infinity),
+    exempt: { usernames, groups },
+    shortening: rules.includes('shortening'),
+    stamps: rules.includes('stamps'),
+  };
+}
+
+function patternsOf(expression: string): readonly string[] {
+  if (expression === '') return [];
+  return expression.split('|').map((each) => each.replaceAll('.*', '*').replaceAll(/[[\]]/g, ''));
+}

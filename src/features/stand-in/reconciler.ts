@@ -1,0 +1,333 @@
+/**
+ * Reconciles the stand-in's admission policies and their bindings while this replica is lockwarden's leader.
+ *
+ * The manifests install these objects in a form that validates nothing, and do not allow lockwarden to create them, so a deleted object
+ * stays deleted. A standalone process, which runs without the manifests, creates them, and deletes those it created at shutdown.
+ */
+import type { Term } from '../../election/term.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { defaultRequestTimeoutMs, type KubeClient } from '../../kube-client/client.ts';
+import { isKubeErrorOfKind, isPathNotServedError, KubeError } from '../../kube-client/errors.ts';
+import { ObjectReconciler } from '../../kube-client/object-reconciler.ts';
+import { Loop } from '../../runtime/loop.ts';
+import { untilAborted, type Logger, type Sleep } from '../../runtime/ports.ts';
+import { readOwnUsername } from '../../kube-client/own-user.ts';
+import { handlerForAnyChange, Watch } from '../../kube-client/watch.ts';
+import { driftedSpecFieldPaths } from '../../webhook/registration/webhook-drift.ts';
+import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
+import { leaseWatchAnchorObjects } from '../../webhook/registration/anchors.ts';
+import {
+  kindSlashNameOf,
+  isAdmissionPolicy,
+  admissionObjectPlaceOf,
+  type AdmissionObject,
+} from '../../webhook/registration/admission-paths.ts';
+import {
+  answersCachedHeartbeatQuery,
+  type CachedHeartbeatRenewTime,
+} from '../../webhook/heartbeat/frozen-view.ts';
+import { installedStandInScope, standInTheftPolicyAndBinding } from './installed.ts';
+import { noOpStandInObjects, objectsValidateNothing, standInObjects } from './policies.ts';
+import type { StandInScope } from './scope.ts';
+import { standInScopeFromPolicies } from './scope-of-policies.ts';
+import { RateLimitedPolicyComputation } from '../../policy/derived.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+
+export interface StandInReconcilerOptions {
+  readonly config: {
+    readonly namespace: string;
+    readonly standIn: boolean;
+    readonly generatePolicies: boolean;
+  };
+  readonly isStandalone: boolean;
+  /** While lockwarden is turned off, the stand-in is made to validate nothing, so that it stays off when the replicas stop. */
+  readonly controls: { readonly isTurnedOff: boolean };
+  /** The user name under which lockwarden calls the API server. If null, the reconciler looks it up and stores it here. */
+  readonly identity: { username: string | null };
+  readonly heartbeat?: { readonly frozenViews: readonly CachedHeartbeatRenewTime[] } | null;
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly sleep: Sleep;
+  readonly logger: Logger;
+}
+
+/** LIMIT: how often the stand-in's objects are read again, to find changes that the watches have missed. */
+const resyncMs = 300_000;
+/**
+ * LIMIT: the delay before writing the stand-in is retried after a missing permission, a missing API or an invalid object. Permissions and
+ * API server versions change about once a month, so a minute is acceptable.
+ */
+const slowRetryMs = 60_000;
+
+export class StandInReconciler implements LeaderTask {
+  readonly #options: StandInReconcilerOptions;
+  readonly #scope: RateLimitedPolicyComputation<StandInScope>;
+  readonly #kept = new Map<string, ObjectReconciler<AdmissionObject>>();
+  #built: {
+    readonly scope: StandInScope;
+    readonly views: string;
+    readonly objects: readonly AdmissionObject[];
+  } | null = null;
+  #loop: Loop | null = null;
+  /** Resolves when the reconciliation of the last leadership term has ended. The next term waits, so that two never overlap. */
+  #running = Promise.resolve();
+  #isEnabled = false;
+  /** The last warning that was logged, so that it is not repeated. */
+  #lastWarning: string | null = null;
+  #watches: readonly Watch<AdmissionObject>[] = [];
+  #resyncedAt = -Infinity;
+  /** Whether the last reconciliation found all of the stand-in's objects in place, with their validations. */
+  #standsIn = false;
+  #installed: StandInScope | null = null;
+  /** Whether the installed stand-in answers the dry run that asks for the API server's cached copy of the heartbeat Lease. */
+  #answers = false;
+  /**
+   * Whether the stand-in's objects must be read again. It matters only if somebody else manages those objects, so that lockwarden only
+   * reads them.
+   */
+  #mayHaveChanged = true;
+
+  constructor(options: StandInReconcilerOptions, store: PolicyStore) {
+    this.#options = options;
+    this.#scope = new RateLimitedPolicyComputation(store, options.clock, () =>
+      standInScopeFromPolicies(store, options.config.namespace),
+    );
+  }
+
+  /**
+   * The locks that the installed stand-in covers, as far as this replica has seen as leader. Null if the stand-in is off or missing, or if
+   * the Lease cache of any API server is frozen, which disables the stand-in there. One such API server is enough, because a thief can
+   * choose its API server.
+   */
+  get activeScope(): StandInScope | null {
+    const { config, heartbeat } = this.#options;
+    return config.standIn && !heartbeat?.frozenViews.length ? this.#installed : null;
+  }
+
+  /** Whether a dry run can ask the installed stand-in how fresh an API server's cached copy of the heartbeat Lease is. */
+  get answersQuestion(): boolean {
+    return this.#installed !== null && this.#answers;
+  }
+
+  /** Lets the stand-in be written with its validations. Call it once the webhook is registered and all policies are known. */
+  enable(): void {
+    this.#isEnabled = true;
+    this.wake();
+  }
+
+  wake(): void {
+    this.#loop?.wake();
+  }
+
+  run(term: Term): Promise<void> {
+    this.#running = this.#running.then(() => this.#runTerm(term));
+    return this.#running;
+  }
+
+  /**
+   * Cleans up after this replica's leadership term: deletes the stand-in's objects that this process has created, bindings first, and
+   * rewrites the other admission policies to validate nothing. @throws KubeError
+   */
+  async remove(signal: AbortSignal): Promise<void> {
+    // Waits for the reconciliation to end first: a write that is still under way would otherwise undo this cleanup.
+    await Promise.race([this.#running, untilAborted(signal)]);
+    // A process that was never allowed to read the stand-in's objects has created none.
+    const hasKept = [...this.#kept.values()].some(({ applied }) => applied !== null);
+    if (!hasKept) return;
+    const conditions = { signal, writeTimeoutMs: () => defaultRequestTimeoutMs, mayCreate: false };
+    for (const object of noOpStandInObjects.toReversed()) {
+      const kept = this.#keptFor(object);
+      const isRemoved = await kept.remove((stored) => kept.isCreator(stored), signal);
+      if (!isRemoved && isAdmissionPolicy(object)) await kept.keep(object, conditions);
+    }
+  }
+
+  async #runTerm(term: Term): Promise<void> {
+    [this.#resyncedAt, this.#answers] = [-Infinity, false];
+    this.#loop = new Loop({
+      check: () => this.#check(term),
+      onError: (error, retryInMs) => this.#failed(error, retryInMs),
+      retryAfterMs: (error) => {
+        // A missing permission or API is retried only rarely, and not on each policy change, which cannot fix it.
+        if (isPathNotServedError(error) || isKubeErrorOfKind(error, 'forbidden')) return slowRetryMs;
+        return error instanceof KubeError ? error.retryAfterMs : 0;
+      },
+      sleep: this.#options.sleep,
+    });
+    await this.#loop.run(term.signal);
+    this.#loop = null;
+    const watches = this.#watches;
+    this.#watches = [];
+    await Promise.all(watches.map((watch) => watch.stop()));
+  }
+
+  async #check(term: Term): Promise<number> {
+    const { config, controls, client, identity } = this.#options;
+    const isWanted = config.standIn && !controls.isTurnedOff;
+    if (config.generatePolicies ? isWanted && !this.#isEnabled : !isWanted) return resyncMs;
+    this.#resyncIfDue();
+    if (!config.generatePolicies) return this.#follow(term);
+    try {
+      identity.username ??= await readOwnUsername(client, term.signal);
+      const scope = isWanted ? this.#scope.read() : null;
+      const desired = scope ? this.#objectsFor(scope.value, identity.username) : noOpStandInObjects;
+      const waitMs = await this.#keepAll(desired, term);
+      if (this.#standsIn && waitMs === Infinity)
+        [this.#installed, this.#answers] = [scope?.value ?? null, true];
+      else this.#installed = objectsValidateNothing(desired) ? null : await this.#readInstalled(term);
+      if (this.#options.isStandalone && this.#standsIn) await this.#createAnchors(term);
+      this.#watch(desired);
+      return Math.min(waitMs, scope?.dueInMs ?? Infinity, resyncMs);
+    } catch (error) {
+      this.#installed = null;
+      // If the API server rejects the stand-in's objects as invalid, the error is logged and not thrown. There is then no backoff, so the
+      // next change of a LockPolicy, which may fix them, is written at once.
+      if (!isKubeErrorOfKind(error, 'invalid')) throw error;
+      this.#warn('switch not written', { reason: messageOf(error) });
+      return slowRetryMs;
+    }
+  }
+
+  /** Reads the stand-in's objects without writing them, for installations in which somebody else manages them. */
+  async #follow(term: Term): Promise<number> {
+    if (!this.#mayHaveChanged) return resyncMs;
+    this.#mayHaveChanged = false;
+    try {
+      this.#installed = await this.#readInstalled(term);
+      this.#watch(standInTheftPolicyAndBinding);
+      return resyncMs;
+    } catch (error) {
+      this.#installed = null;
+      this.#mayHaveChanged = true;
+      throw error;
+    }
+  }
+
+  async #readInstalled({ signal }: Term): Promise<StandInScope | null> {
+    const objects = await Promise.all(
+      standInTheftPolicyAndBinding.map((object) => this.#keptFor(object).read(signal)),
+    );
+    this.#answers = objects.some(
+      (each) => each !== null && isAdmissionPolicy(each) && answersCachedHeartbeatQuery(each),
+    );
+    return installedStandInScope(objects);
+  }
+
+  /** Builds the stand-in's objects, and caches them, because reconciliations are far more frequent than changes of its scope. */
+  #objectsFor(scope: StandInScope, username: string): readonly AdmissionObject[] {
+    const ownNamespace = this.#options.config.namespace;
+    const frozenViews = this.#options.heartbeat?.frozenViews ?? [];
+    const views = JSON.stringify(frozenViews);
+    if (this.#built?.scope !== scope || this.#built.views !== views)
+      this.#built = { scope, views, objects: standInObjects({ scope, ownNamespace, username, frozenViews }) };
+    return this.#built.objects;
+  }
+
+  #resyncIfDue(): void {
+    const now = this.#options.clock.monotonicMs();
+    if (now - this.#resyncedAt < resyncMs) return;
+    this.#resyncedAt = now;
+    this.#mayHaveChanged = true;
+    for (const kept of this.#kept.values()) kept.invalidate();
+  }
+
+  /**
+   * Writes those of the stand-in's objects that differ from the desired state. If somebody else keeps changing an object, resolves to the
+   * delay before it is restored again; otherwise to Infinity.
+   */
+  async #keepAll(desired: readonly AdmissionObject[], term: Term): Promise<number> {
+    const { isStandalone, logger } = this.#options;
+    const inert = objectsValidateNothing(desired);
+    const conditions = { ...leaderOnlyWriteOptions(term), mayCreate: isStandalone && !inert };
+    const written: string[] = [];
+    const missing: string[] = [];
+    let waitMs = Infinity;
+    for (const object of desired) {
+      const name = kindSlashNameOf(object);
+      const result = await this.#keptFor(object).keep(object, conditions);
+      if (result.kind === 'missing') {
+        if (!inert) missing.push(name);
+      } else if (result.kind === 'contested') waitMs = Math.min(waitMs, result.waitMs);
+      else if (result.wasEdited) logger.warn({ object: name, changed: result.changed }, 'switch put back');
+      else if (result.changed.length > 0) written.push(name);
+    }
+    if (written.length > 0) logger.info({ written }, 'switch written');
+    this.#standsIn = missing.length === 0 && !inert;
+    if (missing.length === 0) this.#lastWarning = null;
+    else this.#warn('switch missing', { missing, reason: missingReason });
+    return waitMs;
+  }
+
+  /**
+   * Creates the no-op admission policies that keep API servers watching Leases (anchors.ts). They stay when this process deletes the
+   * stand-in, or later admission policies could see stale Leases.
+   */
+  async #createAnchors(term: Term): Promise<void> {
+    const conditions = { ...leaderOnlyWriteOptions(term), mayCreate: true };
+    for (const object of [...leaseWatchAnchorObjects('Validating'), ...leaseWatchAnchorObjects('Mutating')]) {
+      try {
+        await this.#keptFor(object).keep(object, conditions);
+      } catch (error) {
+        // An unknown API is no error here, because Kubernetes before 1.36 has no MutatingAdmissionPolicies.
+        if (!isPathNotServedError(error)) throw error;
+      }
+    }
+  }
+
+  #keptFor(object: AdmissionObject): ObjectReconciler<AdmissionObject> {
+    const key = kindSlashNameOf(object);
+    const { client, clock } = this.#options;
+    const known = this.#kept.get(key);
+    if (known !== undefined) return known;
+    const kept = new ObjectReconciler({
+      client,
+      clock,
+      place: admissionObjectPlaceOf(object),
+      drift: driftedSpecFieldPaths,
+    });
+    this.#kept.set(key, kept);
+    return kept;
+  }
+
+  #watch(objects: readonly AdmissionObject[]): void {
+    if (this.#watches.length > 0) return;
+    const { client, logger } = this.#options;
+    // Each object has its own watch, because RBAC with `resourceNames` allows a list or watch only for a single name.
+    this.#watches = objects.map((object) => {
+      const { name, ...collection } = admissionObjectPlaceOf(object);
+      const resource = { ...collection, fieldSelector: `metadata.name=${name}` };
+      const sink = handlerForAnyChange(
+        () => {
+          this.#keptFor(object).invalidate();
+          this.#mayHaveChanged = true;
+          this.wake();
+        },
+        ({ message: reason }, retryInMs) =>
+          logger.warn({ object: kindSlashNameOf(object), reason, retryInMs }, 'watch of the switch lost'),
+      );
+      return new Watch(client, resource, sink, this.#options);
+    });
+    for (const watch of this.#watches) watch.start();
+  }
+
+  #failed(error: unknown, retryInMs: number): void {
+    const reason = messageOf(error);
+    if (isPathNotServedError(error)) this.#warn('switch not available', { reason: unservedReason });
+    else if (isKubeErrorOfKind(error, 'forbidden')) this.#warn('switch not written', { reason });
+    else this.#options.logger.warn({ reason, retryInMs }, 'switch not written');
+  }
+
+  /** Logs a warning, unless it is the same as the last one. */
+  #warn(message: string, fields: Readonly<Record<string, unknown>>): void {
+    const warning = JSON.stringify({ message, fields });
+    if (this.#lastWarning === warning) return;
+    this.#lastWarning = warning;
+    this.#options.logger.warn(fields, message);
+  }
+}
+
+const missingReason =
+  'they have been deleted, or are yet to be applied: repeat the command that installed lockwarden to have the API server stand in while lockwarden is down, or serve with --stand-in=false';
+const unservedReason =
+  'the API server has no ValidatingAdmissionPolicies (Kubernetes 1.30 has): while lockwarden is down, nothing stands in for it';

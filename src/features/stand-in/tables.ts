@@ -1,0 +1,255 @@
+/**
+ * Encodes which locks the stand-in covers as CEL maps: from a namespace to the number of its group, and from that number to lock name
+ * patterns and settings. Only these maps depend on lock policies. So the deciding expressions are the same for any number of policies, and
+ * no policy can break them.
+ *
+ * Lock names often differ per namespace, and settings are mostly shared. So each set of settings is stored once, and referred to by index.
+ * INVARIANT: `installed.ts` reads these maps back, also those of earlier lockwarden versions.
+ */
+import { apiServerUser } from '../../core/identity.ts';
+import { longhornServiceAccountName } from '../../core/succession.ts';
+import { oldLeaseCel } from '../../webhook/registration/lease-cel.ts';
+import { unenforcedLockNames, openShiftNamespacePrefix } from '../../policy/built-in.ts';
+import { all, celList, celString, not, type Variable } from '../../webhook/registration/cel.ts';
+import {
+  mildestSettingsOf,
+  type StandInNamespaceCoverage,
+  type LockNameSettingsOverride,
+  type StandInScope,
+  type StandInSettings,
+} from './scope.ts';
+
+/** LIMIT: the longest CEL map in one variable. Kubernetes allows 100,000 characters per expression, so larger maps are split. */
+const expressionMax = 90_000;
+/**
+ * LIMIT: the most bytes for all CEL maps in the stand-in's admission policy. etcd allows 1.5 MiB per object, and the remainder is for the
+ * other expressions and the syntax around the map entries.
+ */
+const tablesMax = 1_200_000;
+
+/**
+ * Reduces the stand-in's scope until it fits into one admission policy. The namespaces with the largest settings are reduced first, so that
+ * one tenant's policies cannot push out those of others. Their locks first all get the mildest of their settings; if that is not enough,
+ * the stand-in excludes those namespaces.
+ */
+export function fitScopeToObjectSizeLimit({
+  unguarded,
+  others: wanted,
+  classes,
+}: StandInScope): StandInScope {
+  const listingSize = sizeOfNamespaces([...unguarded, ...classes.flatMap(({ namespaces }) => namespaces)]);
+  const room = new Room(tablesMax - listingSize);
+  // If the stand-in covers unlisted namespaces, space is reserved for naming every listed one: a namespace whose settings do not fit must
+  // be listed as excluded, or the settings of the unlisted ones would apply to it.
+  const others = wanted && room.admit(wanted, 0);
+  if (others === null) room.free += listingSize;
+  const smallestFirst = classes
+    .map((group) => ({ group, size: sizeOf(entriesOf(group.coverage).flat()) }))
+    .sort((a, b) => a.size - b.size);
+  const admitted = new Map(
+    smallestFirst.map(({ group }) => [
+      group,
+      room.admit(group.coverage, others === null ? sizeOfNamespaces(group.namespaces) : 0),
+    ]),
+  );
+  const leftOut = classes.flatMap((group) => (admitted.get(group) ? [] : group.namespaces)).sort();
+  const kept = classes.flatMap((group) => {
+    const coverage = admitted.get(group);
+    return coverage ? { ...group, coverage } : [];
+  });
+  return others !== null
+    ? { unguarded: [...unguarded, ...leftOut].sort(), others, classes: kept, leftOut }
+    : { unguarded, others, classes: kept, leftOut: wanted === null ? leftOut : ['', ...leftOut] };
+}
+
+/** LIMIT: the bytes that are reserved for the key of each CEL map entry, and for its index of up to six digits. */
+const keySize = 16;
+
+/** Tracks how many bytes are left for the CEL maps in the stand-in's admission policy. */
+class Room {
+  free: number;
+  readonly #storedSettings = new Set<string>();
+
+  constructor(free: number) {
+    this.free = free;
+  }
+
+  /**
+   * Reserves space for a namespace's stand-in settings, or else for a smaller form in which all its locks get the mildest of them. Returns
+   * the form that fits, or null.
+   */
+  admit(coverage: StandInNamespaceCoverage, extraSize: number): StandInNamespaceCoverage | null {
+    const [names, settings] = entriesOf(coverage);
+    const added = [...new Set(settings)].filter((each) => !this.#storedSettings.has(each));
+    const needed = sizeOf([...names, ...added]) + keySize * settings.length + extraSize;
+    if (needed <= this.free && [...names, ...settings].every(({ length }) => length <= expressionMax)) {
+      this.free -= needed;
+      for (const each of added) this.#storedSettings.add(each);
+      return coverage;
+    }
+    const { overrides, ...usual } = coverage;
+    if (overrides === undefined) return null;
+    return this.admit(
+      { ...usual, ...mildestSettingsOf([usual, ...overrides.map((each) => each.settings)]) },
+      extraSize,
+    );
+  }
+}
+
+function entriesOf(
+  coverage: StandInNamespaceCoverage,
+): [names: readonly string[], settings: readonly string[]] {
+  const { overrides = [] } = coverage;
+  const names = [namesOf(coverage, 0), ...(overrides.length > 0 ? [overridesOf(overrides, () => 0)] : [])];
+  return [names, [coverage, ...overrides.map(({ settings }) => settings)].map(settingsOf)];
+}
+
+/**
+ * The CEL variables that look up the request's lock in the stand-in's scope: `variables.names` has the lock name patterns of its namespace
+ * (empty if that is not covered), and `variables.settings` the lock's settings.
+ */
+export function scopeLookupCelVariables({ unguarded, others, classes }: StandInScope): readonly Variable[] {
+  const numbers = [
+    ...unguarded.map((name) => entryOf(name)),
+    ...classes.flatMap(({ namespaces }, index) => namespaces.map((name) => entryOf(name, index + 1))),
+  ];
+  const indexes = new Map<string, number>();
+  const indexOf = (settings: StandInSettings): number => {
+    const list = settingsOf(settings);
+    if (!indexes.has(list)) indexes.set(list, indexes.size);
+    return indexes.get(list) ?? 0;
+  };
+  const names: string[] = [];
+  const overrides: string[] = [];
+  for (const [number, coverage] of [others, ...classes.map((group) => group.coverage)].entries()) {
+    if (coverage === null) continue;
+    names.push(`${number}: ${namesOf(coverage, indexOf(coverage))}`);
+    if (coverage.overrides?.length) overrides.push(`${number}: ${overridesOf(coverage.overrides, indexOf)}`);
+  }
+  const settings = [...indexes].map(([list, index]) => `${index}: ${list}`);
+  const matching = `variables.overrides.filter(each, ${isNamedIn('each[1]')})`;
+  const first = overrides.length === 0 ? 'variables.names' : `(${matching} + [variables.names])[0]`;
+  return [
+    ...lookUp(
+      'number',
+      'request.namespace',
+      numbers,
+      `request.namespace.startsWith(${celString(openShiftNamespacePrefix)}) ? -1 : 0`,
+    ),
+    ...lookUp('names', 'variables.number', names, '[]'),
+    ...(overrides.length === 0 ? [] : lookUp('overrides', 'variables.number', overrides, '[]')),
+    ...lookUp('settings', `int(${first}[0])`, settings, '[]'),
+  ];
+}
+
+export const takeoverToleranceMsCel = 'variables.isCovered ? int(variables.settings[0][0]) : 0';
+
+const user = 'request.userInfo';
+const isNamedIn = (patterns: string): string => `request.name.matches('^(' + ${patterns} + ')$')`;
+
+/**
+ * A CEL test of whether the storage system Longhorn writes a Lease that it manages on behalf of a node. The webhook allows such writes too.
+ * Longhorn's real elections stay protected; here they can be recognised only by a holder of the form `HOST_UUID`.
+ */
+const isLonghornShare = all(
+  `${user}.?username.orValue('') == 'system:serviceaccount:' + request.namespace + ${celString(`:${longhornServiceAccountName}`)}`,
+  not(`${oldLeaseCel.holder}.matches('_[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$')`),
+);
+
+/** A CEL test of whether the stand-in covers the lock, and the requester is not exempt. */
+export const isLockCoveredCel = all(
+  'size(variables.names) > 0',
+  isNamedIn('variables.names[1]'),
+  not(isNamedIn('variables.names[2]')),
+  not(isNamedIn(celString(patternOf(unenforcedLockNames)))),
+  not(isLonghornShare),
+  `${user}.?username.orValue('') != ${celString(apiServerUser)}`,
+  not(`${user}.?username.orValue('') in variables.settings[1]`),
+  not(`${user}.?groups.orValue([]).exists(group, group in variables.settings[2])`),
+);
+
+/**
+ * A CEL test of whether the stand-in covers the lock, and the lock's settings enable an optional rule: against shortening the lease, or
+ * against tampering with its timestamps.
+ */
+export function enforcesRuleCel(rule: 'shortening' | 'stamps'): string {
+  return all('variables.isCovered', `${celString(rule)} in variables.settings[0]`);
+}
+
+/**
+ * Encodes a namespace's stand-in coverage as a CEL list: the index of its default settings, a regular expression for the covered lock
+ * names, and one for the excluded names.
+ */
+function namesOf({ names, excludeNames }: StandInNamespaceCoverage, settings: number): string {
+  return celList([String(settings), names === null ? '.*' : patternOf(names), patternOf(excludeNames)]);
+}
+
+/**
+ * Encodes a namespace's per-name stand-in settings as a CEL list of pairs: the index of the settings, and a regular expression for their
+ * lock names.
+ */
+function overridesOf(
+  overrides: readonly LockNameSettingsOverride[],
+  indexOf: (settings: StandInSettings) => number,
+): string {
+  return `[${overrides.map(({ names, settings }) => celList([String(indexOf(settings)), patternOf(names)])).join(', ')}]`;
+}
+
+/** The stand-in's settings as a CEL list. All values are strings, because CEL does not allow lists of mixed types. */
+function settingsOf({ toleranceMs: ms, exempt, shortening, stamps }: StandInSettings): string {
+  const rules = [...(shortening ? ['shortening'] : []), ...(stamps ? ['stamps'] : [])];
+  return `[${[[String(ms), ...rules], exempt.usernames, exempt.groups].map(celList).join(', ')}]`;
+}
+
+/**
+ * Converts lock name patterns with `*` to one regular expression. No patterns give the empty expression, which matches no name. Object
+ * names contain only letters, digits, `-`, `.` and `:`, so other characters in a pattern cannot match.
+ */
+function patternOf(patterns: readonly string[]): string {
+  const escaped = patterns.map((pattern) =>
+    pattern.replaceAll(/[^a-zA-Z0-9*-]/g, (each) => `[${each}]`).replaceAll('*', '.*'),
+  );
+  return escaped.join('|');
+}
+
+/** One entry of the CEL map from each namespace to the number of its group; -1 if the stand-in does not cover the namespace. */
+function entryOf(namespace: string, number = -1): string {
+  return `${celString(namespace)}: ${number}`;
+}
+
+function sizeOfNamespaces(namespaces: readonly string[]): number {
+  return sizeOf(namespaces.map((name) => entryOf(name)));
+}
+
+function sizeOf(entries: readonly string[]): number {
+  return entries.reduce((sum, entry) => sum + Buffer.byteLength(entry) + ', '.length, 0);
+}
+
+/**
+ * Builds the CEL variables for one map: those that hold its parts, each within the length limit of an expression, and then the variable
+ * that looks up `key` in them.
+ */
+function lookUp(
+  name: string,
+  key: string,
+  entries: readonly string[],
+  otherwise: string,
+): readonly Variable[] {
+  const parts: string[][] = [];
+  let length = Infinity;
+  for (const entry of entries) {
+    length += entry.length + ', '.length;
+    if (length > expressionMax) {
+      parts.push([]);
+      length = entry.length;
+    }
+    parts.at(-1)?.push(entry);
+  }
+  if (parts.length === 0) return [{ name, expression: otherwise }];
+  const maps = parts.map((part, index) => ({
+    name: `${name}In${index}`,
+    expression: `{${part.join(', ')}}`,
+  }));
+  const found = maps.map((map) => `variables.${map.name}[?${key}]`).reduce((a, b) => `${a}.or(${b})`);
+  return [...maps, { name, expression: `${found}.orValue(${otherwise})` }];
+}

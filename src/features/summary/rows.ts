@@ -1,0 +1,158 @@
+/** Pure functions that merge the rows of the summary ConfigMap (violations, holder changes and lost leaders) within their size limits. */
+import { parseLockRef } from '../../core/lock.ts';
+import { smallestPeriodContainingAll, mergeOverlappingPeriods, type TimePeriod } from './coverage.ts';
+import {
+  periodOfWriteCounts,
+  violationRowKeyOf,
+  type ReplicaActivitySummary,
+  type WriteCountsOverTime,
+} from './summary.ts';
+import { trimRowsFairlyToByteLimit } from './fair-share.ts';
+import { mergeTimeBucketedCounts } from './tally.ts';
+
+export type ActivitySummaryRows = Pick<
+  ReplicaActivitySummary,
+  'violations' | 'changes' | 'incidents' | 'dropped'
+>;
+type Incident = ActivitySummaryRows['incidents'][number];
+type Dropped = ActivitySummaryRows['dropped'][number];
+
+/**
+ * LIMIT: the byte budget for each kind of row in the summary ConfigMap, which can hold 1 MiB. The budgets fit about 400 violations, 150
+ * lost leaders and the holder changes of 300 namespaces. The other fields take less than 200 KiB.
+ */
+const bytesMax = { violations: 480 * 1024, incidents: 192 * 1024, changes: 128 * 1024 };
+/**
+ * LIMIT: the summary ConfigMap keeps this many losses of leadership for each lock, which is enough to show a pattern. Orderly handovers are
+ * counted separately, so that rollouts do not displace a crash.
+ */
+const incidentsPerLock = 10;
+/**
+ * LIMIT: two reports that the same holder lost a lock are duplicates if their times differ by at most this much. Replicas date the last
+ * renewal by its managedFields timestamp, which has whole seconds.
+ */
+const sameIncidentMs = 1_000;
+/**
+ * LIMIT: the summary ConfigMap notes for which namespaces and periods it has dropped records for lack of space. It keeps at most this many
+ * such notes, 30 KiB. Beyond that, they are merged into notes that apply to all namespaces.
+ */
+const droppedMax = 200;
+/** LIMIT: the summary ConfigMap keeps this many periods in which writes bypassed the webhook, in 4 KiB. Older ones are merged into one. */
+const bypassPeriodsMax = 50;
+
+/**
+ * Merges several sets of rows (violations, holder changes and lost leaders) for the summary ConfigMap. Rows that ended before `horizonMs`
+ * are forgotten. If a newer row does not fit the size limits, its namespace and period are noted in `dropped`.
+ */
+export function mergeActivitySummaryRows(
+  parts: readonly ActivitySummaryRows[],
+  horizonMs = 0,
+): ActivitySummaryRows {
+  const all = <Key extends keyof ActivitySummaryRows>(key: Key) =>
+    parts.flatMap<ActivitySummaryRows[Key][number]>((part) => part[key]);
+  const violations = trimRowsFairlyToByteLimit(
+    addUp(all('violations'), ({ record }) => violationRowKeyOf(record), horizonMs),
+    bytesMax.violations,
+    ({ record, tally }) => ({
+      namespace: record.namespace,
+      lock: record.name,
+      lastMs: periodOfWriteCounts(tally).toMs,
+    }),
+  );
+  // If counts of holder changes do not fit, the summary ConfigMap need not say so, because readers report them as lower bounds anyway.
+  const changes = trimRowsFairlyToByteLimit(
+    addUp(all('changes'), ({ namespace }) => namespace, horizonMs),
+    bytesMax.changes,
+    ({ namespace, tally }) => ({ namespace, lock: '', lastMs: periodOfWriteCounts(tally).toMs }),
+  );
+  const incidents = lastIncidents(all('incidents').filter(({ atMs }) => atMs >= horizonMs));
+  const dropped = [
+    ...all('dropped').filter(({ toMs }) => toMs >= horizonMs),
+    ...violations.dropped.map(({ record, tally }) =>
+      lossOf('violations', record.namespace, periodOfWriteCounts(tally)),
+    ),
+    ...incidents.dropped.map(({ lock, atMs }) =>
+      lossOf('incidents', parseLockRef(lock).namespace, { fromMs: atMs, toMs: atMs }),
+    ),
+  ];
+  return {
+    violations: violations.kept,
+    changes: changes.kept,
+    incidents: incidents.kept,
+    dropped: joinDropped(dropped),
+  };
+}
+
+function addUp<Row extends { tally: WriteCountsOverTime }>(
+  rows: readonly Row[],
+  keyOf: (row: Row) => string,
+  horizonMs: number,
+): readonly Row[] {
+  return [...Map.groupBy(rows, keyOf).values()]
+    .map((group) =>
+      group.reduce((first, next) => ({ ...first, tally: mergeTimeBucketedCounts(first.tally, next.tally) })),
+    )
+    .map((row) => ({ ...row, tally: row.tally.filter(([, toMs]) => toMs >= horizonMs) }))
+    .filter(({ tally }) => tally.length > 0);
+}
+
+function lastIncidents(incidents: readonly Incident[]): Record<'kept' | 'dropped', Incident[]> {
+  const groups = Map.groupBy(incidents, ({ lock, isOrderly }) => `${lock} ${isOrderly}`);
+  const ofLocks = [...groups.values()].map(withoutRepeats);
+  const { kept, dropped } = trimRowsFairlyToByteLimit(
+    ofLocks.flatMap((each) => each.slice(-incidentsPerLock)),
+    bytesMax.incidents,
+    ({ lock, atMs }) => ({ namespace: parseLockRef(lock).namespace, lock, lastMs: atMs }),
+  );
+  return { kept, dropped: [...dropped, ...ofLocks.flatMap((each) => each.slice(0, -incidentsPerLock))] };
+}
+
+/**
+ * Merges duplicate reports of the same loss of leadership, and returns the losses oldest first. Every replica reports each loss, and
+ * reports it again, without the evidence, when the lock has a new leader.
+ */
+function withoutRepeats(incidents: readonly Incident[]): readonly Incident[] {
+  const distinct: Incident[] = [];
+  for (const incident of incidents.toSorted((a, b) => a.atMs - b.atMs)) {
+    const known = distinct.at(-1);
+    if (known?.holder !== incident.holder || incident.atMs - known.atMs > sameIncidentMs) {
+      distinct.push(incident);
+      continue;
+    }
+    const latest = known.isOver ? known : incident;
+    const { facts } = (incident.observed.facts.length > known.observed.facts.length ? incident : known)
+      .observed;
+    distinct.splice(-1, 1, { ...latest, observed: { ...latest.observed, facts } });
+  }
+  return distinct;
+}
+
+/**
+ * Builds the note that a namespace's rows for a period did not fit into the summary ConfigMap. The period lasts at least a millisecond, so
+ * that even a single dropped write marks the records as incomplete.
+ */
+function lossOf(of: 'violations' | 'incidents', namespace: string, { fromMs, toMs }: TimePeriod): Dropped {
+  return { of, namespace, fromMs, toMs: toMs + 1 };
+}
+
+function joinDropped(dropped: readonly Dropped[]): Dropped[] {
+  const groups = Map.groupBy(dropped, ({ of, namespace }) => `${of} ${namespace}`);
+  if (groups.size > droppedMax && dropped.some(({ namespace }) => namespace !== ''))
+    return joinDropped(dropped.map((each) => ({ ...each, namespace: '' })));
+  return [...groups.values()].flatMap((group) =>
+    group[0]?.of === 'bypasses'
+      ? joinBypasses(group)
+      : group.reduce((a, b) => ({ ...a, ...smallestPeriodContainingAll([a, b]) })),
+  );
+}
+
+/**
+ * Merges the periods in which writes bypassed the webhook, but only those that overlap or are old. The others stay separate, because
+ * lockwarden did see the writes in the time between them.
+ */
+function joinBypasses(bypasses: readonly TimePeriod[]): Dropped[] {
+  const periods = mergeOverlappingPeriods(bypasses);
+  const older = smallestPeriodContainingAll(periods.slice(0, -bypassPeriodsMax));
+  const kept = older === null ? periods : [older, ...periods.slice(-bypassPeriodsMax)];
+  return kept.map((period) => ({ of: 'bypasses', namespace: '', ...period }));
+}

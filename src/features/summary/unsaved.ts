@@ -1,0 +1,112 @@
+/**
+ * Buffers, in bounded memory, the violations, holder changes and lost leaders that a replica has seen since it last wrote the summary
+ * ConfigMap. Callers pass in all times: this module reads no clock.
+ */
+import type { LockLossWithFacts } from '../diagnosis/incident-record.ts';
+import { unverifiedPeriodBeforeBypass } from '../bypasses/bypass.ts';
+import { mergeOverlappingPeriods, type TimePeriod } from './coverage.ts';
+import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
+import { emptyReplicaActivitySummary, violationRowKeyOf } from './summary.ts';
+import type { UnsavedActivitySummaryBatch } from './batch.ts';
+import { mergeActivitySummaryRows, type ActivitySummaryRows } from './rows.ts';
+import { mergeTimeBucketedCounts } from './tally.ts';
+
+/** LIMIT: the buffer is compacted after this many new rows. Sorting them takes a few milliseconds, and they take 3 MiB at most. */
+const freshMax = 500;
+/** LIMIT: the buffer of unsaved records tracks no more time periods and other replicas than the summary ConfigMap can store. */
+const [periodsMax, peersMax] = [500, 200];
+
+export class UnsavedActivitySummaryBuffer {
+  /** Whether the buffer holds a violation, a lost leader or a write that bypassed the webhook, which should be saved soon. */
+  hasNews = false;
+  /** The start and the end of the period that the buffered, unsaved records cover, in Unix milliseconds. */
+  #fromMs: number;
+  #toMs: number;
+  #rows: ActivitySummaryRows = emptyReplicaActivitySummary();
+  readonly #violations = new Map<string, ActivitySummaryRows['violations'][number]>();
+  readonly #changes = new Map<string, ActivitySummaryRows['changes'][number]>();
+  readonly #incidents: ActivitySummaryRows['incidents'] = [];
+  readonly #watched: { fromMs: number; toMs: number }[] = [];
+  #suspended: readonly TimePeriod[] = [];
+  readonly #peers = new Map<string, TimePeriod>();
+
+  constructor(nowMs: number) {
+    this.#fromMs = this.#toMs = nowMs;
+  }
+
+  /** Buffers one write that violated a rule. `record` must describe a single write, and not a group of repeated rejections. */
+  addViolation(record: RejectionRecord): void {
+    const atMs = Date.parse(record.firstSeen);
+    this.#fromMs = Math.min(this.#fromMs, atMs);
+    this.#toMs = Math.max(this.#toMs, atMs);
+    const key = violationRowKeyOf(record);
+    const row = this.#violations.get(key) ?? { record, tally: [] };
+    this.#violations.set(key, { ...row, tally: mergeTimeBucketedCounts(row.tally, [[atMs, atMs, 1]]) });
+    this.hasNews = true;
+    this.#limit();
+  }
+
+  addChange(namespace: string, atMs: number): void {
+    this.#toMs = Math.max(this.#toMs, atMs);
+    const tally = mergeTimeBucketedCounts(this.#changes.get(namespace)?.tally ?? [], [[atMs, atMs, 1]]);
+    this.#changes.set(namespace, { namespace, tally });
+    this.#limit();
+  }
+
+  addIncident({ loss, facts }: LockLossWithFacts): void {
+    const { lock, holder, atMs, ending, next } = loss;
+    const isOrderly = ending === 'released';
+    const observed = { loss, facts: [...facts] };
+    this.#incidents.push({ lock, holder, atMs, isOrderly, isOver: next !== null, observed });
+    this.hasNews ||= !isOrderly;
+    this.#limit();
+  }
+
+  addBypass(atMs: number): void {
+    const dropped = [{ of: 'bypasses', namespace: '', ...unverifiedPeriodBeforeBypass(atMs) }];
+    this.#rows = mergeActivitySummaryRows([this.#rows, { ...emptyReplicaActivitySummary(), dropped }]);
+    this.hasNews = true;
+  }
+
+  addWatched(period: TimePeriod): void {
+    const last = this.#watched.at(-1);
+    if (last?.toMs === period.fromMs) last.toMs = period.toMs;
+    else if (this.#watched.push({ ...period }) > periodsMax) this.#watched.shift();
+  }
+
+  addSuspended(period: TimePeriod): void {
+    this.#suspended = mergeOverlappingPeriods([...this.#suspended, period]).slice(-periodsMax);
+  }
+
+  addPeer(replica: string, atMs: number): void {
+    const known = this.#peers.get(replica);
+    if (known !== undefined || this.#peers.size < peersMax)
+      this.#peers.set(replica, { fromMs: known?.fromMs ?? atMs, toMs: atMs });
+  }
+
+  /**
+   * Returns the buffered records as a batch that ends at `nowMs`. INVARIANT: each lock write in the batch lies within the returned
+   * `period`, so that readers of the summary ConfigMap can tell which log lines it already includes.
+   */
+  close(nowMs: number): Omit<UnsavedActivitySummaryBatch, 'run'> & { readonly period: TimePeriod } {
+    this.#compact();
+    const period = { fromMs: this.#fromMs, toMs: Math.max(this.#toMs, nowMs) };
+    return { ...this.#rows, watched: this.#watched, suspended: this.#suspended, peers: this.#peers, period };
+  }
+
+  #limit(): void {
+    if (this.#violations.size + this.#changes.size + this.#incidents.length >= freshMax) this.#compact();
+  }
+
+  #compact(): void {
+    const fresh = {
+      violations: [...this.#violations.values()],
+      changes: [...this.#changes.values()],
+      incidents: this.#incidents.splice(0),
+      dropped: [],
+    };
+    this.#rows = mergeActivitySummaryRows([this.#rows, fresh]);
+    this.#violations.clear();
+    this.#changes.clear();
+  }
+}

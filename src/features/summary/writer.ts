@@ -1,0 +1,194 @@
+/**
+ * Saves the violations and lost leaders that this replica has seen in the summary ConfigMap, which outlives the logs. It saves soon after
+ * something notable, otherwise every few minutes, and at shutdown. Each write is conditional on the resourceVersion, so replicas need no
+ * leader for this, and never overwrite each other's rows.
+ */
+import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
+import type { ConfigMap } from '../../kube-client/objects.ts';
+import { sendObjectRequest, get } from '../../kube-client/requests.ts';
+import { Loop } from '../../runtime/loop.ts';
+import { abortAfter, repeatUntilAborted } from '../../runtime/ports.ts';
+import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import type { LockLossWithFacts } from '../diagnosis/incident-record.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
+import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
+import type { ReplicaReport } from '../../webhook/replica/presence.ts';
+import {
+  emptyReplicaActivitySummary,
+  parseReplicaActivitySummary,
+  idleSummarySaveIntervalMs,
+  summaryConfigMapDataKey,
+  summaryConfigMapName,
+  summaryConfigMapRef,
+} from './summary.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../../webhook/replica/context.ts';
+import { mergeBatchIntoActivitySummary, type UnsavedActivitySummaryBatch } from './batch.ts';
+import { UnsavedActivitySummaryBuffer } from './unsaved.ts';
+
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'controls' | 'nowMs' | 'readiness',
+  'logLevel' | 'namespace' | 'replicaName'
+> {
+  readonly canary: { readonly isProven: boolean | null };
+  readonly roster: { living(): readonly Pick<ReplicaReport, 'name' | 'saidAtMs'>[] };
+}
+
+/**
+ * LIMIT: the writer of the summary ConfigMap checks this often whether the webhook is being called, and whether there are urgent records to
+ * save. So this is both the precision of the recorded uptime, and the longest delay before a first violation or lost leader is saved.
+ */
+const tickMs = 1_000;
+/** LIMIT: a timer this late means that the process was stalled and has missed webhook calls, so the interval is not recorded as uptime. */
+const stalledMs = 10_000;
+/** LIMIT: a single theft is saved to the summary ConfigMap at once, and a flood of thefts causes one write a minute. */
+const earlySaves: RateLimit = { burst: 5, perSecond: 1 / 60 };
+/** LIMIT: a failed write of the summary ConfigMap is retried after this time, to spare a struggling API server another large write. */
+const retryMs = 15_000;
+/**
+ * LIMIT: the timeout for writing the summary ConfigMap at shutdown. That takes two requests, and the pod has ten seconds left after
+ * draining its connections.
+ */
+const lastSaveMs = 3_000;
+
+const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
+
+export class ActivitySummaryConfigMapWriter {
+  readonly #options: Options;
+  readonly #loop: Loop;
+  readonly #earlySaves = new TokenBucket(earlySaves);
+  readonly #stopping = new AbortController();
+  /** The id of this process in the summary ConfigMap: the replica's name and start time. Empty until `start` is called. */
+  #id = '';
+  #unsaved: UnsavedActivitySummaryBuffer;
+  /**
+   * The batch of records whose write to the summary ConfigMap is not confirmed, and may or may not be stored. It is sent again unchanged,
+   * so that a duplicate can be recognized by its batch number.
+   */
+  #sent: UnsavedActivitySummaryBatch | null = null;
+  #batches = 0;
+  /** The time of the last periodic check, if API servers were calling the webhook and this replica was ready then. Otherwise null. */
+  #watching: { readonly at: MonotonicMs; readonly serverMs: number } | null = null;
+  #wasWatchingAtSave = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#unsaved = new UnsavedActivitySummaryBuffer(this.#nowMs);
+    this.#loop = new Loop({
+      check: (signal) => this.#save(false, signal).then(() => idleSummarySaveIntervalMs),
+      onError: (error) => this.#failed(error),
+      retryMs,
+      sleep: options.sleep,
+    });
+  }
+
+  /** Starts writing the summary ConfigMap. Call this once the API server's time is known, and before any admission request is answered. */
+  start(): void {
+    this.#unsaved = new UnsavedActivitySummaryBuffer(this.#nowMs);
+    this.#id = `${this.#options.config.replicaName}@${this.#nowMs}`;
+    this.#loop.start();
+    void repeatUntilAborted(() => this.#tick(), tickMs, this.#options.sleep, this.#stopping.signal);
+  }
+
+  /** Writes the summary ConfigMap for the last time. Call this after the last admission request has been answered. Never throws. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#loop.stop();
+    if (this.#id === '') return;
+    const signal = abortAfter(lastSaveMs, this.#options.sleep);
+    await this.#save(true, signal).catch((error: unknown) => this.#failed(error));
+  }
+
+  violated(record: RejectionRecord): void {
+    // Violations in dry-run requests are not saved, because a dry run must leave nothing behind in the cluster.
+    if (!record.dryRun) this.#unsaved.addViolation(record);
+  }
+
+  changed(namespace: string, atMs: number): void {
+    this.#unsaved.addChange(namespace, Math.floor(atMs));
+  }
+
+  bypassed(atMs: number): void {
+    this.#unsaved.addBypass(atMs);
+  }
+
+  observed(incident: LockLossWithFacts): void {
+    this.#unsaved.addIncident(incident);
+  }
+
+  get #nowMs(): number {
+    return Math.floor(this.#options.nowMs());
+  }
+
+  #tick(): void {
+    this.#observe();
+    const isDue = this.#unsaved.hasNews || this.#wasWatchingAtSave !== (this.#watching !== null);
+    if (isDue && this.#sent === null && this.#earlySaves.take(this.#options.clock.monotonicMs()))
+      this.#loop.wake();
+  }
+
+  #observe(): void {
+    const { clock, config, controls, readiness, canary, roster } = this.#options;
+    const [before, now] = [this.#watching, { at: clock.monotonicMs(), serverMs: this.#nowMs }];
+    // The time while lockwarden is suspended is not recorded as uptime. API servers then skip the webhooks that fail closed, so some writes
+    // are never seen.
+    const isWatching = canary.isProven === true && readiness.ready && controls.suspension === null;
+    this.#watching = isWatching ? now : null;
+    if (isWatching && before !== null && now.at - before.at < stalledMs) {
+      // If the API server's clock has jumped, the skipped interval does not count as time in which lockwarden observed writes.
+      const isSteady = Math.abs(now.serverMs - before.serverMs) < 2 * stalledMs;
+      if (isSteady) this.#unsaved.addWatched({ fromMs: before.serverMs, toMs: now.serverMs });
+    }
+    // Each tick during a suspension of lockwarden records the last two tick intervals as suspended, so that a late timer leaves no gap.
+    if (controls.suspension !== null)
+      this.#unsaved.addSuspended({ fromMs: now.serverMs - 2 * tickMs, toMs: now.serverMs });
+    for (const { name, saidAtMs } of roster.living())
+      if (name !== config.replicaName) this.#unsaved.addPeer(name, Math.floor(saidAtMs));
+  }
+
+  /** Writes the new records to the summary ConfigMap, after repeating the previous write if that is unconfirmed. @throws KubeError */
+  async #save(hasEnded: boolean, signal: AbortSignal): Promise<void> {
+    const store = (batch: UnsavedActivitySummaryBatch): Promise<void> =>
+      retryOnConflict(() => this.#store(batch, signal), isRaced);
+    if (this.#sent !== null) await store(this.#sent);
+    this.#sent = this.#nextBatch(hasEnded);
+    await store(this.#sent);
+    this.#sent = null;
+  }
+
+  #nextBatch(hasEnded: boolean): UnsavedActivitySummaryBatch {
+    const { replicaName: replica, logLevel } = this.#options.config;
+    this.#observe();
+    const { period, ...seen } = this.#unsaved.close(this.#watching?.serverMs ?? this.#nowMs);
+    this.#unsaved = new UnsavedActivitySummaryBuffer(period.toMs);
+    this.#wasWatchingAtSave = this.#watching !== null;
+    this.#batches += 1;
+    const isLogging = logLevel === 'info' || logLevel === 'debug';
+    const state = { hasEnded, isWatching: this.#wasWatchingAtSave, isLogging };
+    const times = { fromMs: period.fromMs, savedMs: period.toMs, aliveMs: period.toMs };
+    return { ...seen, run: { id: this.#id, replica, batch: this.#batches, ...times, ...state } };
+  }
+
+  async #store(batch: UnsavedActivitySummaryBatch, signal: AbortSignal): Promise<void> {
+    const { client, config } = this.#options;
+    const place = summaryConfigMapRef(config.namespace);
+    const stored = await get(client, place, { signal });
+    const object: ConfigMap = stored ?? { metadata: { name: summaryConfigMapName, labels } };
+    const summary = mergeBatchIntoActivitySummary(
+      parseReplicaActivitySummary(object) ?? emptyReplicaActivitySummary(),
+      batch,
+    );
+    if (summary === null) return;
+    const body = { ...object, data: { ...object.data, [summaryConfigMapDataKey]: JSON.stringify(summary) } };
+    await sendObjectRequest(client, place, { method: stored === null ? 'POST' : 'PUT', body, signal });
+  }
+
+  #failed(error: unknown): void {
+    if (!this.#loop.hasFailed) this.#options.logger.warn({ reason: messageOf(error) }, 'summary not saved');
+  }
+}
+
+function isRaced(error: unknown): boolean {
+  return isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists');
+}

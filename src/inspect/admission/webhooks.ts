@@ -1,0 +1,58 @@
+/** Selects the webhooks that an API server would call for a request. */
+import type { Webhook } from '../../kube-client/objects.ts';
+import { annotationLockKinds, specLockKinds } from '../../core/lock.ts';
+import type { JsonObject } from '../../core/locks/json.ts';
+import { desiredWebhookConfiguration } from '../../webhook/registration/webhook-configuration.ts';
+import { groupNamespacesByWebhookSettings, nonElectionLeasesWithoutPolicy } from '../../policy/classes.ts';
+import { selectorMatches, type Labels } from '../../policy/selector.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { jsonToCelVariables, meetsMatchConditions } from './expressions.ts';
+
+/** The webhooks that lockwarden would register for the policies in `store`, if it ran in `ownNamespace`. */
+export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): readonly Webhook[] {
+  return desiredWebhookConfiguration({
+    address: { kind: 'service', namespace: ownNamespace, name: 'lockwarden', port: 443, path: '/validate' },
+    caBundle: '',
+    ownNamespace,
+    leases: { renewals: 'skip', ...groupNamespacesByWebhookSettings(store, specLockKinds, ownNamespace) },
+    records: {
+      renewals: 'skip',
+      ...groupNamespacesByWebhookSettings(store, annotationLockKinds, ownNamespace),
+    },
+    notLocks: nonElectionLeasesWithoutPolicy(store),
+  }).webhooks;
+}
+
+/**
+ * The `request` of an AdmissionReview in an offline test. The fields that this type does not declare are read only by CEL match conditions.
+ */
+export type SimulatedAdmissionRequest = JsonObject & {
+  readonly operation: string;
+  readonly resource: JsonObject & { readonly group: string; readonly resource: string };
+};
+
+/**
+ * The webhooks whose rules, namespace selector and match conditions all match an admission request.
+ *
+ * @param labels the labels of the request's namespace
+ */
+export function matchingWebhooks(
+  webhooks: readonly Webhook[],
+  review: SimulatedAdmissionRequest,
+  labels: Labels,
+): Webhook[] {
+  const { object, oldObject, ...request } = review;
+  const variables = jsonToCelVariables({ request, object, oldObject });
+  const { resource, operation } = request;
+  return webhooks.filter(
+    (webhook) =>
+      webhook.rules?.some(
+        (rule) =>
+          rule.apiGroups?.includes(resource.group) &&
+          rule.resources?.includes(resource.resource) &&
+          rule.operations?.includes(operation),
+      ) === true &&
+      selectorMatches(webhook.namespaceSelector ?? {}, labels) &&
+      meetsMatchConditions(webhook, variables),
+  );
+}

@@ -1,0 +1,204 @@
+/** Extracts the writes to locks from a Kubernetes audit event. It never throws, whatever the event contains. */
+import { asList, asText, isObject, type JsonObject } from '../../core/locks/json.ts';
+import { hasRecordInAnnotation, kindOfResource, type LockKind, type LockRef } from '../../core/lock.ts';
+import { monotonicMs, type MonotonicMs } from '../../core/time.ts';
+import { parseTimestampMs as millisecondsOf } from '../../core/locks/recorded-time.ts';
+import { lockKindOf } from '../../core/locks/registry.ts';
+import { requesterOf } from '../../core/locks/write.ts';
+import type { AuditRequestFields } from './audit-line.ts';
+import { memoizeLast } from '../locks/last-result.ts';
+import type { AuditedRequest, ObservedLockWrite } from '../locks/seen-write.ts';
+import { metadataOf } from '../../core/locks/fields.ts';
+import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } from './audit-check.ts';
+
+/**
+ * Why an audit event has no write to a lock that could be checked.
+ * - `notEvents`: the event is malformed.
+ * - `other`: the request is not a write to a Lease, ConfigMap or Endpoints object.
+ * - `unfinished`: the event is from a stage before ResponseComplete, which has its own event.
+ * - `conflict`, `refusedByLockwarden`, `refusedByOthers`: the write failed.
+ */
+export type AuditEventSkipReason =
+  'notEvents' | 'other' | 'unfinished' | 'conflict' | 'refusedByLockwarden' | 'refusedByOthers';
+
+/** A write to a lock whose object is not in the audit log, because the audit level is too low or the event was truncated. */
+export interface WriteLoggedWithoutContent {
+  readonly shows: 'nothing';
+  /** The resource of the write and the audit level at which it was logged, for example `leases at Metadata`. */
+  readonly loggedAs: string;
+  /** The lock that was written. Its name is empty for `deletecollection`. Null for a dry run, or for a create with `generateName`. */
+  readonly lock: LockRef | null;
+}
+
+export type AuditLoggedLockWrite = ObservedLockWrite | WriteLoggedWithoutContent;
+
+type Content = Pick<ObservedLockWrite, 'shows' | 'object'>;
+
+const verbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection'];
+
+/** The items of an EventList may omit `kind` and `apiVersion`, so such audit events are recognised by `auditID` and `stage`. */
+export function isAuditEvent({ kind, apiVersion, auditID, stage }: UnvalidatedAuditEvent): boolean {
+  if (kind === undefined) return auditID !== '' && asText(stage) !== '';
+  return kind === 'Event' && asText(apiVersion).startsWith('audit.k8s.io/');
+}
+
+export function isAuditEventOfLockWrite(event: AuditEvent): boolean {
+  return lockKindOfAuditEvent(event) !== null && isWriteVerb(event.verb);
+}
+
+export function isWriteVerb(verb: string): boolean {
+  return verbs.includes(verb);
+}
+
+/** Whether the API server has left the request and response objects out of an audit event, because the event was too large. */
+export function isAuditEventTruncated(event: AuditEvent): boolean {
+  return event.annotations['audit.k8s.io/truncated'] === 'true';
+}
+
+/** Returns the writes to locks in an audit event, or why it has none. The event must be in the API server's own format. */
+export const extractLockWritesFromAuditEvent = memoizeLast(writesOf);
+
+function writesOf(event: AuditEvent): readonly AuditLoggedLockWrite[] | AuditEventSkipReason {
+  const kind = lockKindOfAuditEvent(event);
+  const { verb, stage, responseStatus, requestReceivedTimestamp, stageTimestamp } = event;
+  if (kind === null || !verbs.includes(verb)) return 'other';
+  if (stage !== 'ResponseComplete') return 'unfinished';
+  const status = responseStatus.code;
+  if (status === null) return 'notEvents';
+  if (status < 200 || status >= 300) return failureOf(event, status);
+  const arrivedAt = parseAuditTimestampMs(requestReceivedTimestamp);
+  if (arrivedAt === null) return 'notEvents';
+  const storedAt = parseAuditTimestampMs(stageTimestamp) ?? arrivedAt;
+
+  const isCreate = verb === 'create' || status === 201;
+  const operation = verb.startsWith('delete') ? 'DELETE' : isCreate ? 'CREATE' : 'UPDATE';
+  const contents = contentsOf(event, kind, isCreate);
+  if (typeof contents === 'string') return [unseenWrite(event, kind, contents)];
+  return contents.map(({ shows, object }, index) => {
+    const lock = lockOf(event, kind, object);
+    return { lock, operation, shows, object, arrivedAt, storedAt, request: requestOf(event, index) };
+  });
+}
+
+export function lockKindOfAuditEvent({ objectRef }: AuditEvent): LockKind | null {
+  return lockKindOfObjectRef(objectRef);
+}
+
+/** Returns the kind of lock that an audited request is for. Null for other resources, and for subresources. */
+export function lockKindOfObjectRef(
+  target: Pick<AuditRequestFields, 'apiGroup' | 'resource' | 'subresource'>,
+): LockKind | null {
+  const kind = kindOfResource(target.resource);
+  return kind === null || target.subresource !== '' ? null : lockKindOf({ group: target.apiGroup, kind });
+}
+
+function failureOf(event: AuditEvent, status: number): AuditEventSkipReason {
+  if (status === 409 || status === 404) return 'conflict';
+  const isOwn = /admission webhook "[^"]*lockwarden\.dev" denied/.test(event.responseStatus.message);
+  return isOwn ? 'refusedByLockwarden' : 'refusedByOthers';
+}
+
+/** Returns the lock objects in an audit event's bodies. If there is no usable one, describes the audit level for the report instead. */
+function contentsOf(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | string {
+  const { level } = event;
+  if (isAuditEventTruncated(event)) return 'truncated';
+  if (level === 'Request') return fromRequest(event, kind, isCreate) ?? level;
+  if (level !== 'RequestResponse') return level;
+  return fromResponse(event, kind) ?? fromRequest(event, kind, isCreate) ?? `${level} without the object`;
+}
+
+function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | null {
+  const { verb, responseObject: response } = event;
+  if (response === null) return null;
+  if (verb === 'deletecollection') {
+    const items = asList(response.items).filter(isObject);
+    return items.map((object) => ({ shows: 'deleted', object }));
+  }
+  const responseKind = asText(response.kind);
+  if (verb === 'delete' && !(responseKind === kind && isTerminating(response))) return null;
+  // Clients that ask for metadata only, such as the garbage collector, get a Lease without its spec, which is useless here. ConfigMap and
+  // Endpoints locks are not affected, because their leader annotation is in the metadata.
+  if (
+    !hasRecordInAnnotation(kind) &&
+    ((responseKind !== '' && responseKind !== kind) || !hasLeaseSpec(response))
+  )
+    return null;
+  return [{ shows: 'stored', object: response }];
+}
+
+/** Whether a logged Lease still has its spec, with keys in camel case. A log shipper may have removed or renamed those keys. */
+function hasLeaseSpec({ spec }: AuditRequestOrResponseBody): boolean {
+  return (
+    isObject(spec) &&
+    Object.keys(spec).every((key) => key === 'strategy' || /^[a-z]+[A-Z][A-Za-z]*$/.test(key))
+  );
+}
+
+function fromRequest(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | null {
+  const { verb, requestObject: object } = event;
+  if (verb === 'delete') return [{ shows: 'deleted', object: null }];
+  // The request body does not show the resulting lock if it is a JSON patch, or if the object has `generateName` instead of a name.
+  if (verb === 'deletecollection' || object === null || lockOf(event, kind, object).name === '') return null;
+  if (verb !== 'patch' || isCreate) return [{ shows: 'sent', object }];
+  // A strategic merge patch with directives such as `$patch` counts as unknown content, because applying it needs the kind's schema.
+  return hasDirectives(object) ? null : [{ shows: 'patch', object }];
+}
+
+function unseenWrite(event: AuditEvent, kind: LockKind, level: string): WriteLoggedWithoutContent {
+  const lock = lockOf(event, kind, null);
+  const affectsLock = (event.verb !== 'create' || lock.name !== '') && !isDryRun(event);
+  const loggedAs = `${event.objectRef.resource} at ${level}`;
+  return { shows: 'nothing', loggedAs, lock: affectsLock ? lock : null };
+}
+
+/**
+ * Extracts who sent a write, and with which precondition, from its audit event. A `deletecollection` event holds several writes, so each
+ * one's `index` is appended to the audit ID to keep that ID unique in reports.
+ */
+function requestOf(event: AuditEvent, index: number): AuditedRequest {
+  const { auditID, user, impersonatedUser, userAgent, requestObject } = event;
+  return {
+    auditId: `${auditID}${index === 0 ? '' : `#${index + 1}`}`,
+    requester: requesterOf(impersonatedUser ?? user),
+    agent: userAgent,
+    basedOn: asText(requestObject?.metadata?.resourceVersion),
+    dryRun: isDryRun(event),
+  };
+}
+
+/**
+ * Whether a strategic merge patch contains directives, which are keys that start with `$`.
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/strategicpatch/patch.go (directiveMarker and those after it)
+ */
+function hasDirectives(value: unknown): boolean {
+  if (Array.isArray(value)) return value.some(hasDirectives);
+  if (!isObject(value)) return false;
+  return Object.entries(value).some(([key, each]) => key.startsWith('$') || hasDirectives(each));
+}
+
+/** Whether an object is being deleted but waits for its finalizers. A DELETE request only marks such an object. */
+function isTerminating({ metadata }: AuditRequestOrResponseBody): boolean {
+  return asText(metadata?.deletionTimestamp) !== '' && asList(metadata?.finalizers).length > 0;
+}
+
+/** Most requests mark a dry run in the URL, but a deletion may carry `dryRun` in its body (DeleteOptions). */
+export function isDryRun(event: AuditEvent): boolean {
+  return (
+    /[?&]dryRun=All(&|$)/.test(event.requestURI) ||
+    (event.verb.startsWith('delete') && asList(event.requestObject?.dryRun).includes('All'))
+  );
+}
+
+function lockOf(event: AuditEvent, kind: LockKind, object: JsonObject | null): LockRef {
+  const [own, asked] = [metadataOf(object), event.objectRef];
+  const namespace = asText(own.namespace) || asked.namespace;
+  return { kind, namespace, name: asText(own.name) || asked.name };
+}
+
+/** Parses an audit timestamp to fractional Unix milliseconds, because two writes may arrive in the same one. Null if it is invalid. */
+export function parseAuditTimestampMs(text: string): MonotonicMs | null {
+  const ms = millisecondsOf(text);
+  if (ms === null) return null;
+  const fraction = /\.\d+/.exec(text)?.[0] ?? '0';
+  return monotonicMs(Math.floor(ms / 1_000) * 1_000 + Number(fraction) * 1_000);
+}

@@ -1,0 +1,190 @@
+/** Reconstructs who held each lock when from the successful writes in an audit log, which must come in time order. It never throws. */
+import { isIdentityOfOnePod } from '../../core/identity.ts';
+import { describeLock, emptyLockRecord, type LockRef } from '../../core/lock.ts';
+import { metadataOf } from '../../core/locks/fields.ts';
+import { asText } from '../../core/locks/json.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
+import { podNameKey, podUidKey } from '../../core/locks/write.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import { isNodeOrApiServerLease } from '../../features/diagnosis/elections.ts';
+import {
+  classifyNonHolderFieldManager,
+  type ClientInAuditLog,
+  type PodBoundToToken,
+  type LockWriteEvent,
+} from '../../features/history/event.ts';
+import {
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+  termsOfPossibleLeaders,
+  type LockLeadershipHistory,
+} from '../../features/history/history.ts';
+import type { LeadershipTerm } from '../../features/history/term.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+import type { AuditEvent } from './audit-check.ts';
+import { extractLockWritesFromAuditEvent, type AuditLoggedLockWrite } from './audit-event.ts';
+import { lockStateAfterWrite, type KnownLockState } from '../locks/seen-write.ts';
+
+export interface LockHistoryFromAuditLog {
+  readonly lock: LockRef;
+  /** The lock's unique name, in the form `lease/NAMESPACE/NAME`. */
+  readonly key: string;
+  history: LockLeadershipHistory;
+  /** The lock's most recent leadership terms that have ended, oldest first. */
+  past: readonly LeadershipTerm[];
+  /** The lock's last known state, which is needed because the audit log may show only the changes that a patch made. */
+  state: KnownLockState | null;
+}
+
+/** One write from an audit log, together with the history of its lock, which already includes that write. */
+export interface AuditedWriteWithLockHistory {
+  readonly followed: LockHistoryFromAuditLog;
+  readonly write: LockWriteEvent;
+}
+
+/** LIMIT: histories are kept for as many locks as `lockwarden replay` tracks. Only each lock's latest leadership terms matter. */
+const [locksMax, pastMax] = [20_000, 32];
+/** LIMIT: a write that takes longer than this counts as slow, because a healthy API server needs only a few milliseconds. */
+const promptMs = 100;
+
+export class AuditLogLockHistories {
+  readonly #locks = new Map<string, LockHistoryFromAuditLog>();
+  #last: { readonly event: AuditEvent; readonly steps: readonly AuditedWriteWithLockHistory[] } | null = null;
+
+  get(key: string): LockHistoryFromAuditLog | undefined {
+    return this.#locks.get(key);
+  }
+
+  all(): Iterable<LockHistoryFromAuditLog> {
+    return this.#locks.values();
+  }
+
+  /** Returns the most recent leadership terms of a lock, oldest first, including the current term. */
+  termsOf(key: string): readonly LeadershipTerm[] {
+    const { past = [], history = emptyLeadershipHistory } = this.#locks.get(key) ?? {};
+    return [...past, ...termsOfPossibleLeaders(history)];
+  }
+
+  /**
+   * Adds an audit event's writes to their locks' histories. An event that is passed twice in a row is added only once, because several
+   * callers share these histories.
+   */
+  read(event: AuditEvent): readonly AuditedWriteWithLockHistory[] {
+    if (event === this.#last?.event) return this.#last.steps;
+    const writes = extractLockWritesFromAuditEvent(event);
+    const added = typeof writes === 'string' ? [] : writes.map((each) => this.#add(event, each));
+    const steps = added.filter((step) => step !== null);
+    this.#last = { event, steps };
+    return steps;
+  }
+
+  #add(event: AuditEvent, logged: AuditLoggedLockWrite): AuditedWriteWithLockHistory | null {
+    const { lock } = logged;
+    if (lock === null || lock.name === '' || isNodeOrApiServerLease(lock)) return null;
+    if (logged.shows !== 'nothing' && logged.request?.dryRun === true) return null;
+    const key = describeLock(lock);
+    const followed = this.#locks.get(key) ?? {
+      lock,
+      key,
+      history: emptyLeadershipHistory,
+      past: [],
+      state: null,
+    };
+    const state = logged.shows === 'nothing' ? null : lockStateAfterWrite(logged, followed.state);
+    // A ConfigMap or Endpoints object is tracked only once it has a leader annotation, because nothing else shows that it is a lock.
+    if (lock.kind !== 'Lease' && !this.#locks.has(key) && lockRecordOf(state?.state ?? null) === null)
+      return null;
+    const write = writeEventOf(event, logged, followed.state, state);
+    followed.state = state;
+    followed.history = applyWriteToLeadershipHistory(followed.history, write);
+    for (const { from } of followed.history.changes)
+      if (from.endedMs !== Infinity) followed.past = [...followed.past, from].slice(-pastMax);
+    setInLruMap(this.#locks, followed.key, followed, locksMax);
+    return { followed, write };
+  }
+}
+
+function writeEventOf(
+  event: AuditEvent,
+  logged: AuditLoggedLockWrite,
+  before: KnownLockState | null,
+  after: KnownLockState | null,
+): LockWriteEvent {
+  const { verb } = event;
+  const isShown = logged.shows !== 'nothing';
+  const client = clientOfAuditEvent(event);
+  // lockwarden patches a lock only to release it, so the effect of such a patch is known even if the audit log lacks the object.
+  const isRelease = verb === 'patch' && classifyNonHolderFieldManager(client.agent) === 'lockwarden';
+  const record =
+    after === null && !isRelease ? null : (lockRecordOf(after?.state ?? null) ?? emptyLockRecord);
+  const basedOn = isShown ? (logged.request?.basedOn ?? '') : '';
+  const version = before?.isSent === false ? asText(metadataOf(before.object).resourceVersion) : '';
+  const { pod } = client;
+  const uid = isShown ? (logged.request?.requester.pod?.uid ?? '') : '';
+  const isOfPod =
+    pod !== null && (record === null || isIdentityOfOnePod(record.holder ?? '', { ...pod, uid }));
+  const isDeletion = isShown ? logged.shows === 'deleted' : verb === 'delete';
+  return {
+    did: isDeletion ? 'deleted' : record === null ? 'wrote' : 'stored',
+    record,
+    atMs: storedMs(event, logged),
+    // If the write's `resourceVersion` precondition is not the last known version, the log lacks writes, such as another API server's.
+    isNext: basedOn === '' || version === '' || basedOn === version,
+    client,
+    pod: isOfPod ? `${pod.namespace}/${pod.name}` : null,
+    isCreation: verb === 'create',
+    isPatch: verb === 'patch',
+  };
+}
+
+/**
+ * Estimates from an audit event the write's managedFields timestamp, which lockwarden's replicas take as the time of the write. The API
+ * server sets it after the API Priority and Fairness queue and before admission, so a slow write is stored much later.
+ */
+function storedMs(event: AuditEvent, logged: AuditLoggedLockWrite): number {
+  const isShown = logged.shows !== 'nothing';
+  const arrivedMs = isShown ? logged.arrivedAt : (parseTimestampMs(event.requestReceivedTimestamp) ?? 0);
+  const doneMs = isShown ? logged.storedAt : (parseTimestampMs(event.stageTimestamp) ?? arrivedMs);
+  return Math.floor(
+    doneMs - arrivedMs < promptMs ? doneMs : arrivedMs + apiServerLatencyOfStageMs(event, 'apf-queue-wait'),
+  );
+}
+
+/**
+ * Returns how many milliseconds a slow request has spent in one stage, such as etcd, according to the audit annotations
+ * `apiserver.latency.k8s.io/STAGE`. Values below a second, which Go writes in other units, count as zero.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/endpoints/request/webhook_duration.go
+ */
+export function apiServerLatencyOfStageMs({ annotations }: AuditEvent, stage: string): number {
+  const written = asText(annotations[`apiserver.latency.k8s.io/${stage}`]);
+  const [, minutes = 0, seconds = 0] = /^(?:(\d+)m)?([\d.]+)s$/.exec(written) ?? [];
+  return 60_000 * Number(minutes) + 1_000 * Number(seconds) || 0;
+}
+
+/**
+ * Returns who sent an audited request. A controller that impersonates a tenant is reported as its own ServiceAccount and pod, which only
+ * the event's `user` field names.
+ */
+export function clientOfAuditEvent({
+  impersonatedUser,
+  user,
+  sourceIPs,
+  userAgent,
+}: AuditEvent): ClientInAuditLog {
+  const [asked, own] = [impersonatedUser && tokenPodOf(impersonatedUser), tokenPodOf(user)];
+  const actor = asked === null && own !== null ? user : (impersonatedUser ?? user);
+  return {
+    user: actor.username,
+    pod: asked ?? own,
+    address: sourceIPs[0] ?? '',
+    agent: userAgent,
+  };
+}
+
+function tokenPodOf({ username, extra }: AuditEvent['user']): PodBoundToToken | null {
+  const name = extra[podNameKey]?.[0] ?? '';
+  const namespace = name === '' ? undefined : /^system:serviceaccount:([^:]+):/.exec(username)?.[1];
+  if (namespace === undefined) return null;
+  const uid = extra[podUidKey]?.[0] ?? '';
+  return { namespace, name, id: `${namespace}/${name} ${uid}` };
+}

@@ -1,0 +1,267 @@
+/** Extracts audit events and their writes to locks from the lines of an audit log, and counts unusable input. It never throws. */
+import { fenceRejectionSuffix } from '../../features/fences/expressions.ts';
+import { isObject } from '../../core/locks/json.ts';
+import type { LogLineOrJsonObject } from '../../text/input/log-pieces.ts';
+import { findJsonRecordsInText } from '../../text/input/log-records.ts';
+import { WrongFileFormatDetector } from '../../text/input/looks-like.ts';
+import { parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
+import { extractLockWritesFromAuditEvent, type AuditLoggedLockWrite } from './audit-event.ts';
+import { filterFieldsOfAuditRequest, type AuditEventFilter } from './audit-filters.ts';
+import {
+  csvAuditRowParserForHeader,
+  auditEventsFromExportedJson,
+  apiVersionOfGkeAuditEvents,
+  type CsvAuditRowParser,
+} from './audit-formats.ts';
+import { scanAuditLineKeyFields } from './audit-line.ts';
+import { UnparsedAuditLine, type AuditEventOrUnparsedLine } from './audit-order.ts';
+import { repairedAuditEvent, repairAuditRequestFields } from './audit-repair.ts';
+import { validateAuditRequestFields, type AuditEvent, type UnvalidatedAuditEvent } from './audit-check.ts';
+
+/**
+ * The audit annotation in which the API server records a failed ValidatingAdmissionPolicy, such as a fence.
+ * SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/
+ */
+const failureAnnotation = 'validation.policy.admission.k8s.io/validation_failure';
+/** LIMIT: `withoutObjects` counts writes for at most this many pairs of resource and audit level, because a level may be any text. */
+const levelsMax = 32;
+/** LIMIT: this many requests that violated a fence, a few megabytes, are remembered. Beyond that, duplicate events count twice. */
+const fencedMax = 50_000;
+
+/** Counts the audit log lines that were read, skipped or damaged. The readers of all files share one instance. */
+export class AuditLogReadStatistics {
+  /** The number of audit log lines that were read. One line may hold several events. */
+  lines = 0;
+  /** The skipped lines and events of the audit log, by reason. `cut` counts incomplete last lines, as in a log that is still growing. */
+  readonly skipped = { other: 0, unfinished: 0, notEvents: 0, tooLong: 0, cut: 0, repeated: 0 };
+  /**
+   * Counts the audit events that the command needs but that a log export has made unusable, and says what is wrong with the first.
+   * `skipped.notEvents` includes them.
+   */
+  readonly damaged = { count: 0, why: '' };
+  /** The number of failed writes to Leases, ConfigMaps and Endpoints, by cause. */
+  readonly failed = { conflict: 0, refusedByLockwarden: 0, refusedByOthers: 0 };
+  /** The number of writes by former leaders, to any resource, that a fence has rejected, warned about or audited. */
+  fenced = 0;
+  /** The number of writes to locks that were logged without a usable object, by resource and audit level. */
+  readonly withoutObjects = new Map<string, number>();
+  /** Whether the audit log has entries in the format of Google Cloud Logging, which means that it comes from GKE. */
+  isFromGke = false;
+  readonly wrongFiles: string[] = [];
+  readonly #fencedRequests = new Set<string>();
+  #firstDamagedLine = Infinity;
+  /** The times of the log's earliest and latest event, in the API server's format, so that they can be compared as strings. */
+  #firstTime = '';
+  #lastTime = '';
+
+  /** The period that the audit log covers, skipped events included, in Unix milliseconds. Null if no event has a timestamp. */
+  get span(): { readonly fromMs: number; readonly toMs: number } | null {
+    if (this.#lastTime === '') return null;
+    return { fromMs: Date.parse(this.#firstTime), toMs: Date.parse(this.#lastTime) };
+  }
+
+  addTime(time: string): void {
+    if (time > this.#lastTime) this.#lastTime = time;
+    if (time < this.#firstTime || this.#firstTime === '') this.#firstTime = time;
+  }
+
+  /**
+   * Counts a request that violated a fence, once even if it was logged twice. Duplicates are detected here, because most such requests are
+   * not writes to locks, and are filtered out before the general removal of duplicates.
+   */
+  addFenced({ auditID, requestReceivedTimestamp }: UnvalidatedAuditEvent): void {
+    const request = JSON.stringify([auditID, requestReceivedTimestamp]);
+    if (!this.#fencedRequests.has(request)) this.fenced += 1;
+    if (this.#fencedRequests.size < fencedMax) this.#fencedRequests.add(request);
+  }
+
+  /** Counts an unusable audit event. Lines are parsed out of order, so the line number decides which event's reason is reported. */
+  addDamaged(why: string, lineNumber: number): void {
+    this.damaged.count += 1;
+    if (lineNumber >= this.#firstDamagedLine) return;
+    this.#firstDamagedLine = lineNumber;
+    this.damaged.why = why;
+  }
+}
+
+const hasEventMarks = (line: string): boolean => line.includes('audit.k8s.io/') && line.includes('auditID');
+
+/**
+ * Extracts `stageTimestamp` from an audit log line without parsing its JSON. The real key is escaped with as many backslashes as the key
+ * `auditID`, which tells it from the same text inside a value.
+ */
+function stageTimeIn(line: string): string | undefined {
+  const quote = /auditID(\\*")/.exec(line)?.[1] ?? '"';
+  const keyAt = line.lastIndexOf(`stageTimestamp${quote}`);
+  return keyAt === -1 ? undefined : line.slice(keyAt, keyAt + 100).split(quote)[2];
+}
+
+/** Turns the lines or JSON objects of one audit log file into audit events, whichever export format the file has. */
+export class AuditLogFileReader {
+  readonly format = new WrongFileFormatDetector('an audit log of an API server');
+  readonly #counts: AuditLogReadStatistics;
+  readonly #filter: AuditEventFilter;
+  #csv: CsvAuditRowParser | null = null;
+  #hasBinaryPart = false;
+
+  constructor(counts: AuditLogReadStatistics, filter: AuditEventFilter) {
+    this.#counts = counts;
+    this.#filter = filter;
+  }
+
+  /**
+   * Returns the relevant audit events in a log line, with a fast path for lines in the API server's own format. On that path, irrelevant
+   * lines are only counted, and lines about Leases are returned unparsed, because sorting needs them as text anyway.
+   */
+  entriesIn(piece: LogLineOrJsonObject): readonly AuditEventOrUnparsedLine[] {
+    if ('tooLong' in piece || !piece.complete || !this.format.hasRecords) return this.eventsIn(piece);
+    const text = piece.bytes.toString('utf8');
+    const outline = text.includes(fenceRejectionSuffix) ? null : scanAuditLineKeyFields(text);
+    if (outline === null) return this.#eventsInText(text, true);
+    const isWanted = this.#filter.matches(outline);
+    // Events about other resources than Leases are parsed here, to remove confidential content before sorting writes them to disk.
+    if (isWanted && outline.resource !== 'leases') return this.#eventsInText(text, true);
+    this.#counts.addTime(outline.stageTimestamp);
+    if (!isWanted) return this.#skipLine('other');
+    this.#counts.lines += 1;
+    return [new UnparsedAuditLine(text, outline, this.#counts.lines)];
+  }
+
+  /** Parses a line or JSON object of an audit log, and returns the events that match the filter, in the API server's own format. */
+  eventsIn(piece: LogLineOrJsonObject): readonly AuditEvent[] {
+    if (!('tooLong' in piece)) return this.#eventsInText(piece.bytes.toString('utf8'), piece.complete);
+    this.format.skippedLongLine();
+    return this.#skipLine('tooLong');
+  }
+
+  /** Parses the audit events in a log line that the caller has already counted. */
+  eventsInLine(text: string, lineNumber: number, complete = true): readonly AuditEvent[] {
+    const events = this.#parse(text);
+    if (typeof events === 'string') {
+      this.format.foundNothingIn(text);
+      this.#addTime(stageTimeIn(text));
+      if (this.#beginsBinaryPart(text)) this.#counts.addDamaged(binaryPart, lineNumber);
+      else if (complete && hasEventMarks(text) && this.#filter.mayMatch(text))
+        this.#counts.addDamaged(brokenLine(text), lineNumber);
+      this.#counts.skipped[events === 'torn' && !complete ? 'cut' : 'notEvents'] += 1;
+      return [];
+    }
+    this.format.found();
+    if (text.includes(fenceRejectionSuffix))
+      for (const event of events.filter(isFenced)) this.#counts.addFenced(event);
+    return flatMapped(events, (event) => this.#select(repairAuditRequestFields(event), lineNumber));
+  }
+
+  #eventsInText(text: string, complete: boolean): readonly AuditEvent[] {
+    if (
+      complete &&
+      hasEventMarks(text) &&
+      !text.includes(fenceRejectionSuffix) &&
+      !this.#filter.mayMatch(text)
+    ) {
+      this.format.found();
+      this.#addTime(stageTimeIn(text));
+      return this.#skipLine('other');
+    }
+    if (text.trim() === '') return [];
+    this.#counts.lines += 1;
+    return this.eventsInLine(text, this.#counts.lines, complete);
+  }
+
+  #addTime(written: unknown): void {
+    const time = parseTimestampInAnyFormat(written);
+    if (time !== null) this.#counts.addTime(time.text);
+  }
+
+  /**
+   * Whether binary data begins in this line of a text log, as when a compressed or UTF-16 file was appended. NUL bytes count only between
+   * other characters, because log rotation or a crash can leave a run of them at the edge of a line.
+   */
+  #beginsBinaryPart(text: string): boolean {
+    if (this.#hasBinaryPart || !this.format.hasRecords) return false;
+    this.#hasBinaryPart = /[^\0]\0+[^\0]/.test(text);
+    return this.#hasBinaryPart;
+  }
+
+  #parse(text: string): readonly UnvalidatedAuditEvent[] | 'torn' | 'none' {
+    const row = this.#csv?.(text) ?? null;
+    if (row !== null) return [row];
+    const found = findJsonRecordsInText(text, (value) => auditEventsFromExportedJson(value) !== null);
+    if (typeof found !== 'string')
+      return flatMapped(found, ({ value }) => auditEventsFromExportedJson(value) ?? []);
+    const csv = csvAuditRowParserForHeader(text);
+    this.#csv = csv ?? this.#csv;
+    return csv === null ? found : [];
+  }
+
+  #select(given: UnvalidatedAuditEvent, lineNumber: number): readonly AuditEvent[] {
+    const { skipped } = this.#counts;
+    this.#counts.isFromGke ||= given.apiVersion === apiVersionOfGkeAuditEvents;
+    this.#addTime(given.stageTimestamp ?? given.requestReceivedTimestamp);
+    const isFlat =
+      !isObject(given.objectRef) && Object.keys(given).some((key) => /^objectRef[._]/i.test(key));
+    const request = validateAuditRequestFields(given);
+    if (!isFlat && !this.#filter.matches(filterFieldsOfAuditRequest(request))) {
+      skipped.other += 1;
+      return [];
+    }
+    const event = isFlat
+      ? 'the fields were flattened; export the original message'
+      : repairedAuditEvent(given, request);
+    if (typeof event !== 'string') return [event];
+    skipped.notEvents += 1;
+    this.#counts.addDamaged(event, lineNumber);
+    return [];
+  }
+
+  #skipLine(reason: keyof AuditLogReadStatistics['skipped']): [] {
+    this.#counts.lines += 1;
+    this.#counts.skipped[reason] += 1;
+    return [];
+  }
+}
+
+/** A faster `flatMap` for lists that nearly always have one item, like the events of one audit log line. */
+function flatMapped<Item, Result>(
+  items: readonly Item[],
+  map: (item: Item) => readonly Result[],
+): readonly Result[] {
+  return items.length === 1 && items[0] !== undefined ? map(items[0]) : items.flatMap(map);
+}
+
+const binaryPart =
+  'the log goes on as binary data; if a compressed or UTF-16 file was appended, give it by itself, or else remove those lines';
+
+function brokenLine(text: string): string {
+  const id = /auditID\W+([\w-]{1,64})/.exec(text)?.[1] ?? '';
+  return `the JSON is cut off or was changed (audit ID \`${id}\`); export it again, or remove that line`;
+}
+
+/**
+ * Whether an audited request violated a fence, according to the event's audit annotations. Finding the fence's message anywhere in the line
+ * is not enough, because a controller may quote that message in an Event or a status condition.
+ */
+function isFenced({ annotations = '' }: UnvalidatedAuditEvent): boolean {
+  const text = JSON.stringify(annotations);
+  return text.includes(failureAnnotation) && text.includes(fenceRejectionSuffix);
+}
+
+/** Returns the writes to locks in an audit event. If none can be checked, the reason is counted in `counts`. */
+export function extractLockWritesAndCountSkips(
+  event: AuditEvent,
+  counts: AuditLogReadStatistics,
+): readonly AuditLoggedLockWrite[] {
+  const { skipped, failed, withoutObjects } = counts;
+  const result = extractLockWritesFromAuditEvent(event);
+  if (typeof result === 'string') {
+    if (result === 'other' || result === 'unfinished' || result === 'notEvents') skipped[result] += 1;
+    else failed[result] += 1;
+    return [];
+  }
+  if (result.every(({ shows }) => shows !== 'nothing')) return result;
+  for (const { loggedAs } of result.filter((write) => write.shows === 'nothing')) {
+    const key = withoutObjects.size < levelsMax || withoutObjects.has(loggedAs) ? loggedAs : 'others';
+    withoutObjects.set(key, (withoutObjects.get(key) ?? 0) + 1);
+  }
+  return result.filter(({ lock }) => lock !== null);
+}

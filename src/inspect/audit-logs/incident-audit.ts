@@ -1,0 +1,111 @@
+/**
+ * Collects evidence from an audit log on why leaders lost their locks: writes to locks, failed requests, and deleted pods and workloads.
+ * The events must come in time order. It never throws.
+ */
+import { hasRecordInAnnotation } from '../../core/lock.ts';
+import { asText } from '../../core/locks/json.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
+import { namespacedWorkloadKey, workloadKindOfResource } from '../../features/diagnosis/abandoned.ts';
+import {
+  AuditLogEvidenceCollector,
+  type RequestTimingInAuditLog,
+} from '../../features/diagnosis/audited-locks.ts';
+import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import type { AuditEvent } from './audit-check.ts';
+import { lockKindOfAuditEvent, extractLockWritesFromAuditEvent } from './audit-event.ts';
+import { clientOfAuditEvent, AuditLogLockHistories, apiServerLatencyOfStageMs } from './audit-history.ts';
+
+/** LIMIT: missing writes are noted for at most this many locks, as many as `lockwarden replay` tracks. */
+const locksMax = 20_000;
+
+export class AuditLogDiagnosisCollector {
+  readonly locks: AuditLogEvidenceCollector;
+  /** The names of the locks for which the audit log lacks some writes, for example those that went to another API server. */
+  readonly incomplete = new Set<string>();
+  readonly #history: AuditLogLockHistories;
+  #lastMs = 0;
+
+  constructor(ownNamespace: string, history = new AuditLogLockHistories()) {
+    this.#history = history;
+    this.locks = new AuditLogEvidenceCollector(ownNamespace);
+  }
+
+  read(event: AuditEvent): void {
+    const { stageTimestamp, requestReceivedTimestamp, responseStatus, requestURI, objectRef } = event;
+    const doneMs = parseTimestampMs(stageTimestamp || requestReceivedTimestamp) ?? 0;
+    const status = responseStatus.code;
+    if (doneMs <= 0 || status === null || requestURI.includes('dryRun=All')) return;
+    this.#lastMs = Math.max(this.#lastMs, doneMs);
+    if (status >= 400) this.#failed(event, status, doneMs);
+    else if (objectRef.resource === 'pods') this.#podDeleted(event, doneMs);
+    else if (objectRef.apiGroup === 'apps') this.#workloadChanged(event, doneMs);
+    else if (typeof extractLockWritesFromAuditEvent(event) !== 'string') this.#wrote(event, doneMs);
+  }
+
+  /** Returns the evidence on why leaders lost their locks. Call it at the log's end; `endMs` is the time of its last event of any kind. */
+  evidence(endMs = 0): DiagnosisEvidence {
+    return this.locks.evidence(Math.max(this.#lastMs, endMs));
+  }
+
+  #wrote(event: AuditEvent, doneMs: number): void {
+    const steps = this.#history.read(event);
+    // The Leases of nodes and API servers are no elections, but writes to them still show that the API server worked at that time.
+    if (steps.length > 0 || lockKindOfAuditEvent(event) === 'Lease')
+      this.locks.stored(timesOf(event, doneMs));
+    for (const { followed, write } of steps) {
+      if (!write.isNext && this.incomplete.size < locksMax) this.incomplete.add(followed.key);
+      this.locks.wrote(followed, write);
+    }
+  }
+
+  #failed(event: AuditEvent, status: number, doneMs: number): void {
+    const [kind, verb] = [lockKindOfAuditEvent(event), event.verb];
+    const { namespace } = event.objectRef;
+    const name = event.objectRef.name || asText(event.requestObject?.metadata?.name);
+    if (
+      kind === null ||
+      namespace === '' ||
+      name === '' ||
+      !['get', 'create', 'update', 'patch'].includes(verb)
+    )
+      return;
+    const lock = { kind, namespace, name };
+    if (hasRecordInAnnotation(kind) && !this.locks.follows(lock)) return;
+    const message = event.responseStatus.message || asText(event.responseObject?.message);
+    const sentHolder = asText(event.requestObject?.spec?.holderIdentity);
+    const request = { lock, client: clientOfAuditEvent(event), isRead: verb === 'get', sentHolder };
+    this.locks.failed({ ...request, ...timesOf(event, doneMs), status, message });
+  }
+
+  #podDeleted(event: AuditEvent, atMs: number): void {
+    const [verb, subresource] = [event.verb, event.objectRef.subresource];
+    const isEviction = verb === 'create' && subresource === 'eviction';
+    const pod = `${event.objectRef.namespace}/${event.objectRef.name}`;
+    if (isEviction || verb === 'delete') this.locks.podDeleted(pod, isEviction ? 'Evicted' : '', atMs);
+  }
+
+  #workloadChanged(event: AuditEvent, atMs: number): void {
+    const { resource, namespace, name } = event.objectRef;
+    const kind = workloadKindOfResource(resource);
+    if (kind === null) return;
+    const workload = namespacedWorkloadKey(namespace, { kind, name });
+    const isCreated = event.verb === 'create' || event.responseStatus.code === 201;
+    if (isCreated || event.verb === 'delete') this.locks.workloadChanged(workload, !isCreated, atMs);
+  }
+}
+
+const noneSpent = { queue: 0, webhooks: 0, etcd: 0 };
+
+function timesOf(event: AuditEvent, doneMs: number): RequestTimingInAuditLog {
+  const arrivedMs = parseTimestampMs(event.requestReceivedTimestamp) ?? doneMs;
+  const isSlow = 'apiserver.latency.k8s.io/total' in event.annotations || event.responseStatus.code === 504;
+  if (!isSlow) return { arrivedMs, doneMs, spentMs: noneSpent };
+  const [queue, etcd] = [
+    apiServerLatencyOfStageMs(event, 'apf-queue-wait'),
+    apiServerLatencyOfStageMs(event, 'etcd'),
+  ];
+  const webhooks =
+    apiServerLatencyOfStageMs(event, 'validating-webhook') +
+    apiServerLatencyOfStageMs(event, 'mutating-webhook');
+  return { arrivedMs, doneMs, spentMs: { queue, webhooks, etcd } };
+}

@@ -1,0 +1,127 @@
+/**
+ * Checks whether each API server calls lockwarden's webhook, by trying to steal a test Lease (the canary) in dry runs on several new
+ * connections. Also says whether the results mean that thefts can pass.
+ */
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { MonotonicClock } from '../../runtime/ports.ts';
+import { canaryTakeoverIdentities } from '../../core/canary.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { CanaryLeaseClient } from '../../webhook/canary/canary-lease.ts';
+import {
+  ApiServerProbeConnection,
+  isFailedWebhookCall,
+  passedProbesToRuleOutHangingReplica,
+  clockSkewOf,
+  type CanaryLeaseTheftAttempt,
+} from '../../webhook/canary/canary-path.ts';
+import type { ApiServerHealthReport } from '../../webhook/heartbeat/server-report.ts';
+import { describeFailedWebhookCall } from './failed-call.ts';
+
+/**
+ * A fault that affects some of the cluster's API servers. Thefts pass if one does not call the webhook (`Uncalled`) or their clocks differ
+ * (`ClocksDiffer`). It is unknown whether thefts pass if a replica's watch of Leases lags (`StaleView`) or not every server was seen to
+ * call the webhook (`Unproven`).
+ */
+export interface ApiServerFault {
+  readonly kind: 'Uncalled' | 'ClocksDiffer' | 'StaleView' | 'Unproven';
+  readonly why: string;
+}
+
+/**
+ * LIMIT: the command opens this many connections to reach every API server. A load balancer that chooses at random then misses a given one
+ * of two servers once in 256 times. lockwarden's replicas search for longer.
+ */
+const connections = 8;
+
+/**
+ * The result of the command's check whether each API server calls the webhook: a report per server, or one of these values.
+ * - `uncalled`: the webhook call failed on every connection.
+ * - `intermittent`: calls fail now and then regardless of the server, as when a replica hangs.
+ * - Null: no result, as for a user who may not make the dry runs.
+ */
+export type ApiServerWebhookCallResult = ApiServerHealthReport | 'uncalled' | 'intermittent' | null;
+
+/** Sends dry-run thefts of a test Lease on new connections, to see which API servers call the webhook. Throws no KubeError. */
+export async function checkApiServersCallWebhook(
+  client: KubeClient,
+  namespace: string,
+  clock: MonotonicClock,
+): Promise<ApiServerWebhookCallResult> {
+  const reading = await new CanaryLeaseClient(client, namespace).readLive();
+  if (reading === null) return null;
+  const options = { clock, namespace, address: null, signal: new AbortController().signal };
+  const opened = Array.from({ length: connections }, () => new ApiServerProbeConnection(client, options));
+  try {
+    return await askAll(opened, (lease, signal) =>
+      lease.trySteal(reading, canaryTakeoverIdentities.refused, signal),
+    );
+  } finally {
+    for (const connection of opened) connection.close();
+  }
+}
+
+async function askAll(
+  opened: readonly ApiServerProbeConnection[],
+  attempt: CanaryLeaseTheftAttempt,
+): Promise<ApiServerWebhookCallResult> {
+  const answers = (await Promise.all(opened.map((each) => ask(each, attempt)))).flat();
+  const failed = answers.filter(({ outcome }) => isFailedWebhookCall(outcome));
+  const proven = answers.find(({ outcome }) => outcome === 'proven');
+  if (proven === undefined) return failed.length > 0 && failed.length === answers.length ? 'uncalled' : null;
+  for (let proofs = 0; failed.length > 0 && proofs < passedProbesToRuleOutHangingReplica; proofs += 1) {
+    const { outcome } = await proven.connection.probe(attempt);
+    if (outcome !== 'proven') return 'intermittent';
+  }
+  const servers = [...Map.groupBy(answers, ({ name }) => name)].map(([name, all]) => ({
+    name,
+    isProven: all.some(({ outcome }) => outcome === 'proven'),
+    failure: all.map(({ outcome }) => outcome).find(isFailedWebhookCall),
+  }));
+  return {
+    count: servers.length,
+    proven: servers.filter(({ isProven, failure }) => isProven && failure === undefined).length,
+    uncalled: servers.flatMap(({ name, failure }) =>
+      typeof failure === 'object' ? { name, cause: failure.cause } : [],
+    ),
+    clockSkewMs: clockSkewOf(answers.map(({ offsetMs }) => offsetMs)),
+    isViewStale: false,
+  };
+}
+
+async function ask(connection: ApiServerProbeConnection, attempt: CanaryLeaseTheftAttempt) {
+  const { name, offsetMs } = await connection.meet();
+  if (name === null || offsetMs === null) return [];
+  const first = await connection.probe(attempt);
+  // Retry a failed webhook call once, because a single call may have gone to a replica that has just stopped.
+  const { outcome } = isFailedWebhookCall(first.outcome) ? await connection.probe(attempt) : first;
+  return [{ connection, name, offsetMs, outcome }];
+}
+
+/** The worst fault in a report about the API servers. Null if it shows none, or if there is no report. Pure. */
+export function worstApiServerFaultOf(report: ApiServerHealthReport | null): ApiServerFault | null {
+  if (report === null) return null;
+  const { count, proven, uncalled, clockSkewMs, isViewStale } = report;
+  const [first] = uncalled;
+  if (first !== undefined) {
+    const names = uncalled.map(({ name }) => name).join(', ');
+    return {
+      kind: 'Uncalled',
+      why: `calls from the API server ${names} fail: ${describeFailedWebhookCall(first)}`,
+    };
+  }
+  if (clockSkewMs !== null) {
+    const why = `the clocks of the API servers differ by at least ${formatTimeSpan(clockSkewMs.min)}, so the age of a lease is in doubt, and thefts and fenced writes may pass`;
+    return { kind: 'ClocksDiffer', why };
+  }
+  if (isViewStale)
+    return {
+      kind: 'StaleView',
+      why: 'a replica’s watch of Leases is behind, so a theft in two steps may pass',
+    };
+  if (proven >= count) return null;
+  return { kind: 'Unproven', why: `only ${proven} of ${count} API servers are proven to call lockwarden` };
+}
+
+export function faultLetsTheftsPass(gap: ApiServerFault | null): boolean {
+  return gap?.kind === 'Uncalled' || gap?.kind === 'ClocksDiffer';
+}

@@ -1,0 +1,150 @@
+/**
+ * Turns the data read from a cluster into what all commands show: one table row per lock, the cluster's problems, and whether its locks are
+ * protected against theft. Pure.
+ */
+import { formatTimeSpan } from '../../core/span.ts';
+import type { ProtectionCounts } from '../../features/protection/protection.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import {
+  protectionAnswerLabels,
+  clusterProblemsOf,
+  howToEnforceByDefault,
+  type IsProtectedAnswer,
+  type ClusterProblem,
+  type ClusterProblemInputs,
+} from './causes.ts';
+import { locksWithRejectedCandidates, type LockWithRejectedCandidates } from './lockouts.ts';
+import { isEnforcementStateKnown } from './rows/claims.ts';
+import { problemsOfLockRow, lockRowsOf, type LockRow } from './rows/lock-rows.ts';
+import type { ClusterSnapshot } from './snapshot.ts';
+import { countLocksByProtection, type LockCountsByProtection } from './survey.ts';
+
+export interface ProtectionVerdict extends LockCountsByProtection {
+  /**
+   * Whether the cluster is protected. `yes` only if every theft of every election lock is rejected, apart from locks that are excluded on
+   * purpose or have no lease duration.
+   */
+  readonly answer: IsProtectedAnswer;
+  readonly sentence: string;
+  /** False if the protection of some lock is uncertain, because an object that it depends on could not be read. */
+  readonly isCertain: boolean;
+  /**
+   * Whether lockwarden's installation and policies let no theft pass. A single lock may still be open to theft because of the way its
+   * holder writes it.
+   */
+  readonly isEnforced: boolean;
+  /** The change that would make lockwarden reject thefts by default. Null unless lockwarden runs and its default is known to be milder. */
+  readonly remedy: string | null;
+}
+
+export interface ClusterAssessment {
+  readonly rows: readonly LockRow[];
+  readonly lockedOut: readonly LockWithRejectedCandidates[];
+  /** The problems of the cluster, the worst first. */
+  readonly causes: readonly ClusterProblem[];
+  readonly verdict: ProtectionVerdict;
+  /** The first line of `lockwarden status`: whether the cluster is protected, then the worst problem that is not about theft. */
+  readonly headline: string;
+  readonly tone: 'good' | 'doubtful' | 'bad';
+  readonly next: string;
+}
+
+export function assessCluster(
+  snapshot: ClusterSnapshot,
+  rows = lockRowsOf(snapshot),
+  hasCertificateFindings = false,
+): ClusterAssessment {
+  const survey = countLocksByProtection(snapshot, rows);
+  const evidence = {
+    snapshot,
+    rows,
+    survey,
+    lockedOut: locksWithRejectedCandidates(snapshot, rows),
+    hasCertificateFindings,
+  };
+  const causes = clusterProblemsOf(evidence);
+  const limiting = causes.filter(({ answer }) => answer !== null);
+  const [worst] = limiting;
+  const notable = worstNonTheftProblem(causes);
+  const { lastProof } = snapshot.own;
+  const when = lastProof === null ? 'just now' : `${formatTimeSpan(Math.max(0, lastProof.ageMs))} ago`;
+  const verdict = {
+    answer: worst?.answer ?? 'yes',
+    sentence: worst?.why ?? `an API server asked lockwarden ${when}`,
+    isCertain: isEnforcementStateKnown(snapshot) && rows.every(({ protection }) => protection !== null),
+    isEnforced: limiting.every(({ fails }) => fails === 'never'),
+    remedy: howToEnforceByDefault(snapshot, survey),
+    ...survey,
+  } as const;
+  const answer = worst === undefined ? protectedSentence(evidence, notable) : worst.headline;
+  const isGrave = verdict.answer === 'no' || graveKinds.some((kind) => kind === notable?.kind);
+  return {
+    rows,
+    lockedOut: evidence.lockedOut,
+    causes,
+    verdict,
+    // If lockwarden's rejections leave a lock without a leader, the headline says only that, so that nothing distracts from it.
+    headline: [notable?.kind === 'LockedOut' ? null : answer, notable?.headline]
+      .filter((each) => each != null)
+      .join(' '),
+    tone: isGrave ? 'bad' : (worst ?? notable) === undefined ? 'good' : 'doubtful',
+    next: causes[0]?.remedy ?? 'Nothing needs to be done.',
+  };
+}
+
+const graveKinds = ['LockedOut', 'Terminating', 'SharedIdentity'] as const;
+
+/**
+ * The first line of `lockwarden status` for a protected cluster. It counts the unprotected locks and those with problems, so that the lines
+ * below do not contradict it.
+ */
+function protectedSentence(
+  { snapshot, survey, rows }: ClusterProblemInputs,
+  notable: ClusterProblem | undefined,
+): string {
+  const { locks, addOns, leaseless } = survey;
+  const rejected =
+    locks.Enforcing === 0 ? 'thefts' : `every theft of ${countWithNoun(locks.Enforcing, 'lock')}`;
+  const unprotected = Object.values(leaseless).reduce((sum, each) => sum + each, addOns.length);
+  const troubled = notable === undefined ? rows.filter((row) => problemsOfLockRow(row).length > 0).length : 0;
+  return [
+    `${protectionAnswerLabels.yes}: lockwarden rejects ${rejected}.`,
+    unprotected > 0 && `It does not protect ${countWithNoun(unprotected, 'other lock')}.`,
+    troubled > 0 && `But ${countWithNoun(troubled, 'lock has a problem', 'locks have problems')}.`,
+    !snapshot.hasAllLocks && 'Not all locks could be checked.',
+  ]
+    .filter((each) => each !== false)
+    .join(' ');
+}
+
+/** A caveat to print after the number of protected locks if a problem puts the protection of all locks in doubt, or else ''. */
+export function protectedLockCountCaveat(
+  causes: readonly ClusterProblem[],
+  counts: ProtectionCounts,
+): string {
+  return counts.Enforcing > 0 && worstProblemAffectingAllLocks(causes) !== null
+    ? ', going by the settings alone'
+    : '';
+}
+
+/** The worst problem of the cluster that lets no theft pass, but still belongs in the first line of `lockwarden status`. */
+export function worstNonTheftProblem(causes: readonly ClusterProblem[]): ClusterProblem | undefined {
+  return causes.find(({ answer, headline }) => answer === null && headline !== null);
+}
+
+/**
+ * The worst problem of the cluster that weakens the protection of all locks, or null. Problems of single locks are skipped, because
+ * commands show them with each lock.
+ */
+export function worstProblemAffectingAllLocks(causes: readonly ClusterProblem[]): ClusterProblem | null {
+  return (
+    causes.find(({ answer, kind }) => answer !== null && kind !== 'MildDefault' && kind !== 'Exposed') ?? null
+  );
+}
+
+export function shouldStatusCommandFail(
+  causes: readonly ClusterProblem[],
+  isEnforcingWanted: boolean,
+): boolean {
+  return causes.some(({ fails }) => fails === 'always' || (fails === 'enforcing' && isEnforcingWanted));
+}

@@ -1,0 +1,518 @@
+/**
+ * Finds the problems of a cluster, such as a webhook that is not called, and ranks them by severity. Pure.
+ *
+ * INVARIANT: no command ranks problems by itself. The headlines, advice and exit codes of all commands come from this ranking.
+ */
+import { describeLock } from '../../core/lock.ts';
+import {
+  findFailureBlockingCallsOrProof,
+  describeFailure,
+  failureHeadlineOf,
+  replicaNameForCommandDryRun,
+  failedTaskTraitsOf,
+  worstFailureOf,
+  type ReplicaTaskFailure,
+} from '../../webhook/replica/tasks.ts';
+import { gapCausesInLockOrHolder } from '../../features/protection/gaps.ts';
+import { protectionStates } from '../../features/protection/protection.ts';
+import { describeSuspension } from '../../webhook/judge/suspension.ts';
+import { listAddOnLocksCommand } from '../../policy/add-ons.ts';
+import { enforcementLabel } from '../../policy/built-in.ts';
+import { webhookBypassAdvice, type WriteThatBypassedWebhook } from '../../features/bypasses/bypass.ts';
+import { recentWebhookBypasses } from '../../features/bypasses/bypasses.ts';
+import { printable } from '../../text/print/text.ts';
+import { capitalised, countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
+import { worstApiServerFaultOf, faultLetsTheftsPass } from './api-servers.ts';
+import type { WebhookNotCalledReason } from './health.ts';
+import { foundObjectOrNull } from './installation.ts';
+import { holderPodsGuessedMessage } from './lock-loader.ts';
+import type { LockWithRejectedCandidates } from './lockouts.ts';
+import { invalidPoliciesIn, policiesRejectingCurrentHolder } from './policies.ts';
+import { isEnforcementStateKnown } from './rows/claims.ts';
+import { isAbandonedLock, problemsOfLockRow, type LockRow } from './rows/lock-rows.ts';
+import { isCausedByLockwardenOutage } from './rows/row-findings.ts';
+import { firstNonRbacReadError, type ClusterSnapshot } from './snapshot.ts';
+import type { LockCountsByProtection } from './survey.ts';
+
+export type IsProtectedAnswer = 'yes' | 'partly' | 'no' | 'not known';
+
+export const protectionAnswerLabels: Readonly<Record<IsProtectedAnswer, string>> = {
+  yes: 'Protected',
+  partly: 'Partly protected',
+  no: 'Not protected',
+  'not known': 'Protection is not known',
+};
+
+export interface ClusterProblem {
+  readonly kind: keyof typeof ranking;
+  /** Whether the cluster is protected against theft if this is its worst problem. Null if the problem lets no theft pass. */
+  readonly answer: Exclude<IsProtectedAnswer, 'yes'> | null;
+  /** The sentence about this problem in the first line of a command's output. Null if the problem is too minor for that. */
+  readonly headline: string | null;
+  /** The details of the problem, as a clause for use in a sentence. */
+  readonly why: string;
+  /** A sentence that tells the user what to do about the problem. */
+  readonly remedy: string;
+  /** When `lockwarden status` exits with code 1 because of this problem: always, only with --enforcing, or never. */
+  readonly fails: 'always' | 'enforcing' | 'never';
+  /** The text that `status --wait` prints after "waiting for" while this problem lasts. Absent if it does not wait for it. */
+  readonly awaited?: string;
+}
+
+export interface ClusterProblemInputs {
+  readonly snapshot: ClusterSnapshot;
+  readonly rows: readonly LockRow[];
+  readonly survey: LockCountsByProtection;
+  readonly lockedOut: readonly LockWithRejectedCandidates[];
+  /**
+   * Whether lockwarden's certificates have a problem. Always false for commands other than `lockwarden status`, because they do not read
+   * the certificates.
+   */
+  readonly hasCertificateFindings: boolean;
+}
+
+type Found = (Pick<ClusterProblem, 'remedy'> & Partial<Omit<ClusterProblem, 'kind'>>) | null;
+
+/**
+ * One check for each kind of cluster problem, the worst first. A problem that explains others comes before them, so that the user gets its
+ * advice instead of theirs.
+ */
+const ranking = {
+  LockedOut: rejectedCandidatesProblem,
+  Terminating: terminating,
+  TwoInstallations: twoInstallations,
+  Suspended: suspended,
+  NotCalled: notCalled,
+  ServerLetsPass: serverLetsPass,
+  SharedIdentity: sharedIdentity,
+  Unread: unread,
+  HoldersUnread: holdersUnread,
+  ReadFailed: readFailed,
+  MildDefault: mildDefault,
+  ReplicaFails: replicaFails,
+  StaleView: (evidence) => serverInDoubt(evidence, 'StaleView'),
+  NoHeartbeat: noHeartbeat,
+  Exposed: exposed,
+  Unproven: (evidence) => serverInDoubt(evidence, 'Unproven'),
+  Bypassed: bypassed,
+  BypassesUnread: bypassesUnread,
+  FrozenView: frozenView,
+  Chore: chore,
+} satisfies Record<string, (evidence: ClusterProblemInputs) => Found>;
+
+export function clusterProblemsOf(evidence: ClusterProblemInputs): readonly ClusterProblem[] {
+  return (Object.keys(ranking) as ClusterProblem['kind'][]).flatMap((kind) => {
+    const found = ranking[kind](evidence);
+    return found === null ? [] : { kind, answer: null, headline: null, why: '', fails: 'never', ...found };
+  });
+}
+
+function limiting(
+  answer: Exclude<IsProtectedAnswer, 'yes'>,
+  clause: string,
+): Pick<ClusterProblem, 'answer' | 'headline' | 'why'> {
+  return { answer, headline: `${protectionAnswerLabels[answer]}: ${clause}.`, why: clause };
+}
+
+const failureRemedy =
+  'Remove the cause that `lockwarden status` shows under "Failing". lockwarden then recovers by itself.';
+
+function logCommand({ ownNamespace }: ClusterSnapshot): string {
+  return `kubectl -n ${ownNamespace} logs -l app.kubernetes.io/name=lockwarden --tail=50`;
+}
+
+export function rejectedCandidatesProblem({
+  lockedOut: [first, ...others],
+}: Pick<ClusterProblemInputs, 'lockedOut'>): Found {
+  if (first === undefined) return null;
+  const locks = others.length === 0 ? `${first.lock} has` : `${others.length + 1} locks have`;
+  return {
+    headline: `No leader: ${locks} none because of lockwarden.`,
+    remedy: first.remedy,
+    fails: 'always',
+  };
+}
+
+/** Reports that lockwarden's namespace is being deleted. Replicas can create nothing there, and nobody can stop the deletion. */
+function terminating({ snapshot: { objects, own } }: ClusterProblemInputs): Found {
+  if (
+    foundObjectOrNull(objects.namespaceObject)?.status?.phase !== 'Terminating' ||
+    own.state === 'Elsewhere'
+  )
+    return null;
+  const clause = `the namespace ${objects.namespace} is being deleted`;
+  return {
+    ...(own.state === 'Down'
+      ? { ...limiting(own.obstacle?.isUnprovable ? 'not known' : 'no', clause), fails: 'always' }
+      : { headline: `${capitalised(clause)}.` }),
+    remedy: 'Wait until the namespace is gone, and repeat the command that installed lockwarden.',
+  };
+}
+
+function twoInstallations({ snapshot: { objects } }: ClusterProblemInputs): Found {
+  if (objects.installations === null) return null;
+  const { registered, bound, isRegisteredGone } = objects.installations;
+  if (isRegisteredGone)
+    return {
+      headline: `The webhook configuration is left from an installation in ${registered}, and keeps the one in ${bound} from starting.`,
+      remedy: `Run \`kubectl delete validatingwebhookconfiguration lockwarden\`, and repeat the command that installed lockwarden in ${bound}.`,
+    };
+  return {
+    headline: `There are two installations: ${registered} has the webhook, and ${bound} has taken its ClusterRoleBinding.`,
+    remedy: `Run \`kubectl -n ${bound} delete deployment lockwarden\`, and repeat the command that installed lockwarden in ${registered}. Do not uninstall either, because they share objects (docs/install-options.md#two-installations).`,
+  };
+}
+
+function suspended({ snapshot: { own, objects } }: ClusterProblemInputs): Found {
+  if (own.suspension === null) return null;
+  const isOverdue = Date.parse(own.suspension.until ?? '') < objects.nowMs;
+  return {
+    ...limiting('no', 'lockwarden is suspended'),
+    why: `${describeSuspension(own.suspension)}${isOverdue ? '; its time is over, but no replica has ended it' : ''}`,
+    remedy: 'To end the suspension: lockwarden resume',
+    fails: 'always',
+  };
+}
+
+function notCalled(evidence: ClusterProblemInputs): Found {
+  const { obstacle, failures, doubt } = evidence.snapshot.own;
+  if (obstacle === null) return null;
+  const { kind, why, awaited, isUnprovable = false } = obstacle;
+  const tried =
+    kind === 'Starting' ? failures.find(({ replica }) => replica === replicaNameForCommandDryRun) : undefined;
+  const mayBeBlocked = kind === 'Starting' || kind === 'Down';
+  const blocker = mayBeBlocked
+    ? (findFailureBlockingCallsOrProof(failures, isUnprovable ? 'proof' : 'calls') ?? tried)
+    : undefined;
+  return {
+    ...(blocker === undefined
+      ? wordsFor(kind, evidence)
+      : {
+          ...limiting(isUnprovable ? 'not known' : 'no', failureHeadlineOf(blocker)),
+          remedy: failureRemedy,
+        }),
+    why,
+    fails: 'always',
+    // `status --wait` does not wait if RBAC has denied a read, because waiting will not grant the permission.
+    ...((kind !== 'Unread' || doubt?.kind !== 'Denied') && { awaited: awaited + firstFailure(failures) }),
+  };
+}
+
+function wordsFor(
+  kind: WebhookNotCalledReason['kind'],
+  { snapshot, survey: { locks } }: ClusterProblemInputs,
+): NonNullable<Found> {
+  const { ownNamespace, objects, own } = snapshot;
+  const pods = `kubectl -n ${ownNamespace} get pods; ${logCommand(snapshot)}`;
+  const no = (clause: string, remedy: string) => ({ ...limiting('no', clause), remedy });
+  switch (kind) {
+    case 'NotInstalled':
+      return no(
+        'lockwarden is not installed',
+        'To see whom it would reject, run `lockwarden preflight`. To install it, follow docs/install.md.',
+      );
+    case 'TurnedOff':
+      return no('lockwarden is turned off', 'To turn it on, repeat the command that installed it.');
+    case 'Elsewhere':
+      if (objects.configuration.kind === 'unread')
+        return {
+          ...limiting('not known', `lockwarden does not seem to be installed in ${ownNamespace}`),
+          remedy: `In \`status\`, -n names lockwarden’s own namespace. To see the locks of ${ownNamespace}: lockwarden locks -n ${ownNamespace}`,
+        };
+      return {
+        answer: 'no',
+        headline: objects.installations === null ? `lockwarden is not installed in ${ownNamespace}.` : null,
+        remedy: 'Run the command again without naming lockwarden’s namespace.',
+      };
+    case 'Starting':
+      return no(
+        'lockwarden is starting',
+        `Wait with \`lockwarden status --wait\`, or look at its pods: ${pods}`,
+      );
+    case 'Unread':
+      return unreadWords(own.doubt?.kind === 'Denied');
+    case 'Down': {
+      const rest =
+        locks.StandInOnly + locks.FailingClosed > 0
+          ? 'The API server itself rejects some thefts'
+          : 'Thefts pass';
+      return no(
+        `lockwarden does not answer${isEnforcementStateKnown(snapshot) ? `. ${rest}` : ''}`,
+        `Look at its pods and their logs: ${pods}`,
+      );
+    }
+  }
+}
+
+function firstFailure([first]: readonly ReplicaTaskFailure[]): string {
+  return first === undefined ? '' : ` (${printable(first.replica)} ${describeFailure(first)})`;
+}
+
+export const readPermissionDeniedMessage = 'you may not read everything that it depends on';
+
+function unreadWords(isDenied: boolean): NonNullable<Found> {
+  return isDenied
+    ? {
+        ...limiting('not known', readPermissionDeniedMessage),
+        remedy: 'To know more, ask an administrator to run this command.',
+      }
+    : {
+        ...limiting('not known', 'a request to the API server has failed'),
+        remedy: 'Run the command again.',
+      };
+}
+
+function serverLetsPass({ snapshot }: ClusterProblemInputs): Found {
+  const gap = worstApiServerFaultOf(snapshot.own.servers);
+  if (gap === null || !faultLetsTheftsPass(gap)) return null;
+  const words =
+    gap.kind === 'Uncalled'
+      ? {
+          ...limiting('no', 'an API server does not call lockwarden, so thefts pass through it'),
+          remedy: 'Repair the way from that API server to lockwarden’s pods.',
+          awaited: `every API server to call lockwarden (${gap.why})`,
+        }
+      : {
+          ...limiting('no', 'the clocks of the API servers differ'),
+          remedy: 'Synchronise the clocks of the control plane.',
+        };
+  return { ...words, why: gap.why, fails: 'always' };
+}
+
+/**
+ * Reports a lock that several pods hold under the same identity. Protection against theft does not prevent that split brain, so the first
+ * line of `status` must not look as if all were well.
+ */
+function sharedIdentity({ snapshot, rows }: ClusterProblemInputs): Found {
+  const [first, ...others] = rows.filter(({ findings }) =>
+    findings.some(({ code }) => code === 'shared-identity'),
+  );
+  if (first === undefined || snapshot.own.state !== 'Running') return null;
+  const more = others.length === 0 ? '' : ` and ${countWithNoun(others.length, 'other lock')}`;
+  return {
+    headline: `Several processes seem to lead ${describeLock(first)}${more}.`,
+    remedy: `To see how to leave one leader: lockwarden locks ${others.length === 0 ? `-n ${first.namespace}` : '-A'}`,
+  };
+}
+
+function unread({ snapshot }: ClusterProblemInputs): Found {
+  const { doubt, obstacle } = snapshot.own;
+  if (doubt === null || doubt.kind === 'ReplicaFails' || obstacle !== null) return null;
+  const words =
+    doubt.kind === 'Unreported'
+      ? {
+          ...limiting('not known', 'no replica has reported lately'),
+          remedy: `Look at the log: ${logCommand(snapshot)}`,
+        }
+      : unreadWords(doubt.kind === 'Denied');
+  return { ...words, why: `an API server asks lockwarden, but ${doubt.why}`, fails: 'enforcing' };
+}
+
+/** Reports that the pods of holders could not be read. `status --enforcing` still passes, because the settings are known. */
+function holdersUnread({ snapshot, rows }: ClusterProblemInputs): Found {
+  if (!isEnforcementStateKnown(snapshot) || rows.every(({ protection }) => protection !== null)) return null;
+  const error = snapshot.context.limits.find(
+    ({ consequence }) => consequence === holderPodsGuessedMessage,
+  )?.error;
+  const why = `an API server asks lockwarden, but the pods of holders are not known: ${error?.message ?? ''}`;
+  return { ...unreadWords(error?.kind === 'forbidden'), why };
+}
+
+function readFailed({ snapshot }: ClusterProblemInputs): Found {
+  return firstNonRbacReadError(snapshot) && { remedy: unreadWords(false).remedy, fails: 'always' };
+}
+
+function rejectsAny({ locks }: LockCountsByProtection): boolean {
+  return locks.Enforcing + locks.Partial > 0;
+}
+
+function mildDefault({ snapshot, survey }: ClusterProblemInputs): Found {
+  const remedy = howToEnforceByDefault(snapshot, survey);
+  if (remedy === null) return null;
+  const [name, meaning] = protectionStates[survey.byDefault];
+  const hasExceptions = rejectsAny(survey) || survey.byDefault === 'Partial';
+  const clause = `the default is ${name}, so ${meaning}${hasExceptions ? '. Policies make exceptions' : ''}`;
+  return {
+    ...limiting(hasExceptions ? 'partly' : 'no', clause),
+    why: `${name}: ${meaning}; to enforce: ${remedy}`,
+    remedy: `Ask \`lockwarden review --may-enforce\`. To enforce: ${remedy}`,
+    fails: 'enforcing',
+  };
+}
+
+/** Says how to make lockwarden reject thefts by default. Null unless it runs, and its default is known to be milder. */
+export function howToEnforceByDefault(
+  { own, context, ownNamespace }: ClusterSnapshot,
+  { byDefault }: LockCountsByProtection,
+): string | null {
+  const { store } = context.policies;
+  if (
+    own.state !== 'Running' ||
+    own.doubt !== null ||
+    faultLetsTheftsPass(worstApiServerFaultOf(own.servers)) ||
+    byDefault === 'Enforcing'
+  )
+    return null;
+  if (store.enforcement === 'Deny') return 'change the ClusterLockPolicy that covers all namespaces';
+  if (store.labelsOf(ownNamespace)[enforcementLabel] === undefined)
+    return 'start the replicas without --enforcement (the Helm value auditOnly)';
+  // Print the command that removes the namespace's enforcement label, because a label that was set by hand survives applying other
+  // manifests.
+  return `kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
+}
+
+function replicaFails({ snapshot }: ClusterProblemInputs): Found {
+  const failure = worstFailureOf(snapshot.own.failures);
+  if (failure === undefined) return null;
+  return {
+    ...(failedTaskTraitsOf(failure).outdatesSettings
+      ? limiting('not known', failureHeadlineOf(failure))
+      : limiting('partly', `${failureHeadlineOf(failure)}, so a theft in two steps may pass`)),
+    why: `a replica ${describeFailure(failure)}`,
+    remedy: failureRemedy,
+    fails: 'always',
+    awaited: `a replica that ${describeFailure(failure)}`,
+  };
+}
+
+function serverInDoubt({ snapshot }: ClusterProblemInputs, kind: 'StaleView' | 'Unproven'): Found {
+  const { servers } = snapshot.own;
+  const gap = worstApiServerFaultOf(servers);
+  if (servers === null || gap?.kind !== kind) return null;
+  const clause =
+    kind === 'Unproven'
+      ? `only ${servers.proven} of ${servers.count} API servers are proven`
+      : 'a replica’s view is stale';
+  return {
+    ...limiting('not known', clause),
+    why: gap.why,
+    remedy: `Ask again in a minute. If it stays so, look at the API servers, and at: kubectl -n ${snapshot.ownNamespace} logs deployment/lockwarden`,
+    fails: 'enforcing',
+  };
+}
+
+/**
+ * Reports that the webhook answers, but no replica renews the heartbeat Lease. The stand-in takes that for an outage, and stays active
+ * until the Lease is renewed.
+ */
+function noHeartbeat({ snapshot }: ClusterProblemInputs): Found {
+  const { obstacle, standIn, servers, failures, lastProof } = snapshot.own;
+  // A replica that is shutting down releases the heartbeat Lease, but answers admission requests for a few more seconds.
+  const isReleased = lastProof?.replica === '';
+  // Do not report the heartbeat Lease as unrenewed if an API server skips the webhook, or has a different clock: those problems have their
+  // own reports. Replicas then release the Lease on purpose, or its renew time comes from another clock.
+  if (
+    obstacle !== null ||
+    faultLetsTheftsPass(worstApiServerFaultOf(servers)) ||
+    (standIn !== 'Awake' && !isReleased)
+  )
+    return null;
+  const but = (clause: string, remedy: string): Found => ({
+    headline: `But ${clause}.`,
+    remedy,
+    ...(isReleased && { awaited: `the first heartbeat of a replica${firstFailure(failures)}` }),
+  });
+  const blocker = findFailureBlockingCallsOrProof(failures, 'proof');
+  if (blocker !== undefined) return but(failureHeadlineOf(blocker), failureRemedy);
+  return lastProof === null || isReleased
+    ? but(
+        'it is starting or stopping',
+        `Look at its pods, and ask again: kubectl -n ${snapshot.ownNamespace} get pods`,
+      )
+    : but('its heartbeat is late', `The cause is not known. Look at the log: ${logCommand(snapshot)}`);
+}
+
+function exposed({ survey }: ClusterProblemInputs): Found {
+  const stealable = [...new Set(survey.exposed.flatMap(({ locks }) => locks))];
+  const [first] = stealable;
+  if (first === undefined) return null;
+  // A lock that can be stolen because of the way its holder writes does not fail `status --enforcing`, because no setting of lockwarden
+  // would help.
+  const isByHolders = survey.exposed.every(({ cause }) => gapCausesInLockOrHolder.includes(cause));
+  const clause = `${countWithNoun(stealable.length, 'lock')} can be stolen`;
+  return {
+    ...limiting(rejectsAny(survey) || isByHolders ? 'partly' : 'no', clause),
+    why: `${clause}; see \`lockwarden explain ${first}\``,
+    remedy: `To see what would close the gap: lockwarden explain ${first}`,
+    fails: isByHolders ? 'never' : 'enforcing',
+  };
+}
+
+/**
+ * LIMIT: after a theft that never reached the webhook, the cluster counts as only partly protected for this long, so that the person on
+ * call sees it.
+ */
+const distrustMs = 600_000;
+
+/** The past hour's writes that ended an unexpired lease although no lockwarden replica had allowed them. Newest first. */
+export function recentWebhookBypassesIn({
+  objects: { bypasses, nowMs },
+}: ClusterSnapshot): readonly WriteThatBypassedWebhook[] {
+  return bypasses.kind === 'found' ? recentWebhookBypasses(bypasses.object, nowMs) : [];
+}
+
+/**
+ * Reports a write to a lock that bypassed lockwarden's webhook. Such a write outweighs successful test calls of the webhook, which may go
+ * through another API server.
+ */
+function bypassed({ snapshot }: ClusterProblemInputs): Found {
+  const [last] = recentWebhookBypassesIn(snapshot);
+  if (last === undefined) return null;
+  if (snapshot.objects.nowMs - last.atMs > distrustMs) return { remedy: webhookBypassAdvice };
+  const clause = `a write to ${last.lock} bypassed lockwarden at ${formatRfc3339Seconds(last.atMs)}`;
+  return { ...limiting('partly', clause), remedy: webhookBypassAdvice, fails: 'enforcing' };
+}
+
+function bypassesUnread({
+  snapshot: {
+    objects: { bypasses },
+  },
+}: ClusterProblemInputs): Found {
+  if (bypasses.kind !== 'unread') return null;
+  const why = `whether a write has bypassed lockwarden is not known: ${bypasses.why}`;
+  return { ...unreadWords(bypasses.failure === undefined), why };
+}
+
+/**
+ * Reports an API server whose admission policies see an outdated cache of Leases, which breaks the stand-in and fences. The webhook still
+ * rejects every theft, so the cluster stays protected, and the exit code is unchanged.
+ */
+function frozenView({ snapshot: { own } }: ClusterProblemInputs): Found {
+  if (own.standIn !== 'Frozen' && own.standIn !== 'Stuck') return null;
+  const restart =
+    'Restart the API servers when you can, and set fences to Warn until then (docs/troubleshooting.md#a-frozen-view).';
+  if (own.standIn === 'Frozen')
+    return {
+      headline: 'An API server’s view of Leases is frozen, so the stand-in and fences are lost.',
+      remedy: restart,
+    };
+  return {
+    headline:
+      'An API server’s view of Leases is frozen, so the stand-in rejects in the webhook’s place, and logs nothing.',
+    remedy: `If that lasts, run \`kubectl delete validatingadmissionpolicybinding lockwarden-switch\`. ${restart}`,
+  };
+}
+
+/** Advice on the most urgent minor problem, such as an invalid policy, for a cluster that has no worse one. */
+function chore({ snapshot, rows, survey, hasCertificateFindings }: ClusterProblemInputs): Found {
+  const { own, context, ownNamespace } = snapshot;
+  const [policy] = [
+    ...policiesRejectingCurrentHolder(context.policies),
+    ...invalidPoliciesIn(context.policies),
+  ];
+  const hasProblems = rows.some((row) =>
+    problemsOfLockRow(row).some(({ code }) => !isCausedByLockwardenOutage(code, row, ownNamespace)),
+  );
+  const remedy = [
+    policy !== undefined && `Correct ${policy.policy}.`,
+    own.failures.length > 0 && failureRemedy,
+    own.standIn === 'Missing' && 'To restore the stand-in, repeat the command that installed lockwarden.',
+    own.standIn === 'Unproven' && 'To see whether the stand-in works, ask again in half a minute.',
+    hasCertificateFindings && 'To see more about the certificates: lockwarden certs status',
+    hasProblems && 'To see the problems of the locks: lockwarden locks -A',
+    survey.addOns.length > 0 && `To protect the add-ons too, see: ${listAddOnLocksCommand}`,
+    rows.some(isAbandonedLock) &&
+      'To see whether a pod fails to take an abandoned lock: lockwarden diagnose -A',
+  ].find((each) => each !== false);
+  return remedy === undefined ? null : { remedy };
+}

@@ -1,0 +1,162 @@
+/**
+ * Collects the locks that have no lease duration and never expire, such as leader-for-life ConfigMaps, from lists and watches. Then reads
+ * what those leave out: the data of ConfigMaps, and the pods of the holders.
+ */
+import { lockApiLocation, type LockObject } from '../../kube-client/lock-resources.ts';
+import { readPodByName } from '../../kube-client/pod-reports.ts';
+import type { PodRef } from '../../core/facts.ts';
+import {
+  describeLock,
+  hasRecordInAnnotation,
+  type LockKind,
+  type LockRef,
+  type LockState,
+} from '../../core/lock.ts';
+import type { HolderWithPodState, DurationlessLock } from '../../core/locks/durationless-holders.ts';
+import {
+  podTerminationKindOf,
+  readDurationlessLock,
+  mayBeDurationlessLock,
+  type DurationlessLockHolder,
+} from '../../core/locks/durationless.ts';
+import { readLock } from '../../core/locks/registry.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { forEachListedObject, type ClientAndNamespaces } from './read.ts';
+import type { BestEffortClusterReader } from './reading.ts';
+
+/** The inputs, besides the lock object, for checking whether the holder of a lock without a lease duration still runs. */
+export interface DurationlessLockInputs {
+  /** The pod that lockwarden's replicas saw acquire this Lease, or null. */
+  holderPodOf(lock: LockRef): PodRef | null;
+  /** The API server's current time, in Unix milliseconds. */
+  readonly nowMs: number;
+}
+
+interface Candidate {
+  readonly lock: LockRef;
+  /** The object that may be a lock. A ConfigMap has only its metadata here until it has been fetched in full (`isWhole`). */
+  readonly object: LockObject;
+  readonly isWhole: boolean;
+}
+
+/** LIMIT: at most this many locks without a lease duration are checked, because each takes up to two small requests. */
+const locksMax = 200;
+/**
+ * LIMIT: the pods of at most this many holders are read for one lock. A ConfigMap may hold several elections, one for each singleton of an
+ * application.
+ */
+const holdersMax = 20;
+/**
+ * LIMIT: the holder of a Lease without a duration is reported as gone only if its pod has ended and the Lease was not written for this
+ * long, because a new pod may continue under the same identity, which can be a network address. This is more than twice the usual interval
+ * between the renewals of Apache Pekko, which uses such Leases.
+ */
+const quietMs = 30_000;
+
+export class DurationlessLockCollector {
+  readonly #candidates = new Map<string, Candidate>();
+  /** The possible locks seen since the last complete list of their kind. After the next list, all others count as deleted. */
+  readonly #seen = new Set<string>();
+  #found: ReadonlyMap<string, DurationlessLock> = new Map();
+
+  /** Remembers a listed or watched object if it may be a lock without a lease duration. ConfigMaps arrive as metadata only. */
+  saw(lock: LockRef, object: LockObject, isWhole = !hasRecordInAnnotation(lock.kind)): void {
+    if (mayBeDurationlessLock(lock.kind, object)) {
+      this.#candidates.set(describeLock(lock), { lock, object, isWhole });
+      this.#seen.add(describeLock(lock));
+    } else if (this.#candidates.size > 0) this.gone(lock);
+  }
+
+  gone(lock: LockRef): void {
+    this.#candidates.delete(describeLock(lock));
+    this.#seen.delete(describeLock(lock));
+  }
+
+  /** Call this when a list of one kind is complete. It forgets the known locks of that kind that the list did not contain. */
+  listed(kind: LockKind): void {
+    for (const [key, { lock }] of this.#candidates)
+      if (lock.kind === kind && !this.#seen.delete(key)) this.gone(lock);
+  }
+
+  /** The locks without a lease duration, as of the last call of `read`, keyed by `KIND/NAMESPACE/NAME`. */
+  get found(): ReadonlyMap<string, DurationlessLock> {
+    return this.#found;
+  }
+
+  /**
+   * Reads the data of the collected locks that have no lease duration, and the pods of their holders. A failed request only causes a
+   * warning, so that ordinary locks are still shown.
+   */
+  async read(reading: BestEffortClusterReader, context: DurationlessLockInputs): Promise<void> {
+    const found = new Map<string, DurationlessLock>();
+    const candidates = [...this.#candidates];
+    for (const [index, [key, candidate]] of candidates.entries()) {
+      const { lock } = candidate;
+      const mayAsk = index < locksMax;
+      if (!mayAsk && !candidate.isWhole) continue;
+      const object = await reading.attempt(
+        'locks without a lease are left out',
+        this.#whole(reading, candidate),
+      );
+      const leaseless = readDurationlessLock(lock.kind, object);
+      if (leaseless === null) continue;
+      const state = readLock(lock.kind, object);
+      const holders = leaseless.holders.map((each) => withPod(each, lock, context.holderPodOf(lock)));
+      const unread = 'whether the holders of locks without a lease run is not known';
+      const read = holders.map(async (each, place) =>
+        mayAsk && place < holdersMax
+          ? ((await reading.attempt(unread, withEnd(reading, each, state, context.nowMs))) ?? each)
+          : each,
+      );
+      found.set(key, { ...leaseless, lock, state, holders: await Promise.all(read) });
+    }
+    this.#found = found;
+    const beyond = candidates.length - locksMax;
+    const tooMany = `${countWithNoun(beyond, 'lock')} without a lease went unchecked, because there are too many: give -n`;
+    if (beyond > 0) reading.note(tooMany);
+  }
+
+  /** Fetches a lock's whole object by a list filtered by name, because the user has the permission `list`, but may lack `get`. */
+  async #whole({ client }: ClientAndNamespaces, candidate: Candidate): Promise<LockObject | null> {
+    const { lock, object, isWhole } = candidate;
+    if (isWhole) return object;
+    const resource = { ...lockApiLocation(lock), fieldSelector: `metadata.name=${lock.name}` };
+    const listed: LockObject[] = [];
+    await forEachListedObject(client, resource, (each) => listed.push(each.object));
+    const [whole = null] = listed;
+    // Keep the fetched object only if the watch has not delivered a newer version during the request.
+    if (whole !== null && this.#candidates.get(describeLock(lock)) === candidate)
+      this.#candidates.set(describeLock(lock), { lock, object: whole, isWhole: true });
+    return whole;
+  }
+}
+
+interface Unread extends HolderWithPodState {
+  /** The uid of the holder's pod. Null if the lock names the pod, so that any pod of that name counts as the holder. */
+  readonly uid: string | null;
+}
+
+function withPod(holder: DurationlessLockHolder, { namespace }: LockRef, judged: PodRef | null): Unread {
+  const unread = { ...holder, end: null, uid: null };
+  if (holder.podName !== null)
+    return { ...unread, pod: { namespace, name: holder.podName, told: 'identity', state: 'unknown' } };
+  if (judged === null) return { ...unread, pod: null };
+  const pod = { namespace: judged.namespace, name: judged.name, told: 'judged', state: 'unknown' } as const;
+  return { ...unread, pod, uid: judged.uid };
+}
+
+/** Reads the pod of a lock's holder, and adds whether the pod still runs or how it has ended. @throws KubeError */
+async function withEnd(
+  { client }: ClientAndNamespaces,
+  holder: Unread,
+  lock: LockState,
+  nowMs: number,
+): Promise<HolderWithPodState> {
+  if (holder.pod === null) return holder;
+  const named = await readPodByName(client, holder.pod);
+  const isAnother = holder.uid !== null && named?.metadata?.uid !== holder.uid;
+  const end = podTerminationKindOf(isAnother ? null : named);
+  const isStillWritten = lock.stamps.entries.some((each) => each.at !== null && nowMs - each.at < quietMs);
+  if (end !== null && holder.pod.told === 'judged' && isStillWritten) return holder;
+  return { ...holder, pod: { ...holder.pod, state: end === null ? 'runs' : 'gone' }, end };
+}

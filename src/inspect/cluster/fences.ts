@@ -1,0 +1,128 @@
+/**
+ * Reads a cluster's ValidatingAdmissionPolicies, and the Leases, pods and namespaces from which `lockwarden explain` and `lockwarden fence
+ * prove` find the weaknesses of a fence.
+ */
+import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../kube-client/objects.ts';
+import {
+  admissionPolicies,
+  admissionPolicyBindings,
+  leases,
+  namespaces,
+} from '../../kube-client/resources.ts';
+import { listWithoutPaging } from '../../kube-client/list.ts';
+import { getOrThrow } from '../../kube-client/requests.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { isKubeErrorOfKind, nullOnErrorKind } from '../../kube-client/errors.ts';
+import { readPodByName } from '../../kube-client/pod-reports.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { readLock } from '../../core/locks/registry.ts';
+import type { LockFence } from '../../features/fences/api.ts';
+import {
+  podServiceAccountInfoOf,
+  leasesSearchedForSecondLockMax,
+  fenceLockHolderOf,
+  holderPodNamedInIdentity,
+  leaseIfUnexpired,
+  type FenceNamespaceLeases,
+} from '../../features/fences/lease-facts.ts';
+import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
+import type { FetchedLockWithHolder } from './one-lock.ts';
+
+export interface AdmissionPolicies {
+  readonly policies: readonly AdmissionPolicy[];
+  readonly bindings: readonly AdmissionPolicyBinding[];
+}
+
+/** Lists the ValidatingAdmissionPolicies and their bindings. Null if the user may not list them. @throws KubeError */
+export async function readAdmissionPolicies(
+  client: KubeClient,
+  limits: { readonly timeoutMs?: number } = {},
+): Promise<AdmissionPolicies | null> {
+  const [policies, bindings] = await Promise.all([
+    listWithoutPaging(client, admissionPolicies, limits).catch(nullOnErrorKind('forbidden')),
+    listWithoutPaging(client, admissionPolicyBindings, limits).catch(nullOnErrorKind('forbidden')),
+  ]);
+  return policies && bindings && { policies, bindings };
+}
+
+/**
+ * Reads what is needed to find the weaknesses of a Lease's fence: the holder's pod, and the live Leases of the namespace. `unread` has a
+ * message for each check that the user's permissions prevent.
+ *
+ * @throws KubeError
+ */
+export async function readLeaseInfoForFenceCheck(
+  client: KubeClient,
+  lock: LockRef,
+  { memory, now }: Pick<FetchedLockWithHolder, 'memory' | 'now'>,
+): Promise<FenceNamespaceLeases & { readonly unread: readonly string[] }> {
+  const [query, pod] = [
+    { limit: String(leasesSearchedForSecondLockMax) },
+    holderPodNamedInIdentity(lock, memory),
+  ];
+  const [listed, account] = await Promise.all([
+    listWithoutPaging(client, { ...leases, namespace: lock.namespace }, { query }).catch(
+      nullOnErrorKind('forbidden'),
+    ),
+    pod === null
+      ? podServiceAccountInfoOf(null)
+      : readPodByName(client, pod).then(podServiceAccountInfoOf, nullOnErrorKind('forbidden')),
+  ]);
+  const age = { observation: null, now };
+  return {
+    holder: fenceLockHolderOf(memory, account ?? podServiceAccountInfoOf(null), age),
+    liveLeases: (listed ?? []).flatMap((lease) =>
+      leaseIfUnexpired(lease.metadata?.name ?? '', readLock('Lease', lease), age),
+    ),
+    unread: [
+      ...(listed === null
+        ? ['whether the candidates hold other locks is not known, because you may not list Leases']
+        : []),
+      ...(account === null
+        ? ['whether the holder’s token fits the fence is not known, because you may not read its pod']
+        : []),
+    ],
+  };
+}
+
+/** Finds out which of the namespaces that the fences list under `writes` do not exist. @throws KubeError */
+export async function findMissingFenceNamespaces(
+  client: KubeClient,
+  fences: readonly LockFence[],
+): Promise<{ readonly lacksNamespace: (name: string) => boolean; readonly unread: readonly string[] }> {
+  // A fence's own namespace needs no check: the fence's lock is in it, so it exists.
+  const names = fences.flatMap(({ namespace, writes }) =>
+    writes.flatMap((entry) => entry.namespaces?.filter((name) => name !== namespace) ?? []),
+  );
+  const [missing, unread] = [new Set<string>(), [] as string[]];
+  for (const name of new Set(names))
+    await getOrThrow(client, { ...namespaces, name }).catch((error: unknown) => {
+      if (isKubeErrorOfKind(error, 'not-found')) missing.add(name);
+      else if (isKubeErrorOfKind(error, 'forbidden'))
+        unread.push(`whether the namespace \`${name}\` exists is not known, because you may not get it`);
+      else throw error;
+    });
+  return { lacksNamespace: (name) => missing.has(name), unread };
+}
+
+/** Maps each lock to its fences, such as `lockfence/team/operator (Deny)`. @throws KubeError */
+export async function readFenceNamesByLock(
+  client: KubeClient,
+): Promise<ReadonlyMap<string, readonly string[]>> {
+  // List all ValidatingAdmissionPolicyBindings instead of selecting the fences' by label, because a kustomization may have replaced the
+  // labels.
+  const bindings = await listWithoutPaging(client, admissionPolicyBindings).catch(
+    nullOnErrorKind('not-found'),
+  );
+  const fences = new Map<string, readonly string[]>();
+  for (const { spec } of bindings ?? []) {
+    if (spec?.policyName?.startsWith(fencePolicyNamePrefix) !== true) continue;
+    const { namespace = '', name = '' } = spec.paramRef ?? {};
+    const lock = describeLock({ kind: 'Lease', namespace, name });
+    const fenceName = spec.policyName.replace(fencePolicyNamePrefix, '').replace('.', '/');
+    const fence = `lockfence/${fenceName} (${String(spec.validationActions?.[0])})`;
+    // A fence may have several ValidatingAdmissionPolicyBindings, but is listed only once.
+    fences.set(lock, [...new Set([...(fences.get(lock) ?? []), fence])]);
+  }
+  return fences;
+}

@@ -1,0 +1,199 @@
+/**
+ * Reads the Kubernetes objects that show lockwarden's health: whether API servers call the webhook, whether lockwarden is suspended,
+ * whether its replicas work, and whether the stand-in is installed. All writes here are dry runs or access reviews.
+ */
+import { configMaps, namespaces, subjectAccessReviews } from '../../kube-client/resources.ts';
+import { create, get } from '../../kube-client/requests.ts';
+import type { KubeClient, KubeRequest } from '../../kube-client/client.ts';
+import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
+import type {
+  ConfigMap,
+  Lease,
+  Namespace,
+  RoleBinding,
+  WebhookConfiguration,
+} from '../../kube-client/objects.ts';
+import { patchConfigMap } from '../../kube-client/patch-config-map.ts';
+import { admissionObjectPlaceOf, type AdmissionObject } from '../../webhook/registration/admission-paths.ts';
+import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
+import { replicaNameForCommandDryRun, type ReplicaTaskFailure } from '../../webhook/replica/tasks.ts';
+import { lockoutsConfigMapName } from '../../features/lockouts/lockout.ts';
+import { suspensionRoleBindingPlace } from '../../webhook/judge/suspension.ts';
+import { noOpStandInObjects } from '../../features/stand-in/policies.ts';
+import { webhookBypassesConfigMapName } from '../../features/bypasses/bypasses.ts';
+import { CanaryLeaseClient } from '../../webhook/canary/canary-lease.ts';
+import type { CanaryCheckFailure } from '../../webhook/canary/canary-outcome.ts';
+import { isRejectedByOtherAdmission } from '../../webhook/replica/own-objects.ts';
+import { replicasConfigMapLabels, replicasConfigMapName } from '../../webhook/replica/presence.ts';
+import type { ApiServerWebhookCallResult } from './api-servers.ts';
+import {
+  heartbeatLeaseApiLocation,
+  foundObjectOrNull,
+  readObjectIfPermitted,
+  toObjectReadResult,
+  type ObjectReadResult,
+} from './installation.ts';
+import type { UnreadData } from './limits.ts';
+import {
+  clusterRoleBindingApiLocation,
+  findInstallationConflict,
+  namespaceOfWebhookService,
+  type InstallationConflict,
+} from './own-namespace.ts';
+import { resultOrKubeError } from './read.ts';
+import type { BestEffortClusterReader } from './reading.ts';
+
+export interface LockwardenHealthObjects {
+  /** The namespace in which the command expects lockwarden to be installed. */
+  readonly namespace: string;
+  /** The API server's time after the last of lockwarden's objects was read, in Unix milliseconds. */
+  readonly nowMs: number;
+  readonly namespaceObject: ObjectReadResult<Namespace>;
+  readonly configuration: ObjectReadResult<WebhookConfiguration>;
+  readonly suspension: ObjectReadResult<RoleBinding>;
+  readonly standIn: readonly ObjectReadResult<AdmissionObject>[];
+  /**
+   * The three ConfigMaps in which lockwarden's replicas report their own status, the candidates that they keep rejecting, and the writes
+   * that bypassed the webhook.
+   */
+  readonly roster: ObjectReadResult<ConfigMap>;
+  readonly lockouts: ObjectReadResult<ConfigMap>;
+  readonly bypasses: ObjectReadResult<ConfigMap>;
+  readonly heartbeat: ObjectReadResult<Lease>;
+  readonly installations: InstallationConflict | null;
+  /**
+   * The result of the command's own dry-run theft of lockwarden's test Lease, which shows whether the webhook is called, and the warnings
+   * in the response. Null if the user may not make that dry run.
+   */
+  readonly canary: 'proven' | CanaryCheckFailure | null;
+  readonly canaryWarnings: readonly string[];
+  readonly ownFindings: ApiServerWebhookCallResult;
+  /**
+   * True if nothing confirms that the stand-in sees the latest renewal of lockwarden's heartbeat Lease, by which it detects an outage. Only
+   * `lockwarden status` tests that.
+   */
+  readonly isStandInUnproven?: boolean;
+  /** Failures of lockwarden's replicas that the command has detected itself, such as lost permissions. */
+  readonly foundFailures: readonly ReplicaTaskFailure[];
+  readonly limits: readonly UnreadData[];
+}
+
+/** Call this after all other reads, because it reads lockwarden's heartbeat Lease, which expires within seconds. */
+export async function readLockwardenHealthObjects(
+  reading: BestEffortClusterReader,
+  ownFindings: ApiServerWebhookCallResult = null,
+): Promise<LockwardenHealthObjects> {
+  const { client, ownNamespace: namespace } = reading;
+  const own = (name: string) => ({ ...configMaps, namespace, name });
+  const canaryWarnings: string[] = [];
+  const readStandIn = (object: AdmissionObject) =>
+    reading.object('whether the stand-in is in place is not known', admissionObjectPlaceOf(object));
+  const objects = await allValues({
+    // A dry-run theft of lockwarden's test Lease shows whether the webhook is called right now. The heartbeat Lease shows only that it was
+    // called seconds ago.
+    canary: new CanaryLeaseClient(client, namespace).probe((each) => canaryWarnings.push(...each)),
+    namespaceObject: resultOrKubeError(get(client, { ...namespaces, name: namespace })).then((read) =>
+      toObjectReadResult(read),
+    ),
+    configuration: reading.object('whether lockwarden is registered is not known', webhookConfigurationPlace),
+    suspension: reading.object(
+      'whether lockwarden is suspended is not known',
+      suspensionRoleBindingPlace(namespace),
+    ),
+    standIn: Promise.all(noOpStandInObjects.map(readStandIn)),
+    roster: reading.object('the reports of the replicas are not known', own(replicasConfigMapName)),
+    lockouts: reading.object('lockouts are not known', own(lockoutsConfigMapName)),
+    bypasses: reading.object('bypasses are not known', own(webhookBypassesConfigMapName)),
+    installations: reading.attempt(secondInstallation, findInstallationConflict(client)),
+  });
+  const configuration = foundObjectOrNull(objects.configuration);
+  const unbound = await reading.attempt(secondInstallation, findLostBinding(client, configuration));
+  const heartbeat = await reading.object(
+    'the last proof cannot be read',
+    heartbeatLeaseApiLocation(namespace),
+  );
+  const found = { heartbeat, canaryWarnings, ownFindings, foundFailures: unbound ?? [] };
+  return { ...objects, ...found, namespace, nowMs: reading.time().dateMs, limits: reading.takeLimits() };
+}
+
+/** Like `Promise.all`, but for the values of an object. */
+async function allValues<T extends object>(reads: T): Promise<{ [Key in keyof T]: Awaited<T[Key]> }> {
+  const entries = Object.entries(reads).map(async ([key, read]) => [key, (await read) as unknown] as const);
+  return Object.fromEntries(await Promise.all(entries)) as { [Key in keyof T]: Awaited<T[Key]> };
+}
+
+const secondInstallation = 'whether there is a second installation is not known';
+
+/** Marks lockwarden's objects as unreadable while the API server does not answer, so that no old state is shown as current. */
+export function markHealthObjectsUnread(
+  last: LockwardenHealthObjects,
+  error: KubeError,
+): LockwardenHealthObjects {
+  const unread = toObjectReadResult(error);
+  return {
+    ...last,
+    namespaceObject: unread,
+    configuration: unread,
+    suspension: unread,
+    standIn: [unread],
+    roster: unread,
+    lockouts: unread,
+    bypasses: unread,
+    heartbeat: unread,
+    canary: null,
+    limits: [{ consequence: 'the locks are shown as they were last seen', error }],
+  };
+}
+
+/**
+ * Detects that a second installation has taken over lockwarden's ClusterRoleBinding. The first installation's replicas notice that they
+ * lack permissions, but cannot see why.
+ */
+async function findLostBinding(
+  client: KubeClient,
+  configuration: WebhookConfiguration | null,
+): Promise<readonly ReplicaTaskFailure[]> {
+  const serving = namespaceOfWebhookService(configuration);
+  if (serving === null) return [];
+  const subjects =
+    foundObjectOrNull(await readObjectIfPermitted(client, clusterRoleBindingApiLocation))?.subjects ?? [];
+  const account = subjects.find((each) => each.kind === 'ServiceAccount');
+  if (account === undefined || subjects.some((each) => each.namespace === serving)) return [];
+  // Ask the API server whether the replicas have really lost their permissions, because another ClusterRoleBinding may grant the same ones.
+  const spec = {
+    user: `system:serviceaccount:${serving}:${account.name ?? ''}`,
+    groups: ['system:serviceaccounts', `system:serviceaccounts:${serving}`, 'system:authenticated'],
+    resourceAttributes: { verb: 'get', resource: 'pods' },
+  };
+  const review = await create(client, subjectAccessReviews, { spec }).catch(nullOnErrorKind('forbidden'));
+  if (review?.status?.allowed !== false) return [];
+  const reason = `the ClusterRoleBinding \`lockwarden\` is for the namespace \`${account.namespace ?? ''}\`, as after a second installation; repeat the command that installed lockwarden in \`${serving}\``;
+  return [{ replica: 'every replica', task: 'PodLookups', reason }];
+}
+
+/**
+ * Tries, as a dry run, the ConfigMap write by which replicas report their status. If something blocks both that write and the webhook
+ * calls, the replicas cannot report the cause, but this dry run may reveal it by failing in the same way.
+ */
+export async function dryRunReplicaStatusWrite(
+  client: KubeClient,
+  namespace: string,
+): Promise<readonly ReplicaTaskFailure[]> {
+  const request = (sent: KubeRequest) => client.request({ ...sent, query: { dryRun: 'All' } });
+  try {
+    await patchConfigMap(
+      { request },
+      { namespace, name: replicasConfigMapName, labels: replicasConfigMapLabels },
+      {},
+    );
+    return [];
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    // An RBAC denial is about the command's user, and says nothing about why the replicas cannot write.
+    const isCause =
+      (error.kind === 'forbidden' && error.missing === null) || isRejectedByOtherAdmission(error.message);
+    return isCause
+      ? [{ replica: replicaNameForCommandDryRun, task: 'ReplicaReports', reason: error.message }]
+      : [];
+  }
+}

@@ -1,0 +1,365 @@
+/**
+ * Derives lockwarden's health from its own Kubernetes objects: whether API servers call the webhook, whether lockwarden is suspended, and
+ * which tasks of its replicas fail. Pure.
+ */
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { leaseRecordFromSpec, type LeaseRecord } from '../../election/record.ts';
+import { isAdmissionPolicy, metadataNameOf } from '../../webhook/registration/admission-paths.ts';
+import {
+  findFailureBlockingCallsOrProof,
+  whySettingsMayBeStale,
+  replicaNameForCommandDryRun,
+  type ReplicaTaskFailure,
+} from '../../webhook/replica/tasks.ts';
+import type { InstallationState } from '../../features/protection/protection.ts';
+import { readSuspension, type Suspension } from '../../webhook/judge/suspension.ts';
+import {
+  readStandInActiveUntilMs,
+  hasIntermittentCallFailures,
+} from '../../webhook/heartbeat/failed-calls.ts';
+import {
+  readFrozenLeaseViewsAnnotation,
+  policySkipsFrozenLeaseViews,
+} from '../../webhook/heartbeat/frozen-view.ts';
+import {
+  installationStateOf,
+  isHeartbeatLeaseUnexpired,
+  type InstallationStateInput,
+} from '../../features/protection/installation-state.ts';
+import { installedStandInScope } from '../../features/stand-in/installed.ts';
+import { heartbeatLeaseName, standInAdmissionPolicyNames } from '../../features/stand-in/policies.ts';
+import {
+  annotatedClockSkewMs,
+  readApiServerReportAnnotation,
+  worseApiServerReportOf,
+  type ApiServerHealthReport,
+} from '../../webhook/heartbeat/server-report.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { provesWebhookIsNotWorking, type CanaryCheckFailure } from '../../webhook/canary/canary-outcome.ts';
+import { replicaFailuresInWarnings } from '../../webhook/replica/stored-failures.ts';
+import { isRejectedByOtherAdmission } from '../../webhook/replica/own-objects.ts';
+import {
+  recentlyReportingReplicas,
+  replicasConfigMapName,
+  readReplicaReports,
+  type ReplicaReport,
+} from '../../webhook/replica/presence.ts';
+import { formatRfc3339Seconds } from '../../text/print/words.ts';
+import { describeFailedWebhookCall } from './failed-call.ts';
+import type { LockwardenHealthObjects } from './health-objects.ts';
+import { foundObjectOrNull, type ObjectReadResult } from './installation.ts';
+import { describeUnreadData } from './limits.ts';
+import { ownNamespaceInWebhookSelector } from './own-namespace.ts';
+import { policiesUnreadMessage, type LoadedPolicies } from './policies.ts';
+
+/** The last time at which a replica confirmed, with a dry run, that an API server calls lockwarden's webhook. */
+export interface LastConfirmedWebhookCall {
+  readonly at: string;
+  readonly ageMs: number;
+  readonly replica: string;
+}
+
+/**
+ * The reason why no API server is known to call lockwarden's webhook. `why` explains it to the user, and `awaited` is the text that `status
+ * --wait` prints after "waiting for".
+ */
+export interface WebhookNotCalledReason {
+  readonly kind: 'NotInstalled' | 'TurnedOff' | 'Elsewhere' | 'Starting' | 'Down' | 'Unread';
+  readonly why: string;
+  readonly awaited: string;
+  /**
+   * Set if the only known failure is in the requests by which replicas test that the webhook is called. API servers may then be calling the
+   * webhook all the same.
+   */
+  readonly isUnprovable?: true;
+}
+
+/**
+ * The state of the stand-in, the admission policy that rejects thefts while lockwarden is down.
+ * - `Off`: the stand-in is turned off, or has nothing to reject.
+ * - `Missing`: the stand-in is turned on, but its objects do not exist.
+ * - `Frozen`: an API server's cache of Leases is not being updated, and the stand-in does nothing on that server.
+ * - `Stuck`: the same outdated cache, but the stand-in is always active on that server.
+ */
+export type StandInState =
+  'Ready' | 'Unproven' | 'Awake' | 'Off' | 'Missing' | 'Frozen' | 'Stuck' | 'Unknown';
+
+/**
+ * A reason why the protection that a command derives from lockwarden's objects may be wrong, such as a denied read. `Unreported`: no
+ * replica has written a status report lately.
+ */
+export interface ProtectionUnknownReason {
+  readonly kind: 'Denied' | 'ReadFailed' | 'Unreported' | 'ReplicaFails';
+  readonly why: string;
+}
+
+export interface LockwardenHealth {
+  readonly state: WebhookNotCalledReason['kind'] | 'Suspended' | 'Running';
+  readonly installation: InstallationState;
+  /** Why no API server is known to call lockwarden's webhook. Null if at least one is known to call it. */
+  readonly obstacle: WebhookNotCalledReason | null;
+  readonly lastProof: LastConfirmedWebhookCall | null;
+  /**
+   * The report on which API servers call the webhook, and whether their clocks agree. Null if there is no such report, or no API server is
+   * known to call the webhook.
+   */
+  readonly servers: ApiServerHealthReport | null;
+  readonly suspension: Suspension | null;
+  readonly standIn: StandInState;
+  /** The failing tasks of lockwarden's replicas, with one item per replica and task. */
+  readonly failures: readonly ReplicaTaskFailure[];
+  readonly doubt: ProtectionUnknownReason | null;
+}
+
+export function lockwardenHealthOf(
+  objects: LockwardenHealthObjects,
+  policies: LoadedPolicies,
+): LockwardenHealth {
+  const { nowMs } = objects;
+  const facts = guardFactsOf(objects, policies.store);
+  // The webhook counts as called if at least one API server calls it. API servers that do not call it are reported separately, as weakening
+  // the protection.
+  const { webhook } = installationStateOf({ ...facts, servers: null });
+  const isCalled = webhook === 'called';
+  const failures = failuresOf(objects, isCalled);
+  const lastProof = proofOf(facts.heartbeat, nowMs);
+  const obstacle = isCalled ? null : obstacleOf(objects, webhook, failures, lastProof);
+  const suspension = facts.isSuspended ? readSuspension(foundObjectOrNull(objects.suspension) ?? {}) : null;
+  return {
+    state: suspension === null ? (obstacle?.kind ?? 'Running') : 'Suspended',
+    installation: { ...installationStateOf(facts), failures },
+    obstacle,
+    lastProof,
+    servers: isCalled ? (facts.servers ?? null) : null,
+    suspension,
+    standIn: standInState(objects, isHeartbeatLeaseUnexpired(facts.heartbeat, nowMs)),
+    failures,
+    doubt:
+      doubtOfObjects(objects) ?? doubtOfReplicas(objects, obstacle, failures) ?? doubtOfPolicies(policies),
+  };
+}
+
+function guardFactsOf(objects: LockwardenHealthObjects, store: PolicyStore): InstallationStateInput {
+  const { configuration, canary, ownFindings, nowMs } = objects;
+  const heartbeat = foundObjectOrNull(objects.heartbeat);
+  const record = heartbeat && leaseRecordFromSpec(heartbeat.spec);
+  const ownReport = typeof ownFindings === 'string' ? null : ownFindings;
+  const servers = worseApiServerReportOf(ownReport, readApiServerReportAnnotation(heartbeat, nowMs));
+  const hasUncalled = (servers?.uncalled.length ?? 0) > 0;
+  return {
+    configuration: configuration.kind === 'unread' ? 'unread' : foundObjectOrNull(configuration),
+    heartbeat: record,
+    notedSkewMs: annotatedClockSkewMs(heartbeat),
+    // A report that lists API servers which skip the webhook also proves that another one calls it: otherwise the report would not exist.
+    // The command's own dry run may have failed only because it reached a server that skips the webhook.
+    isProven:
+      canary === 'proven' || ownReport !== null || hasUncalled ? true : failedCallIn(objects) && false,
+    // If a particular API server is known not to call the webhook, report it instead of the vaguer "calls fail intermittently".
+    isIntermittent:
+      !hasUncalled && (ownFindings === 'intermittent' || hasIntermittentCallFailures(heartbeat, nowMs)),
+    isUncalledEverywhere: ownFindings === 'uncalled',
+    isSuspended: objects.suspension.kind === 'found' && installedIn(objects) === objects.namespace,
+    // The stand-in gives no protection if its parameter object, the heartbeat Lease, is missing. Nor does it if one API server's cache of
+    // that Lease is outdated, because a thief can choose that server.
+    standIn:
+      record === null || readFrozenLeaseViewsAnnotation(heartbeat).length > 0
+        ? null
+        : installedStandInScope(rejectingIn(objects.standIn)),
+    servers,
+    store,
+    nowMs,
+  };
+}
+
+function installedIn({ configuration, namespace }: LockwardenHealthObjects): string {
+  return ownNamespaceInWebhookSelector(foundObjectOrNull(configuration)) ?? namespace;
+}
+
+/** Why the webhook did not answer the command's dry-run theft. Null if it did, or if the failure says nothing about it. */
+function failedCallIn({ canary }: LockwardenHealthObjects): CanaryCheckFailure | null {
+  return canary !== null && canary !== 'proven' && provesWebhookIsNotWorking(canary) ? canary : null;
+}
+
+export function reportsOfLiveReplicas({
+  roster,
+  heartbeat,
+  nowMs,
+}: LockwardenHealthObjects): readonly ReplicaReport[] {
+  // Subtract the skew between the API servers' clocks, because the timestamps of the replicas' status reports come from the slowest clock.
+  return recentlyReportingReplicas(
+    readReplicaReports(foundObjectOrNull(roster)),
+    nowMs - annotatedClockSkewMs(foundObjectOrNull(heartbeat)),
+  );
+}
+
+function failuresOf(objects: LockwardenHealthObjects, isCalled: boolean): readonly ReplicaTaskFailure[] {
+  const all = [
+    ...objects.foundFailures,
+    ...reportsOfLiveReplicas(objects).flatMap((each) => each.failures ?? []),
+    ...(objects.canary === 'proven' ? replicaFailuresInWarnings(objects.canaryWarnings) : []),
+    ...(isCalled ? [] : rejectionOf(objects.canary)),
+  ];
+  return [...new Map(all.map((each) => [`${each.replica} ${each.task}`, each])).values()];
+}
+
+/**
+ * Reports a failure if another admission controller has rejected the command's dry run on lockwarden's test Lease, because that controller
+ * usually rejects the replicas' dry runs too.
+ */
+function rejectionOf(attempt: CanaryCheckFailure | 'proven' | null): readonly ReplicaTaskFailure[] {
+  if (attempt === null || attempt === 'proven' || !isRejectedByOtherAdmission(attempt.detail)) return [];
+  return [{ replica: replicaNameForCommandDryRun, task: 'Canary', reason: attempt.detail }];
+}
+
+function rejectingIn(standIn: LockwardenHealthObjects['standIn']) {
+  return standIn
+    .map(foundObjectOrNull)
+    .filter((each) => each !== null)
+    .filter((each) => metadataNameOf(each) === standInAdmissionPolicyNames.locks);
+}
+
+function standInState(
+  { standIn: objects, heartbeat, isStandInUnproven }: LockwardenHealthObjects,
+  isAsleep: boolean,
+): StandInState {
+  // A missing heartbeat Lease means that the stand-in is turned off: replicas keep that Lease only for the stand-in.
+  if (heartbeat.kind === 'missing') return 'Off';
+  if ([heartbeat, ...objects].some(({ kind }) => kind === 'unread')) return 'Unknown';
+  const found = objects.map(foundObjectOrNull).filter((each) => each !== null);
+  if (found.length < objects.length) return 'Missing';
+  const rejecting = rejectingIn(objects);
+  if (installedStandInScope(rejecting) === null) return 'Off';
+  const views = readFrozenLeaseViewsAnnotation(foundObjectOrNull(heartbeat));
+  if (views.length > 0)
+    return rejecting.filter(isAdmissionPolicy).some((each) => policySkipsFrozenLeaseViews(each, views))
+      ? 'Frozen'
+      : 'Stuck';
+  if (!isAsleep) return 'Awake';
+  return isStandInUnproven === true ? 'Unproven' : 'Ready';
+}
+
+function proofOf(record: LeaseRecord | null, nowMs: number): LastConfirmedWebhookCall | null {
+  const atMs = parseTimestampMs(record?.renewTime ?? '');
+  return record === null || atMs === null
+    ? null
+    : { at: formatRfc3339Seconds(atMs), ageMs: nowMs - atMs, replica: record.holder };
+}
+
+function doubtIfUnread(question: string, read: ObjectReadResult<unknown>): ProtectionUnknownReason | null {
+  if (read.kind !== 'unread') return null;
+  return {
+    kind: read.failure === undefined ? 'Denied' : 'ReadFailed',
+    why: `${question} is not known: ${read.why}`,
+  };
+}
+
+/**
+ * Says why lockwarden's state is uncertain if the heartbeat Lease, the suspension or the webhook configuration could not be read. A fresh
+ * heartbeat alone proves little, because replicas also renew it while the webhook configuration is deleted.
+ */
+function doubtOfObjects({
+  heartbeat,
+  suspension,
+  configuration,
+}: LockwardenHealthObjects): ProtectionUnknownReason | null {
+  return (
+    doubtIfUnread('whether lockwarden is called', heartbeat) ??
+    doubtIfUnread('whether lockwarden is suspended', suspension) ??
+    doubtIfUnread('whether lockwarden is registered', configuration)
+  );
+}
+
+function doubtOfReplicas(
+  objects: LockwardenHealthObjects,
+  obstacle: WebhookNotCalledReason | null,
+  failures: readonly ReplicaTaskFailure[],
+): ProtectionUnknownReason | null {
+  const { roster, canary } = objects;
+  if (obstacle !== null) return obstacle.isUnprovable ? { kind: 'ReplicaFails', why: obstacle.why } : null;
+  const why = whySettingsMayBeStale(failures);
+  if (why !== null) return { kind: 'ReplicaFails', why };
+  if (canary === 'proven' || reportsOfLiveReplicas(objects).length > 0) return null;
+  // Do not doubt the protection just because no replica has ever written a status report: a lockwarden process that runs without leader
+  // election writes none.
+  if (readReplicaReports(foundObjectOrNull(roster)).length === 0)
+    return doubtIfUnread('whether the replicas work', roster);
+  return {
+    kind: 'Unreported',
+    why: `whether the replicas work is not known: none has written \`configmap/${replicasConfigMapName}\` lately, and the canary could not be tried`,
+  };
+}
+
+function doubtOfPolicies({ errors: [error] }: LoadedPolicies): ProtectionUnknownReason | null {
+  if (error === undefined) return null;
+  const why = describeUnreadData({ consequence: policiesUnreadMessage, error });
+  return { kind: error.kind === 'forbidden' ? 'Denied' : 'ReadFailed', why };
+}
+
+function obstacleOf(
+  objects: LockwardenHealthObjects,
+  webhook: InstallationState['webhook'],
+  failures: readonly ReplicaTaskFailure[],
+  proof: LastConfirmedWebhookCall | null,
+): WebhookNotCalledReason {
+  const { namespace, configuration, heartbeat } = objects;
+  if (installedIn(objects) !== namespace)
+    return {
+      kind: 'Elsewhere',
+      awaited: `an installation in \`${namespace}\``,
+      why: `lockwarden is installed in \`${installedIn(objects)}\`, not in \`${namespace}\``,
+    };
+  const isEmpty = heartbeat.kind === 'missing';
+  // A tenant may not read the webhook configuration, which says where lockwarden is installed. But a namespace that has none of
+  // lockwarden's objects must be the wrong one.
+  if (
+    isEmpty &&
+    objects.roster.kind === 'missing' &&
+    configuration.kind === 'unread' &&
+    objects.namespaceObject.kind !== 'missing'
+  )
+    return {
+      kind: 'Elsewhere',
+      awaited: `an installation in \`${namespace}\``,
+      why: `\`${namespace}\` has none of lockwarden’s objects, and where it is installed cannot be read`,
+    };
+  if (isEmpty && objects.namespaceObject.kind === 'missing') {
+    const awaited = `the namespace \`${namespace}\``;
+    return { kind: 'NotInstalled', awaited, why: `${awaited} does not exist` };
+  }
+  const name = 'the webhook configuration `lockwarden`';
+  if (configuration.kind === 'missing')
+    return { kind: isEmpty ? 'NotInstalled' : 'TurnedOff', awaited: name, why: `${name} does not exist` };
+  if (webhook === 'absent') {
+    const why = `${name} has no entries yet: the leader fills it in once it can serve`;
+    return { kind: 'Starting', awaited: `the leader to fill in ${name}`, why };
+  }
+  const failedCall = failedCallIn(objects);
+  const isUnread = heartbeat.kind === 'unread' && failedCall === null;
+  const kind = isUnread ? 'Unread' : heartbeat.kind === 'found' && proof === null ? 'Starting' : 'Down';
+  const awaited = 'proof that an API server asks lockwarden';
+  const isBlocked = findFailureBlockingCallsOrProof(failures, 'proof') !== undefined;
+  if (!isBlocked || isUnread || failedCall !== null || proof?.replica === '')
+    return { kind, awaited, why: whyUnproven(objects, proof) };
+  const why = 'requests for lockwarden’s own Leases fail, so nothing can prove that API servers call it';
+  return { kind, awaited, why, isUnprovable: true };
+}
+
+function whyUnproven(objects: LockwardenHealthObjects, proof: LastConfirmedWebhookCall | null): string {
+  const { heartbeat, ownFindings } = objects;
+  const failure = failedCallIn(objects);
+  const advice = 'the cause is not known, but a replica that runs logs it as `canary not proven`';
+  const cause = failure === null ? advice : describeFailedWebhookCall(failure);
+  if (ownFindings === 'intermittent')
+    return `calls fail on and off at one and the same API server, as when a replica hangs: ${cause}`;
+  if (proof?.replica === '' && readStandInActiveUntilMs(foundObjectOrNull(heartbeat), Infinity) > 0) {
+    return `calls have failed on and off, and must work for up to a minute before they count: ${cause}`;
+  }
+  if (proof?.replica === '') return `the last replica was stopped ${formatTimeSpan(proof.ageMs)} ago`;
+  if (failure !== null) return describeFailedWebhookCall(failure);
+  if (heartbeat.kind === 'unread') return `the last proof cannot be read: ${heartbeat.why}`;
+  if (heartbeat.kind === 'missing')
+    return `\`lease/${heartbeatLeaseName}\` does not exist, so there is no proof: no replica runs, replicas cannot create it, or they run with --stand-in=false`;
+  if (proof === null) return `no API server has asked lockwarden yet; ${advice}`;
+  return `no API server has asked lockwarden for ${formatTimeSpan(proof.ageMs)}; ${advice}`;
+}

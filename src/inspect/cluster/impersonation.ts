@@ -1,0 +1,92 @@
+/** Finds out whether the ServiceAccount that a fence restricts may impersonate other users, and so evade the fence. */
+import type { KubeConfig } from '@kubernetes/client-node';
+import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
+import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
+import { list } from '../../kube-client/list.ts';
+import type { RoleBinding } from '../../kube-client/objects.ts';
+import type { Resource } from '../../kube-client/paths.ts';
+import { create } from '../../kube-client/requests.ts';
+import {
+  clusterRoleBindings,
+  clusterRoles,
+  roleBindings,
+  roles,
+  selfSubjectRulesReviews,
+} from '../../kube-client/resources.ts';
+import {
+  allowsImpersonation,
+  fencedServiceAccountUserOf,
+  namespacesOfFence,
+  checkImpersonationPermission,
+  type FencedServiceAccount,
+} from '../../features/fences/impersonation.ts';
+
+export const impersonationUnknownMessage =
+  'whether its ServiceAccount may impersonate, which no fence covers, is not known, because the roles and bindings of the cluster could not be listed';
+
+/**
+ * Whether the fenced ServiceAccount may impersonate other users; null if that is not known. The result is false only if the cluster's roles
+ * and bindings could be listed, because only they show permissions for single names in any namespace. If they could not, and `config` is
+ * given, a SelfSubjectRulesReview is sent as the ServiceAccount.
+ */
+export async function canFencedAccountImpersonate(
+  client: KubeClient,
+  fence: FencedServiceAccount,
+  config?: KubeConfig,
+): Promise<boolean | null> {
+  const byRoles = await isGrantedByRoles(client, fence).catch(unanswered);
+  if (byRoles === true) return true;
+  // Send SubjectAccessReviews too, because an authorizer other than RBAC may grant the permission to impersonate.
+  const byReview = await checkImpersonationPermission(client, fence).catch(unanswered);
+  if (byReview === true) return true;
+  if (byRoles === false || config === undefined) return byRoles;
+  return (await isInOwnRules(config, fence).catch(unanswered)) === true ? true : null;
+}
+
+/** Turns a failed request into null ("not known"), so that the other weaknesses of the fence are still reported. */
+function unanswered(error: unknown): null {
+  if (error instanceof KubeError) return null;
+  throw error;
+}
+
+async function isGrantedByRoles(client: KubeClient, fence: FencedServiceAccount): Promise<boolean> {
+  const all = async <T>(resource: Resource<T>): Promise<readonly T[]> =>
+    (await list(client, resource).catch(nullOnErrorKind('not-found'))) ?? [];
+  const [wide, local] = await Promise.all([all(clusterRoleBindings), all(roleBindings)]);
+  const known = (await Promise.all([all(clusterRoles), all(roles)])).flat();
+  return [...wide, ...local]
+    .filter((binding) => isBoundBy(binding, fence))
+    .some(({ metadata, roleRef }) => {
+      const scope = metadata?.namespace === undefined ? 'cluster' : 'namespace';
+      const namespace = roleRef?.kind === 'Role' ? metadata?.namespace : undefined;
+      const role = known.find(
+        (each) => each.metadata?.name === roleRef?.name && each.metadata?.namespace === namespace,
+      );
+      return role?.rules?.some((rule) => allowsImpersonation(rule, scope)) === true;
+    });
+}
+
+function isBoundBy({ metadata, subjects = [] }: RoleBinding, fence: FencedServiceAccount): boolean {
+  const { user, groups } = fencedServiceAccountUserOf(fence);
+  // A ServiceAccount subject that names no namespace is in the namespace of its RoleBinding.
+  return subjects.some(({ kind, name = '', namespace = metadata?.namespace ?? '' }) => {
+    if (kind === 'Group') return groups.includes(name);
+    return user === (kind === 'ServiceAccount' ? `system:serviceaccount:${namespace}:${name}` : name);
+  });
+}
+
+async function isInOwnRules(config: KubeConfig, fence: FencedServiceAccount): Promise<boolean> {
+  const client = createKubeClient(config, {
+    impersonate: { user: fencedServiceAccountUserOf(fence).user, groups: [] },
+  });
+  try {
+    for (const namespace of namespacesOfFence(fence)) {
+      const { status } = await create(client, selfSubjectRulesReviews, { spec: { namespace } });
+      // Treat each rule as cluster-wide, because a SelfSubjectRulesReview does not say which binding grants a rule.
+      if (status?.resourceRules?.some((rule) => allowsImpersonation(rule, 'cluster')) === true) return true;
+    }
+    return false;
+  } finally {
+    client.close();
+  }
+}

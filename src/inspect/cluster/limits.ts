@@ -1,0 +1,47 @@
+/** Formats the warnings about data that a command could not read from the cluster. Pure. */
+import type { KubeError, MissingPermission } from '../../kube-client/errors.ts';
+import { joinAsEnglishList } from '../../text/print/words.ts';
+
+export interface UnreadData {
+  /** The consequence of the failed read for the command's answer, as a clause such as "fences are not known". */
+  readonly consequence: string;
+  /** The error of the denied or failed request. Null if no request failed, and `consequence` gives the reason itself. */
+  readonly error: KubeError | null;
+}
+
+/** One sentence about data that a command could not read, as it appears in JSON output. */
+export function describeUnreadData({ consequence, error }: UnreadData): string {
+  return error === null ? consequence : `${consequence}: ${error.message}`;
+}
+
+/** Removes duplicate warnings. Many requests can fail with the same consequence, as when the user may read no pod. */
+export function distinctUnreadData(limits: readonly UnreadData[]): readonly UnreadData[] {
+  return firstOfEach(limits, ({ consequence, error }) => `${consequence} ${error?.missing?.resource ?? ''}`);
+}
+
+/** Formats warnings about unreadable data as text: one line for all missing permissions, and one for each other error. */
+export function unreadDataWarningLines(limits: readonly UnreadData[]): readonly string[] {
+  const byReason = firstOfEach(limits, ({ consequence, error }) => error?.message ?? consequence);
+  const permissions = byReason.flatMap(({ error }) => error?.missing ?? []);
+  if (permissions.length < 2) return byReason.map(describeUnreadData);
+  const others = byReason.filter(({ error }) => error?.missing == null);
+  return [describePermissions(permissions), ...others.map(describeUnreadData)];
+}
+
+function describePermissions(permissions: readonly MissingPermission[]): string {
+  const places = [...Map.groupBy(permissions, ({ namespace }) => namespace)].map(([namespace, all]) => {
+    const resources = all.map(({ verb, resource }) =>
+      verb === 'watch' ? `changes of ${resource}` : resource,
+    );
+    const place = namespace === null ? 'the whole cluster' : `\`${namespace}\``;
+    return `${joinAsEnglishList([...new Set(resources)], 'or')} in ${place}`;
+  });
+  return `not everything is known: \`${permissions[0]?.user ?? ''}\` may not read ${places.join(', or ')}`;
+}
+
+function firstOfEach(
+  limits: readonly UnreadData[],
+  keyOf: (limit: UnreadData) => string,
+): readonly UnreadData[] {
+  return [...Map.groupBy(limits, keyOf).values()].flatMap((all) => all.slice(0, 1));
+}

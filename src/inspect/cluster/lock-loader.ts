@@ -1,0 +1,137 @@
+/** Loads a cluster's locks, and the pods of their holders. Every command that shows locks uses this loader. */
+import { KubeError } from '../../kube-client/errors.ts';
+import { listPages } from '../../kube-client/list.ts';
+import { lockApiLocation, lockResources, type LockObject } from '../../kube-client/lock-resources.ts';
+import { get } from '../../kube-client/requests.ts';
+import type { WatchedObject, WatchedResource } from '../../kube-client/resource.ts';
+import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
+import type { Interval, MonotonicMs } from '../../core/time.ts';
+import {
+  factsConfigMapsToWatch,
+  parseFactsConfigMap,
+  factsConfigMapNameOf,
+  type LockWithSharedFacts,
+} from '../../webhook/facts/fact-shard.ts';
+import { LockHistoryStore } from '../locks/lock-store.ts';
+import { missingDateHeaderError } from './installation.ts';
+import { DurationlessLockCollector } from './durationless-locks.ts';
+import { HolderPodLoader } from './pods/holder-pods.ts';
+import { currentHoldersOfLocks, type HolderPodClues } from './pods/holder.ts';
+import { forEachListedObject, type ClientAndNamespaces } from './read.ts';
+import type { BestEffortClusterReader } from './reading.ts';
+
+export const holderPodsGuessedMessage = 'the pods of holders are only guessed from their identities';
+
+export function lockKindNotListedMessage(kind: LockKind): string {
+  return `${lockKindApiInfo[kind].plural} are left out`;
+}
+
+export class LockLoader {
+  readonly locks: LockHistoryStore;
+  readonly leaseless = new DurationlessLockCollector();
+  readonly pods = new HolderPodLoader();
+  /**
+   * For each kind of lock, the moment up to which the loader has seen all writes.
+   * INVARIANT: expiry is evaluated as of that moment, so that no lock seems to expire during slow reads or a lost connection.
+   */
+  readonly seenAt: Record<LockKind, MonotonicMs>;
+  unlisted: readonly LockKind[] = [];
+
+  constructor(reading: BestEffortClusterReader, locks = new LockHistoryStore()) {
+    const at = reading.clock.monotonicMs();
+    this.locks = locks;
+    this.seenAt = { Lease: at, ConfigMap: at, Endpoints: at };
+    locks.addClockSample(reading.time());
+  }
+
+  /** Bounds on the API server's time at the last moment when the loaded Leases were known to be current. */
+  now(): Interval {
+    const now = this.locks.serverTimeAt(this.seenAt.Lease);
+    if (now === null) throw missingDateHeaderError();
+    return now;
+  }
+
+  holders(): readonly HolderPodClues[] {
+    return currentHoldersOfLocks(this.locks, this.now());
+  }
+
+  /** Lists the locks of all kinds. Resolves to the first error if no kind can be listed, and otherwise to null. */
+  async list(reading: BestEffortClusterReader): Promise<KubeError | null> {
+    const results = await Promise.all(
+      lockKinds.map((kind) => reading.settle(lockKindNotListedMessage(kind), this.listKind(reading, kind))),
+    );
+    this.unlisted = lockKinds.filter((_, index) => results[index] instanceof KubeError);
+    return this.unlisted.length === lockKinds.length ? (results[0] ?? null) : null;
+  }
+
+  /** Lists the locks of one kind, and adds them to the lock store. @throws KubeError */
+  async listKind(
+    { client, clock, namespace: scope }: ClientAndNamespaces,
+    kind: LockKind,
+  ): Promise<undefined> {
+    const resource: WatchedResource<LockObject> = { ...lockResources[kind], namespace: scope };
+    const add = ({ namespace, name, object }: WatchedObject<LockObject>): void => {
+      this.leaseless.saw({ kind, namespace, name }, object);
+      if (resource.passes?.(object) !== false)
+        this.locks.found({ kind, namespace, name }, object, clock.monotonicMs());
+    };
+    this.seenAt[kind] = clock.monotonicMs();
+    await listPages(client, resource, (page) => page.forEach(add), new AbortController().signal);
+    this.locks.listed(kind, clock.monotonicMs());
+    this.leaseless.listed(kind);
+  }
+
+  /** Loads one object by name, even if it is not a lock, so that the user needs no permission to list. @throws KubeError */
+  async get({ client, clock }: ClientAndNamespaces, lock: LockRef): Promise<void> {
+    const object = await get(client, lockApiLocation(lock));
+    // Add the lock to the store even if it does not exist, because replicas may still remember the holder of a deleted lock.
+    this.locks.open(lock);
+    if (object === null) return;
+    this.locks.found(lock, object, clock.monotonicMs());
+    this.leaseless.saw(lock, object, true);
+  }
+
+  /** Adds what lockwarden's replicas have recorded about the locks, such as which pod acquired which lock. @throws KubeError */
+  async addFacts(scope: ClientAndNamespaces, only?: LockRef): Promise<void> {
+    const at = scope.clock.monotonicMs();
+    for (const { lock, facts } of await readLockFactsFromConfigMaps(scope, only))
+      this.locks.applyFacts(lock, facts, at);
+  }
+
+  /** Finds the pods that hold the locks. Call this after loading the locks, so that the pod of a new holder is listed too. */
+  async findPods(reading: BestEffortClusterReader, holders = this.holders()): Promise<void> {
+    // Do not list pods again while they are watched: a new list, which may cover more namespaces, would replace the pod index that the
+    // watch keeps up to date.
+    await (this.pods.isWatched ? this.pods.readNodes(reading, holders) : this.pods.find(reading, holders));
+    if (this.pods.error !== null) reading.note('whether pods run is not known', this.pods.error);
+  }
+
+  /**
+   * Loads the locks that have no lease duration. Call this after `addFacts`, because for some of these locks only the records of
+   * lockwarden's replicas name the holder's pod.
+   */
+  async addLeaseless(reading: BestEffortClusterReader): Promise<void> {
+    const holderPodOf = (lock: LockRef) => this.locks.holderPod(lock);
+    await this.leaseless.read(reading, { nowMs: this.now().min, holderPodOf });
+  }
+}
+
+/**
+ * Reads what lockwarden's replicas have recorded about locks in their shared ConfigMaps, such as which pod acquired which lock. With
+ * `only`, reads just the ConfigMap that covers that lock.
+ */
+export async function readLockFactsFromConfigMaps(
+  scope: ClientAndNamespaces,
+  only?: LockRef,
+): Promise<readonly LockWithSharedFacts[]> {
+  const at = scope.clock.monotonicMs();
+  const shards = {
+    ...factsConfigMapsToWatch(scope.ownNamespace),
+    ...(only && { fieldSelector: `metadata.name=${factsConfigMapNameOf(only)}` }),
+  };
+  const factsByShard: (readonly LockWithSharedFacts[])[] = [];
+  await forEachListedObject(scope.client, shards, ({ name, object }) => {
+    factsByShard.push(parseFactsConfigMap(name, object, new Map(), at).changed);
+  });
+  return factsByShard.flat();
+}

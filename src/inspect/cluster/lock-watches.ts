@@ -1,0 +1,180 @@
+/** Watches the locks of a cluster to keep a `LockHistoryStore` up to date, and tracks up to which moment the store has seen all writes. */
+import type { KubeError } from '../../kube-client/errors.ts';
+import { lockResources, type LockObject } from '../../kube-client/lock-resources.ts';
+import { timerSleep, type Logger } from '../../runtime/ports.ts';
+import type { WatchedObject } from '../../kube-client/resource.ts';
+import { ServerTimeSampler, type ServerTimeSample } from '../../kube-client/server-time.ts';
+import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
+import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
+import { mayBeDurationlessLock } from '../../core/locks/durationless.ts';
+import { mayBeLock } from '../../core/locks/registry.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import type { LockHistoryStore } from '../locks/lock-store.ts';
+import { lockWriteFromWatchEvent, type ObservedLockWrite } from '../locks/seen-write.ts';
+import type { DurationlessLockCollector } from './durationless-locks.ts';
+import type { UnreadData } from './limits.ts';
+import { lockKindNotListedMessage } from './lock-loader.ts';
+import type { ClientAndNamespaces } from './read.ts';
+
+export const silentLogger: Logger = { info: () => undefined, warn: () => undefined, error: () => undefined };
+
+/** LIMIT: a watch counts as up to date this long after it has reconnected, because the API server sends the missed events at once. */
+const catchUpMs = 2_000;
+
+export interface LockWatchEventReceiver {
+  /** The store that receives the listed locks, and samples of the API server's time. */
+  readonly locks: LockHistoryStore;
+  /** The collector for locks that have no lease duration. Absent if the caller does not need those locks. */
+  readonly leaseless?: DurationlessLockCollector;
+  /** Called for each write that the watch shows. The receiver must apply it to its lock store, because the watch does not. */
+  wrote(seen: ObservedLockWrite): void;
+}
+
+export class LockStoreWatches {
+  /** A promise that rejects with a KubeError when the watches of all kinds of lock have failed for good. */
+  readonly failed: Promise<never>;
+  readonly #samples: ServerTimeSampler;
+  readonly #watches: readonly KindWatch[];
+
+  constructor(scope: ClientAndNamespaces, receiver: LockWatchEventReceiver) {
+    const onSample = (sample: ServerTimeSample): void => receiver.locks.addClockSample(sample);
+    this.#samples = new ServerTimeSampler(scope.client, { clock: scope.clock, sleep: timerSleep, onSample });
+    this.#samples.start();
+    this.#watches = lockKinds.map((kind) => new KindWatch(kind, scope, receiver));
+    this.failed = Promise.all(this.#watches.map(({ ended }) => ended.promise)).then(([error]) => {
+      throw error ?? new RangeError('there is no kind of lock');
+    });
+    // Prevent an unhandled rejection: the watches may fail or be stopped while nobody awaits the promise `failed`.
+    this.failed.catch(() => undefined);
+  }
+
+  /** The kinds of lock that were listed and are still being watched, including those whose watch is interrupted at present. */
+  get kinds(): readonly LockKind[] {
+    return this.#watches.filter(({ isListed, isEnded }) => isListed && !isEnded).map(({ kind }) => kind);
+  }
+
+  get isInterrupted(): boolean {
+    return this.#watches.some(({ error, isEnded }) => error !== null && !isEnded);
+  }
+
+  /** One warning for each kind of lock that cannot be watched at present. */
+  get limits(): readonly UnreadData[] {
+    return this.#watches.flatMap(({ kind, error, isEnded }) =>
+      error === null
+        ? []
+        : {
+            consequence: isEnded
+              ? lockKindNotListedMessage(kind)
+              : `${lockKindApiInfo[kind].plural} may be out of date`,
+            error,
+          },
+    );
+  }
+
+  /** One sentence for each kind of lock whose watch may have missed writes, because it was interrupted or never finished its list. */
+  get gaps(): readonly string[] {
+    return this.#watches.flatMap(({ kind, isListed, isEnded, interruptions }) => {
+      if (isEnded || (isListed && interruptions === 0)) return [];
+      if (!isListed) return `${lockKindNotListedMessage(kind)}: the API server had not listed them in time`;
+      return `the watch on ${lockKindApiInfo[kind].plural} was interrupted (${countWithNoun(interruptions, 'attempt')} failed): what was written to one lock meanwhile may count as one change, unchecked`;
+    });
+  }
+
+  /** The kinds of lock whose watches have delivered all writes up to `at`, provided that the API server was reachable then. */
+  currentAt(at: MonotonicMs): readonly LockKind[] {
+    return this.#watches
+      .filter(({ watch, error }) => {
+        const { connectedSince, restarts } = watch.status();
+        return (
+          error === null && connectedSince !== null && (restarts === 0 || at - connectedSince >= catchUpMs)
+        );
+      })
+      .map(({ kind }) => kind);
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#samples.stop(), ...this.#watches.map(({ watch }) => watch.stop())]);
+  }
+}
+
+/** Watches one kind of lock. A missing permission ends the watch, as does any error before the first list. Other errors are retried. */
+class KindWatch {
+  readonly kind: LockKind;
+  readonly watch: Watch<LockObject>;
+  readonly ended = Promise.withResolvers<KubeError>();
+  isListed = false;
+  isEnded = false;
+  /** The error that has disconnected the watch; null while it is connected. */
+  error: KubeError | null = null;
+  interruptions = 0;
+
+  constructor(
+    kind: LockKind,
+    { client, clock, namespace }: ClientAndNamespaces,
+    receiver: LockWatchEventReceiver,
+  ) {
+    this.kind = kind;
+    const passes = (object: LockObject): boolean =>
+      mayBeLock(kind, object) || (receiver.leaseless !== undefined && mayBeDurationlessLock(kind, object));
+    const resource = { ...lockResources[kind], namespace, passes };
+    this.watch = new Watch<LockObject>(client, resource, this.#sink(kind, clock, receiver), {
+      clock,
+      sleep: timerSleep,
+      logger: silentLogger,
+    });
+    this.watch.start();
+  }
+
+  #sink(
+    kind: LockKind,
+    clock: ClientAndNamespaces['clock'],
+    receiver: LockWatchEventReceiver,
+  ): WatchEventHandler<LockObject> {
+    const { locks, leaseless } = receiver;
+    /** The lock store must also be told of a known lock whose leader annotation has just been removed. */
+    const isForStore = (lock: LockRef, object: LockObject): boolean =>
+      mayBeLock(kind, object) || locks.get(lock) !== null;
+    const wrote = (
+      operation: ObservedLockWrite['operation'],
+      { namespace, name, object }: WatchedObject<LockObject>,
+    ): void => {
+      const lock = { kind, namespace, name };
+      if (operation === 'DELETE') leaseless?.gone(lock);
+      else leaseless?.saw(lock, object);
+      if (isForStore(lock, object))
+        receiver.wrote(lockWriteFromWatchEvent(lock, operation, object, clock.monotonicMs()));
+    };
+    return {
+      listed: (page) => {
+        for (const { namespace, name, object } of page) {
+          const lock = { kind, namespace, name };
+          leaseless?.saw(lock, object);
+          if (isForStore(lock, object)) locks.found(lock, object, clock.monotonicMs());
+        }
+      },
+      synced: () => {
+        this.isListed = true;
+        locks.listed(kind, clock.monotonicMs());
+        leaseless?.listed(kind);
+      },
+      added: (object) => wrote('CREATE', object),
+      modified: (object) => wrote('UPDATE', object),
+      deleted: (object) => wrote('DELETE', object),
+      deletedUnseen: ({ namespace, name }) => {
+        leaseless?.gone({ kind, namespace, name });
+        locks.vanished({ kind, namespace, name }, clock.monotonicMs());
+      },
+      connected: () => (this.error = null),
+      disconnected: (error) => {
+        this.error = error;
+        this.interruptions += 1;
+        if (this.isListed && error.kind !== 'forbidden') return;
+        this.isEnded = true;
+        this.ended.resolve(error);
+        // Do not await `stop` here: it waits for the watch, which is running this callback.
+        void this.watch.stop();
+      },
+    };
+  }
+}

@@ -1,0 +1,81 @@
+/** Finds the locks that have no leader because lockwarden rejects their candidates. Pure. */
+import { parseLockRef, describeLock } from '../../core/lock.ts';
+import {
+  describeLockoutOrigin,
+  lockoutRemedy,
+  readLockouts,
+  type Lockout,
+} from '../../features/lockouts/lockout.ts';
+import { lockProtectionInSnapshot } from './rows/claims.ts';
+import type { LockRow } from './rows/lock-rows.ts';
+import type { ClusterSnapshot } from './snapshot.ts';
+
+export interface LockWithRejectedCandidates {
+  readonly lock: string;
+  readonly message: string;
+  /** Advice for the user, as a sentence that ends with the command that lets the rejected candidates take the lock again. */
+  readonly remedy: string;
+}
+
+/**
+ * The locks that have no leader because their candidates are rejected: by lockwarden's replicas, which report such candidates, or by the
+ * API server, if the webhook is down and the lock's policy has `failurePolicy: Fail`.
+ */
+export function locksWithRejectedCandidates(
+  snapshot: ClusterSnapshot,
+  rows: readonly LockRow[],
+): readonly LockWithRejectedCandidates[] {
+  const { lockouts: reports, nowMs } = snapshot.objects;
+  const { installation } = snapshot.own;
+  const isCurrent =
+    reports.kind === 'found' && installation.webhook === 'called' && !installation.isSuspended;
+  const live = new Map(rows.filter(({ lease }) => lease === 'live').map((row) => [describeLock(row), row]));
+  const rejected = (isCurrent ? readLockouts(reports.object, nowMs) : [])
+    .filter((each) => !wasRenewedSince(each, live.get(each.lock), nowMs))
+    .map((each) => ({
+      lock: each.lock,
+      message: `lockwarden rejects its candidate ${each.requester} (${each.reason}, ${each.policy})${describeLockoutOrigin(each.reason)}`,
+      remedy: lockoutRemedy(each),
+    }));
+  // Assume that a candidate uses an API server that cannot reach the webhook, even if another server can. A candidate stays connected to
+  // one server, so with `failurePolicy: Fail` it would keep being rejected.
+  const uncalled = {
+    ...snapshot,
+    own: { ...snapshot.own, installation: { ...installation, isPartlyCalled: false } },
+  };
+  const closed = rows
+    .filter(({ lease }) => lease === 'free' || lease === 'expired')
+    .filter(
+      (row) =>
+        installation.webhook === 'silent' &&
+        lockProtectionInSnapshot(uncalled, row)?.state === 'FailingClosed',
+    )
+    .map((row) => ({
+      lock: describeLock(row),
+      message: 'its policy fails closed, and lockwarden does not answer',
+      remedy: lockoutRemedy({ lock: describeLock(row) }),
+    }));
+  return [...rejected, ...closed];
+}
+
+/** The locks whose candidates lockwarden rejects, in one namespace, or in all if `namespace` is null. */
+export function locksWithRejectedCandidatesIn(
+  snapshot: ClusterSnapshot,
+  rows: readonly LockRow[],
+  namespace: string | null,
+): readonly LockWithRejectedCandidates[] {
+  return locksWithRejectedCandidates(snapshot, rows).filter(
+    ({ lock }) => namespace === null || parseLockRef(lock).namespace === namespace,
+  );
+}
+
+/** LIMIT: the margin for comparing the times of a renewal and a rejection, which are each known only to a second or two. */
+const impreciseMs = 3_000;
+
+/**
+ * Whether a lock was renewed after a candidate's last reported rejection, and so has a leader again. The report may be outdated, because
+ * the replica that wrote it may have stopped.
+ */
+function wasRenewedSince({ refusedAtMs }: Lockout, live: LockRow | undefined, nowMs: number): boolean {
+  return live !== undefined && (live.renewedAgoMs?.min ?? 0) <= nowMs - refusedAtMs + impreciseMs;
+}

@@ -1,0 +1,133 @@
+/** Reads one lock, what lockwarden's replicas have recorded about it, and the API server's time. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { HolderProcessChecker } from '../../kube-client/holder-processes.ts';
+import { lockApiLocation, type LockObject } from '../../kube-client/lock-resources.ts';
+import { get } from '../../kube-client/requests.ts';
+import { sampleServerTime } from '../../kube-client/server-time.ts';
+import { holderProcessLookupFor } from '../../core/decide.ts';
+import type { PodRef, LeaseTombstone } from '../../core/facts.ts';
+import type { LockMemory } from '../../core/lock-memory.ts';
+import {
+  annotationLockKinds,
+  type LockKind,
+  type LockRef,
+  type LockState,
+  type LockWrite,
+} from '../../core/lock.ts';
+import { readLock } from '../../core/locks/registry.ts';
+import { holderProcessStateOf, type PodProcessStatus, type HolderProcessState } from '../../core/process.ts';
+import type { Interval, MonotonicMs } from '../../core/time.ts';
+import { legacyLockKindAlsoHeld } from '../../features/failover/dual-lock.ts';
+import { LockHistoryStore } from '../locks/lock-store.ts';
+import { unknownRequester } from '../locks/seen-write.ts';
+import { recordApiServerClockSkew } from './clocks.ts';
+import {
+  heartbeatLeaseApiLocation,
+  missingDateHeaderError,
+  foundObjectOrNull,
+  readObjectIfPermitted,
+} from './installation.ts';
+import { readLockFactsFromConfigMaps } from './lock-loader.ts';
+import { warningIfForbidden, type ClientAndNamespaces } from './read.ts';
+
+export interface FetchedLockWithHolder {
+  /** The lock's object as the API server sent it; null if it does not exist. */
+  readonly object: LockObject | null;
+  readonly state: LockState | null;
+  /** The lock's state as a lockwarden replica would know it right after starting, without having watched any renewal. */
+  readonly memory: LockMemory;
+  /** The pod that lockwarden saw acquire the lock, even if the lock was deleted since. Null if unknown. */
+  readonly holderPod: PodRef | null;
+  readonly holderProcess: HolderProcessState;
+  /** The status of the holder's pod. Null if it is not known. */
+  readonly holderReport?: PodProcessStatus | null;
+  /**
+   * The remembered last holder of a deleted or released lock, whose lease lockwarden keeps protecting. Null if lockwarden remembers no
+   * such holder.
+   */
+  readonly tombstone: LeaseTombstone | null;
+  /** Bounds on the API server's time when the lock was read, in Unix milliseconds. */
+  readonly now: Interval;
+  /** A warning if the user may not read what lockwarden's replicas have recorded about the lock; otherwise null. */
+  readonly caveat: string | null;
+}
+
+/** Reads one lock, and whether its holder's process runs, for a command that is about to write the lock. @throws KubeError */
+export async function fetchLockWithHolder(
+  scope: ClientAndNamespaces,
+  lock: LockRef,
+): Promise<FetchedLockWithHolder> {
+  const { client, clock } = scope;
+  const locks = new LockHistoryStore();
+  // Send all reads at once, because `lockwarden release` writes the lock next: each round trip gives the holder more time for a renewal
+  // that would make that write conflict.
+  const readingFacts = readLockFactsFromConfigMaps(scope, lock);
+  const [object, [caveat = null], sample, heartbeat] = await Promise.all([
+    get(client, lockApiLocation(lock)),
+    warningIfForbidden('what lockwarden has seen of this lock is not known', readingFacts),
+    sampleServerTime(client, clock),
+    readObjectIfPermitted(client, heartbeatLeaseApiLocation(scope.ownNamespace)),
+  ]);
+  if (sample === null) throw missingDateHeaderError();
+  locks.addClockSample(sample);
+  recordApiServerClockSkew(locks, foundObjectOrNull(heartbeat), sample);
+  const shard = caveat === null ? await readingFacts : [];
+
+  const at = clock.monotonicMs();
+  locks.open(lock);
+  if (object !== null) locks.found(lock, object, at);
+  for (const entry of shard) locks.applyFacts(entry.lock, entry.facts, at);
+  const now = locks.serverTimeAt(at);
+  if (now === null) throw missingDateHeaderError();
+  return { ...(await lookUpHolderProcess(client, locks, lock, at)), object, now, caveat };
+}
+
+export type LockWithHolderProcess = Omit<FetchedLockWithHolder, 'object' | 'now' | 'caveat'>;
+
+/** Looks up the pod that holds a lock, or held it before the lock was deleted, and whether the holder's process still runs. */
+export async function lookUpHolderProcess(
+  client: KubeClient,
+  locks: LockHistoryStore,
+  lock: LockRef,
+  at: MonotonicMs,
+): Promise<LockWithHolderProcess> {
+  const history = locks.open(lock);
+  const state = history.last?.state ?? null;
+  // The lock store returns the last holder of a deleted lock only when it is asked about a write, so make up a write that changes nothing.
+  const operation = state === null ? 'CREATE' : 'UPDATE';
+  const write: LockWrite = {
+    operation,
+    lock,
+    before: state,
+    after: state,
+    requester: unknownRequester,
+    dryRun: true,
+  };
+  const { tombstone } = locks.factsFor(write, at);
+  const currentPod = history.holderPod();
+  const holderPod = currentPod ?? tombstone?.holderPod ?? null;
+  const question = holderProcessLookupFor(
+    holderPod,
+    currentPod === null ? (tombstone?.state ?? null) : state,
+  );
+  const holderReport = question && (await new HolderProcessChecker(client).report(question));
+  const holderProcess = question === null ? 'unknown' : holderProcessStateOf(holderReport, question.tenancy);
+  return { state, memory: history.memory, holderPod, holderProcess, holderReport, tombstone };
+}
+
+/**
+ * Finds out whether a Lease's holder also holds a ConfigMap or Endpoints lock of the same name, as client-go's multi-locks do, and returns
+ * that kind. A lock that cannot be read counts as absent.
+ */
+export async function findLegacyKindOfMultiLock(
+  client: KubeClient,
+  lock: LockRef,
+  state: LockState | null,
+): Promise<LockKind | null> {
+  const states = new Map<LockKind, LockState | null>([[lock.kind, state]]);
+  for (const kind of lock.kind === 'Lease' ? annotationLockKinds : []) {
+    const object = await get(client, lockApiLocation({ ...lock, kind })).catch(() => null);
+    states.set(kind, object && readLock(kind, object));
+  }
+  return legacyLockKindAlsoHeld(lock, ({ kind }) => states.get(kind) ?? null);
+}

@@ -1,0 +1,126 @@
+/** Finds the namespace in which lockwarden is installed. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
+import type { WebhookConfiguration } from '../../kube-client/objects.ts';
+import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import { get } from '../../kube-client/requests.ts';
+import { clusterRoleBindings } from '../../kube-client/resources.ts';
+import {
+  canaryLeaseWebhookName,
+  webhookConfigurationPlace,
+} from '../../webhook/registration/webhook-configuration.ts';
+import { LockwardenError, usageError } from '../../runtime/errors.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from './connect.ts';
+import { isNamespaceMissing } from './read.ts';
+
+export const clusterRoleBindingApiLocation = { ...clusterRoleBindings, name: 'lockwarden' };
+
+/**
+ * Finds the namespace in which lockwarden is installed. Resolves to null if it is not installed, or the user may not read the objects that
+ * name the namespace.
+ *
+ * INVARIANT: only objects that tenants cannot write are trusted. A search for Deployments or Services by label would let a tenant redirect
+ * the commands to its own pods, and collect the tokens that `review --live` sends.
+ *
+ * @throws KubeError if the API server does not answer
+ */
+export async function findOwnNamespace(client: KubeClient): Promise<string | null> {
+  const { registered, bound } = await readNamespaces(client);
+  const conflict = await conflictOf(client, { registered, bound });
+  if (conflict?.isRegisteredGone === true) return conflict.bound;
+  // Prefer the namespace in the webhook configuration, because only the replicas there can reject writes. The ClusterRoleBinding is the
+  // fallback: it exists before the first replica starts, and after the webhook configuration is deleted in an emergency.
+  return registered ?? bound[0] ?? null;
+}
+
+/** The namespace of the Service that the webhook configuration calls; null if it calls none. */
+export function namespaceOfWebhookService(configuration: WebhookConfiguration | null): string | null {
+  return configuration?.webhooks?.[0]?.clientConfig?.service?.namespace ?? null;
+}
+
+/**
+ * Two installations of lockwarden in different namespaces. The second one takes over the ClusterRoleBinding, but its replicas leave the
+ * webhook configuration to the first.
+ */
+export interface InstallationConflict {
+  /** The namespace of the installation that the webhook configuration points to. */
+  readonly registered: string;
+  /** The namespace of the ServiceAccount that lockwarden's ClusterRoleBinding names. */
+  readonly bound: string;
+  /** Whether the namespace that the webhook configuration points to has been deleted. */
+  readonly isRegisteredGone: boolean;
+}
+
+/**
+ * Detects a second installation of lockwarden. Resolves to null if the webhook configuration and the ClusterRoleBinding name the same
+ * namespace, or the user may not read both. @throws KubeError
+ */
+export async function findInstallationConflict(client: KubeClient): Promise<InstallationConflict | null> {
+  return conflictOf(client, await readNamespaces(client));
+}
+
+interface Namespaces {
+  readonly registered: string | null;
+  readonly bound: readonly string[];
+}
+
+async function readNamespaces(client: KubeClient): Promise<Namespaces> {
+  const read = <T>(place: ObjectApiLocation<T>) => get(client, place).catch(nullOnErrorKind('forbidden'));
+  const bound = ((await read(clusterRoleBindingApiLocation))?.subjects ?? [])
+    .filter(({ kind }) => kind === 'ServiceAccount')
+    .map(({ namespace }) => namespace ?? '');
+  const configuration = await read(webhookConfigurationPlace);
+  return {
+    registered: namespaceOfWebhookService(configuration) ?? ownNamespaceInWebhookSelector(configuration),
+    bound,
+  };
+}
+
+async function conflictOf(
+  client: KubeClient,
+  { registered, bound }: Namespaces,
+): Promise<InstallationConflict | null> {
+  if (registered === null || bound[0] === undefined || bound.includes(registered)) return null;
+  return { registered, bound: bound[0], isRegisteredGone: await isNamespaceMissing(client, registered) };
+}
+
+/**
+ * Reads lockwarden's namespace from the namespaceSelector of the webhook for its test Lease. This also works for a process that runs
+ * outside the cluster, which has neither a Service nor a ClusterRoleBinding.
+ */
+export function ownNamespaceInWebhookSelector(configuration: WebhookConfiguration | null): string | null {
+  const entry = configuration?.webhooks?.find(({ name }) => name === canaryLeaseWebhookName);
+  return entry?.namespaceSelector?.matchExpressions?.[0]?.values?.[0] ?? null;
+}
+
+/**
+ * Finds lockwarden's namespace before a command starts. Resolves to null if the cluster is not usable, so that the command can check its
+ * flags first, and then report the failure in its own way.
+ *
+ * @throws KubeError if the API server is overloaded: the command's next request may succeed, and must not go to a guessed namespace
+ */
+export async function findOwnNamespaceIfReachable(flags: KubeconfigFlags): Promise<string | null> {
+  try {
+    return await withKubeClient(kubeconfigOf(flags), findOwnNamespace);
+  } catch (error) {
+    const isOverload = error instanceof KubeError && overloads.includes(error.kind);
+    if (!isOverload && (error instanceof KubeError || error instanceof LockwardenError)) return null;
+    throw error;
+  }
+}
+
+const overloads: readonly KubeError['kind'][] = ['timeout', 'throttled', 'server-error'];
+
+/**
+ * Checks that `namespace` is lockwarden's, before a command writes into it. Users easily give a wrong one, because in other commands `-n`
+ * names the namespace of a lock.
+ *
+ * @throws LockwardenError `UsageInvalid` if lockwarden is known to be installed in another namespace
+ */
+export async function requireOwnNamespace(client: KubeClient, namespace: string): Promise<void> {
+  const found = await findOwnNamespace(client);
+  if (found !== null && found !== namespace)
+    throw usageError(
+      `lockwarden is installed in \`${found}\`, not in \`${namespace}\`, so nothing was changed. This command is for the whole cluster: leave out -n`,
+    );
+}

@@ -1,0 +1,181 @@
+/** Finds the pods that hold locks, with as few requests as possible. Every command finds them through this file. */
+import type { KubeClient } from '../../../kube-client/client.ts';
+import { KubeError } from '../../../kube-client/errors.ts';
+import type { Pod } from '../../../kube-client/objects.ts';
+import type { ResourceCollection } from '../../../kube-client/paths.ts';
+import { pods as allPods } from '../../../kube-client/resources.ts';
+import { readPodByName } from '../../../kube-client/pod-reports.ts';
+import { parseWatchedObject, type WatchedResource } from '../../../kube-client/resource.ts';
+import { possiblePodNamesInIdentity } from '../../../core/holder-pod.ts';
+import { emptyLockMemory } from '../../../core/lock-memory.ts';
+import { parseLockRef } from '../../../core/lock.ts';
+import type { Interval } from '../../../core/time.ts';
+import type { HolderPodFinder } from '../../../features/diagnosis/evidence.ts';
+import { setInLruMap } from '../../../runtime/lru.ts';
+import type { LockHistoryStore } from '../../locks/lock-store.ts';
+import {
+  forEachListedObject,
+  resultOrKubeError,
+  nullOnKubeError,
+  type ClientAndNamespaces,
+} from '../read.ts';
+import { holderOfLockAtTime, type HolderPodClues } from './holder.ts';
+import { PodIndex } from './pod-index.ts';
+import { WorkloadPodStore } from './workloads.ts';
+
+/**
+ * A field selector that excludes finished pods. Their objects remain, but they hold no locks.
+ * SOURCE: the phases of a pod: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
+ */
+const unfinished = 'status.phase!=Succeeded,status.phase!=Failed';
+const runningPods = { ...allPods, metadataOnly: true, fieldSelector: unfinished };
+
+/**
+ * LIMIT: to find a holder that is named after its node, at most this many pods of a workload are read one by one. A workload with more is
+ * usually a DaemonSet, and it is cheaper to list the pods of that node.
+ */
+const replicasMax = 10;
+/**
+ * LIMIT: at most this many requests, sent one after the other, are spent on finding the pods of holders that are named after nodes. Further
+ * holders are shown by their identity only.
+ */
+const requestsMax = 200;
+/** LIMIT: how many queries for a node's pods are remembered: two guessed names for each node of the largest cluster. */
+const askedMax = 10_000;
+
+interface PodList {
+  readonly index: PodIndex;
+  readonly workloads: WorkloadPodStore;
+  /** The API resource and namespace that the pods were listed from, so that a watch can follow the same list. */
+  readonly resource: WatchedResource<Pod> & ResourceCollection<Pod>;
+  /**
+   * The nodes whose pods were already listed to find a holder that is named after its node. Each key also has the uid of the last pod of
+   * the holder's workload, so that a watching command lists the node's pods again only after that workload has changed.
+   */
+  readonly askedNodes: Map<string, true>;
+}
+
+const noPods = new PodIndex([]);
+
+export class HolderPodLoader {
+  /** The running pods among which holders are looked up. Null if pods could not be listed. */
+  listed: PodList | null = null;
+  isWatched = false;
+  /** The error from listing pods, if it leaves unknown whether the pod of some holder still runs; otherwise null. */
+  error: KubeError | null = null;
+  /** The result or error of each list of pods so far, by namespace (null: all namespaces), so that no list is repeated. */
+  readonly #tried = new Map<string | null, PodList | KubeError>();
+
+  get index(): PodIndex {
+    return this.listed?.index ?? noPods;
+  }
+
+  get workloads(): WorkloadPodStore | null {
+    return this.listed?.workloads ?? null;
+  }
+
+  /** Lists the pods of the command's namespace, then those of all namespaces if a holder was not found. No list is repeated. */
+  async find(scope: ClientAndNamespaces, holders: readonly HolderPodClues[]): Promise<void> {
+    const own = await this.#list(scope.client, scope.namespace);
+    if (own instanceof KubeError) {
+      this.error = own;
+      return;
+    }
+    this.listed ??= own;
+    await this.readNodes(scope, holders);
+    const missing =
+      this.index.namespaces === null ? [] : holders.filter((each) => this.#mayBeElsewhere(each));
+    if (missing.length === 0) return;
+    const all = await this.#list(scope.client, null);
+    if (!(all instanceof KubeError)) await this.readNodes(scope, holders, all);
+    const { index } = all instanceof KubeError ? own : all;
+    // If no holder that was missing from the namespace matches a pod now, those holders may not be pods at all. Then neither warn that
+    // listing all pods failed, nor watch the pods of all namespaces.
+    if (missing.every((each) => index.resolve(each) === null && own.index.resolve(each) === null)) return;
+    if (all instanceof KubeError) this.error = all;
+    else this.listed = all;
+  }
+
+  /** For holders that may be named after a node, reads the specs of their possible pods, because the list has only metadata. */
+  async readNodes(
+    { client }: ClientAndNamespaces,
+    holders: readonly HolderPodClues[],
+    list = this.listed,
+  ): Promise<void> {
+    if (list !== null) await nullOnKubeError(this.#readNodes(client, holders, list));
+  }
+
+  /** Returns a function that finds the pod of a lock's present or earlier holder, for use in a diagnosis. */
+  finder(locks: LockHistoryStore, now: Interval | null): HolderPodFinder {
+    return (lock, identity, heldMs) =>
+      this.index.resolve(holderNamedInLogOrEvent(locks, { lock, identity, heldMs }, now));
+  }
+
+  #mayBeElsewhere(holder: HolderPodClues): boolean {
+    const pod = this.index.resolve(holder);
+    return pod === null ? possiblePodNamesInIdentity(holder.identity).length > 0 : pod.state === 'unknown';
+  }
+
+  async #readNodes(
+    client: KubeClient,
+    holders: readonly HolderPodClues[],
+    { index, resource, askedNodes }: PodList,
+  ): Promise<void> {
+    let requests = 0;
+    for (const holder of holders) {
+      if (requests >= requestsMax) return;
+      const pods = index.withUnreadNode(holder);
+      const isFew = pods.length <= replicasMax;
+      for (const pod of isFew ? pods : []) {
+        requests += 1;
+        const read = parseWatchedObject<Pod>(await readPodByName(client, pod));
+        if (read !== null) index.complete(read);
+      }
+      for (const node of isFew ? [] : nodeNamesIn(holder.identity)) {
+        const question = `${node} ${pods.at(-1)?.uid ?? ''}`;
+        if (askedNodes.has(question)) continue;
+        requests += 1;
+        setInLruMap(askedNodes, question, true, askedMax);
+        const onNode = { ...allPods, namespace: resource.namespace, fieldSelector: `spec.nodeName=${node}` };
+        await forEachListedObject(client, onNode, (pod) => index.complete(pod));
+      }
+    }
+  }
+
+  async #list(client: KubeClient, namespace: string | null): Promise<PodList | KubeError> {
+    const result = this.#tried.get(namespace) ?? (await resultOrKubeError(listPods(client, namespace)));
+    this.#tried.set(namespace, result);
+    return result;
+  }
+}
+
+async function listPods(client: KubeClient, namespace: string | null): Promise<PodList> {
+  const [index, workloads] = [new PodIndex(namespace === null ? null : [namespace]), new WorkloadPodStore()];
+  const resource = { ...runningPods, namespace };
+  await forEachListedObject(client, resource, (pod) => {
+    index.put(pod);
+    workloads.put(pod);
+  });
+  return { index, workloads, resource, askedNodes: new Map() };
+}
+
+/** The clues for finding the pod of a holder that a log line or an Event mentions. The lock may have been deleted since. */
+export function holderNamedInLogOrEvent(
+  locks: LockHistoryStore,
+  named: { readonly lock: string; readonly identity: string; readonly heldMs: number },
+  now: Interval | null,
+): HolderPodClues {
+  const lock = parseLockRef(named.lock);
+  return holderOfLockAtTime(
+    locks.get(lock) ?? { lock, memory: emptyLockMemory },
+    named.identity,
+    named.heldMs,
+    now,
+  );
+}
+
+/** The possible node names in a holder identity of the form `NODE`, `NODE_SUFFIX` or `NODE-SUFFIX`. */
+function nodeNamesIn(identity: string): readonly string[] {
+  const [host = ''] = /^[-.a-z0-9]{1,253}/.exec(identity) ?? [];
+  return [host, host.slice(0, Math.max(0, host.lastIndexOf('-')))].filter((each) => each !== '');
+}

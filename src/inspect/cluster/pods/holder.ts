@@ -1,0 +1,93 @@
+/** Collects the clues from which the pod of a lock's holder can be found, such as its identity and field managers. Pure. */
+import { expiryOf } from '../../../core/expiry.ts';
+import type { PodRef } from '../../../core/facts.ts';
+import { isIdentityOfOnePod } from '../../../core/identity.ts';
+import type { LockMemory } from '../../../core/lock-memory.ts';
+import type { LockRef, LockState } from '../../../core/lock.ts';
+import { holderAcquireAndRenewTimesOf } from '../../../core/process.ts';
+import { holderPodOf } from '../../../core/stored.ts';
+import type { Interval } from '../../../core/time.ts';
+import { isNodeOrApiServerLease } from '../../../features/diagnosis/elections.ts';
+import type { LockHistoryStore } from '../../locks/lock-store.ts';
+
+export interface HolderPodClues {
+  readonly lock: LockRef;
+  readonly identity: string;
+  /** The field managers that own the lock's renew time in managedFields. They are usually named after the holder's program. */
+  readonly managers: readonly string[];
+  /** A time at which this holder had the lock. If the identity names a node, a pod created there later cannot be the holder. */
+  readonly heldMs: number | null;
+  readonly isLive: boolean;
+  /** The pod that lockwarden's replicas saw acquire the lock, or have matched to the holder's identity. Null if there is none. */
+  readonly judged: {
+    readonly pod: PodRef;
+    readonly state: LockState;
+    readonly isWrittenSince: boolean;
+  } | null;
+}
+
+export interface LockRefWithRememberedState {
+  readonly lock: LockRef;
+  readonly memory: LockMemory;
+}
+
+/** The clues for finding the pod of a lock's present holder; null if the lock is free. */
+export function currentHolderOfLock(
+  { lock, memory }: LockRefWithRememberedState,
+  now: Interval | null,
+): HolderPodClues | null {
+  const { stored, known } = memory;
+  const tenancy = stored && holderAcquireAndRenewTimesOf(stored.state);
+  if (stored === null || tenancy === null) return null;
+  const { state } = stored;
+  const pod = holderPodOf(stored, known.asserted);
+  return {
+    lock,
+    identity: tenancy.holder,
+    managers: managersOf(memory),
+    heldMs: tenancy.renewedAt,
+    isLive: expiryOf(state, null, now, 0).verdict !== 'expired',
+    judged: pod && { pod, state, isWrittenSince: known.asserted.at(-1)?.version !== state.version },
+  };
+}
+
+/** The clues for finding the pod that held a lock under `identity` at `heldMs`. That pod may still be the holder. */
+export function holderOfLockAtTime(
+  read: LockRefWithRememberedState,
+  identity: string,
+  heldMs: number,
+  now: Interval | null,
+): HolderPodClues {
+  const present = currentHolderOfLock(read, now);
+  if (present?.identity !== identity)
+    return {
+      lock: read.lock,
+      identity,
+      managers: managersOf(read.memory),
+      heldMs,
+      isLive: false,
+      judged: null,
+    };
+  const { judged } = present;
+  // An identity that names a node may have belonged to another pod earlier, so the present holder's pod counts only from the time when it
+  // acquired the lock.
+  const isSamePod =
+    judged !== null &&
+    (isIdentityOfOnePod(identity, judged.pod) ||
+      heldMs >= (holderAcquireAndRenewTimesOf(judged.state)?.acquiredAt ?? Infinity));
+  return { ...present, heldMs, judged: isSamePod ? judged : null };
+}
+
+/** The present holders of all locks, except the Leases of nodes and API servers, whose holders are not pods. */
+export function currentHoldersOfLocks(
+  locks: LockHistoryStore,
+  now: Interval | null,
+): readonly HolderPodClues[] {
+  return [...locks.all()].flatMap(
+    (each) => (isNodeOrApiServerLease(each.lock) ? null : currentHolderOfLock(each, now)) ?? [],
+  );
+}
+
+function managersOf({ stored }: LockMemory): readonly string[] {
+  return stored?.state.stamps.entries.filter((each) => each.ownsRenewTime).map((each) => each.manager) ?? [];
+}

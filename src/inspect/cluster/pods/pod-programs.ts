@@ -1,0 +1,106 @@
+/** Groups pods by the names of their workloads, and finds the workload that a lock is named after. Pure. */
+import type { Pod } from '../../../kube-client/objects.ts';
+import { timestampToUnixMs } from '../../../kube-client/unix-ms.ts';
+import type { PodRef } from '../../../core/facts.ts';
+import { workloadOf } from '../../../core/pod-names.ts';
+
+export interface IndexedPod extends PodRef {
+  /** The pod's name without the suffix in which the pods of one workload differ; usually the name of the workload. */
+  readonly program: string;
+  /** When the pod was created. Null for a static pod, because the age of its mirror Pod says nothing about the process. */
+  readonly createdMs: number | null;
+  /**
+   * The name of the pod's node if the pod's processes can know it, by hostNetwork or the downward API; otherwise the empty string. Null if
+   * the pod's spec has not been read.
+   */
+  readonly node: string | null;
+}
+
+/** Extracts the fields that are needed to match a pod to a lock's holder. `object` is the whole Pod, or only its metadata. */
+export function toIndexedPod({ namespace, name, uid }: PodRef, object: Pod = {}): IndexedPod {
+  const owner = object.metadata?.ownerReferences?.find(({ kind }) => kind === 'Node');
+  const suffix = `-${owner?.name ?? ''}`;
+  return {
+    namespace,
+    name,
+    uid,
+    program: name.endsWith(suffix) ? name.slice(0, -suffix.length) : (workloadOf(name)?.name ?? name),
+    createdMs: owner === undefined ? timestampToUnixMs(object.metadata?.creationTimestamp) : null,
+    node: knownNodeOf(object),
+  };
+}
+
+/** The name of the pod's node, if its processes can know it: as the host name with hostNetwork, or from the downward API. */
+function knownNodeOf({ spec }: Pod): string | null {
+  if (!spec?.nodeName) return null;
+  const isTold = (spec.containers ?? [])
+    .flatMap((container) => container.env ?? [])
+    .some((variable) => variable.valueFrom?.fieldRef?.fieldPath === 'spec.nodeName');
+  return isTold || spec.hostNetwork === true ? spec.nodeName : '';
+}
+
+/** Words that are ignored when a lock's name is matched to the names of workloads, because unrelated programs share them. */
+const commonWords = new Set(
+  'agent app controller election k8s kube leader lease lock main manager node operator server'.split(' '),
+);
+
+export class PodsByWorkloadName {
+  /** The pods, keyed by the name of their workload, and then by `NAMESPACE/NAME`. */
+  readonly #pods = new Map<string, Map<string, IndexedPod>>();
+  /** For each word, the workloads whose names contain it, so that a lock's name need not be compared with every workload. */
+  readonly #byWord = new Map<string, Set<string>>();
+
+  put(pod: IndexedPod): void {
+    const { program } = pod;
+    const known = this.#pods.get(program);
+    this.#pods.set(program, (known ?? new Map<string, IndexedPod>()).set(keyOf(pod), pod));
+    for (const word of known === undefined ? tellingWords(program) : [])
+      this.#byWord.set(word, (this.#byWord.get(word) ?? new Set<string>()).add(program));
+  }
+
+  remove(pod: IndexedPod): void {
+    const pods = this.#pods.get(pod.program);
+    pods?.delete(keyOf(pod));
+    if (pods?.size !== 0) return;
+    this.#pods.delete(pod.program);
+    for (const word of tellingWords(pod.program)) {
+      const programs = this.#byWord.get(word);
+      programs?.delete(pod.program);
+      if (programs?.size === 0) this.#byWord.delete(word);
+    }
+  }
+
+  of(program: string): readonly IndexedPod[] {
+    return [...(this.#pods.get(program)?.values() ?? [])];
+  }
+
+  /** The pods of the workloads whose names best match one of `names`: the names of a lock or of its field managers. */
+  namedLike(names: readonly string[]): readonly IndexedPod[] {
+    const programs = new Set(
+      names.flatMap(tellingWords).flatMap((word) => [...(this.#byWord.get(word) ?? [])]),
+    );
+    const byFit = Map.groupBy(programs, (program) => Math.max(...names.map((name) => fitOf(program, name))));
+    byFit.delete(0);
+    return (byFit.get(Math.max(...byFit.keys())) ?? []).flatMap((program) => this.of(program));
+  }
+}
+
+/** Scores a workload's name against a lock's or field manager's: the shorter name's length if the other contains it, else 0. */
+function fitOf(program: string, name: string): number {
+  const [ofProgram, ofName] = [`-${wordsOf(program).join('-')}-`, `-${wordsOf(name).join('-')}-`];
+  if (ofProgram.includes(ofName)) return tellingWords(name).length > 0 ? ofName.length : 0;
+  // A lock named `NAME-operator` belongs to the operator, so it must not match the workload `NAME` that the operator manages.
+  return ofName.includes(ofProgram) && !ofName.includes(`${ofProgram}operator-`) ? ofProgram.length : 0;
+}
+
+function wordsOf(name: string): readonly string[] {
+  return name.toLowerCase().match(/[a-z0-9]+/g) ?? [];
+}
+
+function tellingWords(name: string): readonly string[] {
+  return wordsOf(name).filter((word) => !commonWords.has(word));
+}
+
+function keyOf({ namespace, name }: PodRef): string {
+  return `${namespace}/${name}`;
+}

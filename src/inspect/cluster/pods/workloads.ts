@@ -1,0 +1,72 @@
+/**
+ * Keeps a cluster's pods with their workloads and revisions, so that the other candidates for a lock can be found from its holder's pod.
+ * Pure.
+ */
+import type { Pod } from '../../../kube-client/objects.ts';
+import type { WatchedObject } from '../../../kube-client/resource.ts';
+import { arePodsOfSameWorkload } from '../../../core/pod-names.ts';
+import {
+  podWithWorkloadAndState,
+  workloadOwningPod,
+  type PodWithWorkloadAndState,
+} from '../../../features/diagnosis/candidates.ts';
+
+type NamedPod = Pick<WatchedObject<Pod>, 'namespace' | 'name'>;
+
+/** A pod that is not being deleted, with the workload and revision that its metadata shows. */
+export interface WorkloadPod extends PodWithWorkloadAndState, NamedPod {
+  /** The pod's revision: its label `pod-template-hash` or `controller-revision-hash`. */
+  readonly revision: string;
+  readonly createdMs: number;
+}
+
+export class WorkloadPodStore {
+  readonly #byNamespace = new Map<string, Map<string, WorkloadPod>>();
+
+  put({ namespace, name, object }: WatchedObject<Pod>): void {
+    const listed = podWithWorkloadAndState(object);
+    if (listed.state === 'gone') {
+      this.remove({ namespace, name });
+      return;
+    }
+    const createdMs = Date.parse(object.metadata?.creationTimestamp ?? '');
+    const replica = { ...listed, namespace, name, revision: revisionOf(object), createdMs };
+    const pods = this.#byNamespace.get(namespace) ?? new Map<string, WorkloadPod>();
+    this.#byNamespace.set(namespace, pods.set(name, replica));
+  }
+
+  remove({ namespace, name }: NamedPod): void {
+    this.#byNamespace.get(namespace)?.delete(name);
+  }
+
+  /** Looks up a pod by `NAMESPACE/NAME`. Null if it is unknown or being deleted. */
+  get(pod: string): WorkloadPod | null {
+    const [namespace = '', name = ''] = pod.split('/');
+    return this.#byNamespace.get(namespace)?.get(name) ?? null;
+  }
+
+  all(): readonly WorkloadPod[] {
+    return [...this.#byNamespace.values()].flatMap((pods) => [...pods.values()]);
+  }
+
+  /** Whether the workload of `pod` has any pod at present, of any revision. Membership is decided by the pods' names. */
+  hasReplicaOf(pod: NamedPod): boolean {
+    const names = [...(this.#byNamespace.get(pod.namespace)?.keys() ?? [])];
+    return names.some((name) => arePodsOfSameWorkload({ ...pod, name }, pod));
+  }
+}
+
+/** The pod's owner as kubectl names it, such as `deployment/NAME`. For a pod without an owner, it is the pod itself. */
+export function workloadNameOf(name: string, pod: Pod): string {
+  const owner = workloadOwningPod(pod) ?? { kind: 'Pod', name };
+  return `${owner.kind.toLowerCase()}/${owner.name}`;
+}
+
+function revisionOf({ metadata }: Pod): string {
+  return metadata?.labels?.['pod-template-hash'] ?? metadata?.labels?.['controller-revision-hash'] ?? '';
+}
+
+/** Whether `replica` belongs to a newer revision than the leader's pod, so that a rollout means it to replace the leader. */
+export function isPodOfNewerRevision(replica: WorkloadPod, leader: WorkloadPod): boolean {
+  return replica.revision !== leader.revision && replica.createdMs >= leader.createdMs;
+}

@@ -1,0 +1,150 @@
+/** Reads the policies of a cluster, and the labels of namespaces, by which policies select locks. */
+import { namespaces } from '../../kube-client/resources.ts';
+import { get } from '../../kube-client/requests.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import { labelsOf } from '../../kube-client/resource.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
+import {
+  webhookConfigurationPlace,
+  enforcementFlagOf,
+} from '../../webhook/registration/webhook-configuration.ts';
+import { policyResources, type PolicyStatus } from '../../policy/api.ts';
+import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
+import { PolicyStore } from '../../policy/store.ts';
+import { unvalidatedPolicyFromApiObject } from '../../policy/stored-object.ts';
+import { foundObjectOrNull, toObjectReadResult } from './installation.ts';
+import { describeUnreadData } from './limits.ts';
+import { forEachListedObject, resultOrKubeError, type ClientAndNamespaces } from './read.ts';
+
+export interface LoadedPolicies {
+  readonly store: PolicyStore;
+  readonly statuses: readonly ReportedPolicyStatus[];
+  /** The errors of denied or failed requests for policies and namespace labels. If there are any, `store` may be incomplete. */
+  readonly errors: readonly KubeError[];
+}
+
+export const policiesUnreadMessage = 'what policies say is not complete';
+
+/** @param isOfOneNamespace whether only the labels of the command's namespace matter. Then no permission to list namespaces is needed. */
+export async function readPoliciesCollectingErrors(
+  { client, namespace, ownNamespace }: Omit<ClientAndNamespaces, 'clock'>,
+  isOfOneNamespace = false,
+): Promise<LoadedPolicies> {
+  // The webhook configuration records the `--enforcement` flag of lockwarden's replicas, which is the default of policies.
+  const configuration = toObjectReadResult(await resultOrKubeError(get(client, webhookConfigurationPlace)));
+  const store = new PolicyStore(ownNamespace, enforcementFlagOf(foundObjectOrNull(configuration)));
+  const statuses: ReportedPolicyStatus[] = [];
+  const readLabels = async (name: string): Promise<void> => {
+    const object = await get(client, { ...namespaces, name });
+    if (object !== null) store.putNamespace(name, labelsOf(object));
+  };
+  const all = { ...namespaces, metadataOnly: true };
+  const reads = [
+    ...listPolicies(client, namespace, store, statuses),
+    // Read the labels of lockwarden's own namespace too, because one of them sets the cluster's default enforcement.
+    ...(isOfOneNamespace && namespace !== null
+      ? [namespace, ownNamespace].map(readLabels)
+      : [forEachListedObject(client, all, ({ name, object }) => store.putNamespace(name, labelsOf(object)))]),
+  ];
+  const results = [
+    configuration.kind === 'unread' && configuration.failure,
+    ...(await Promise.all(reads.map(resultOrKubeError))),
+  ];
+  return { store, statuses, errors: results.filter((each) => each instanceof KubeError) };
+}
+
+/**
+ * Returns the loaded policies, or throws if a request for them has failed: a result based on only some policies would be wrong, and the
+ * user can try again.
+ *
+ * @throws KubeError for any failure other than an RBAC denial
+ */
+export function throwIfPolicyReadFailed(policies: LoadedPolicies): LoadedPolicies {
+  const failure = policies.errors.find(({ kind }) => kind !== 'forbidden');
+  if (failure !== undefined) throw failure;
+  return policies;
+}
+
+/**
+ * Reads the policies that RBAC lets the user read. `caveats` has a warning for each denied request. @throws KubeError if a request fails
+ * for another reason
+ */
+export async function readPolicies(
+  client: KubeClient,
+  namespace: string | null,
+  ownNamespace: string,
+): Promise<Omit<LoadedPolicies, 'errors'> & { readonly caveats: readonly string[] }> {
+  const { errors, ...policies } = throwIfPolicyReadFailed(
+    await readPoliciesCollectingErrors({ client, namespace, ownNamespace }),
+  );
+  return {
+    ...policies,
+    caveats: errors.map((error) => describeUnreadData({ consequence: policiesUnreadMessage, error })),
+  };
+}
+
+/** A policy whose status condition `LocksOut` says that a lock's present holder could not acquire its lock again. */
+export interface PolicyRejectingCurrentHolder {
+  readonly policy: string;
+  readonly message: string;
+}
+
+export function policiesRejectingCurrentHolder({
+  statuses,
+}: LoadedPolicies): readonly PolicyRejectingCurrentHolder[] {
+  return statuses.flatMap(({ policy, conditions }) =>
+    conditions
+      .filter((each) => each.type === 'LocksOut' && each.status === 'True')
+      .map((each) => ({ policy, message: each.message })),
+  );
+}
+
+export interface InvalidPolicy {
+  readonly policy: string;
+  readonly faults: readonly string[];
+}
+
+export function invalidPoliciesIn({ store }: LoadedPolicies): readonly InvalidPolicy[] {
+  return [...store.policies]
+    .filter(({ faults }) => faults.length > 0)
+    .map(({ ref, faults }) => ({
+      policy: describePolicy(ref),
+      faults: faults.map(({ field, why }) => `${field}: ${why}`),
+    }));
+}
+
+/**
+ * Whether lockwarden lacks the RBAC permission to release the locks of dead holders in a namespace. Only lockwarden can check its own
+ * permissions, so it reports this in the status of policies.
+ */
+export function lacksPermissionToReleaseLocks({ statuses }: LoadedPolicies, namespace: string): boolean {
+  return statuses.some(({ releaseDeniedIn }) => releaseDeniedIn.includes(namespace));
+}
+
+export interface ReportedPolicyStatus {
+  readonly policy: string;
+  readonly createdMs: number | null;
+  readonly conditions: NonNullable<PolicyStatus['conditions']>;
+  readonly releaseDeniedIn: readonly string[];
+}
+
+function listPolicies(
+  client: KubeClient,
+  namespace: string | null,
+  store: PolicyStore,
+  statuses: ReportedPolicyStatus[],
+): Promise<void>[] {
+  const list = (kind: PolicyRef['kind'], scope: string | null): Promise<void> =>
+    forEachListedObject(client, { ...policyResources[kind], namespace: scope }, (policy) => {
+      const ref = { kind, namespace: policy.namespace, name: policy.name };
+      store.put(unvalidatedPolicyFromApiObject(ref, policy.object));
+      statuses.push({
+        policy: describePolicy(ref),
+        createdMs: parseTimestampMs(policy.object.metadata?.creationTimestamp ?? ''),
+        conditions: policy.object.status?.conditions ?? [],
+        releaseDeniedIn: policy.object.status?.releaseDeniedIn ?? [],
+      });
+    });
+  return [list('LockPolicy', namespace), list('ClusterLockPolicy', null)];
+}

@@ -1,0 +1,204 @@
+/**
+ * Reads everything that a command needs from a cluster into one snapshot, in this order: the locks; their policies, fences and holders; the
+ * evidence of problems; and lockwarden's own objects.
+ */
+import { fetchServiceAccountUserOfPod } from '../../kube-client/holder-requester.ts';
+import { resolveHolderPod } from '../../core/holder-pod.ts';
+import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
+import { readEarlyReleaseStopReason } from '../../features/failover/stop.ts';
+import { exemptsAnyServiceAccount } from '../../features/protection/protection.ts';
+import { PolicyStore } from '../../policy/store.ts';
+import { hasApacheCamelLabel } from '../locks/client-form.ts';
+import type { ApiServerWebhookCallResult } from './api-servers.ts';
+import { recordApiServerClockSkew } from './clocks.ts';
+import { readFenceNamesByLock } from './fences.ts';
+import { readLockwardenHealthObjects } from './health-objects.ts';
+import { foundObjectOrNull } from './installation.ts';
+import { holderPodsGuessedMessage, LockLoader } from './lock-loader.ts';
+import type { HolderPodClues } from './pods/holder.ts';
+import { isPodGuessedAcrossNamespaces } from './pods/pod-index.ts';
+import { policiesUnreadMessage, readPoliciesCollectingErrors, throwIfPolicyReadFailed } from './policies.ts';
+import { isNamespaceMissing, type ClientAndNamespaces } from './read.ts';
+import { BestEffortClusterReader } from './reading.ts';
+import { policyReleasesDeadHolderLock } from './rows/claims.ts';
+import { readEvidenceForLockFindings } from './rows/read-findings.ts';
+import {
+  emptyPoliciesFencesAndHolders,
+  firstNonRbacReadError,
+  noEvidenceForLockFindings,
+  snapshotWithHealthObjects,
+  type PoliciesFencesAndHolders,
+  type ClusterSnapshot,
+} from './snapshot.ts';
+
+export type SnapshotLockDetails = Pick<ClusterSnapshot, 'lockLimits' | 'context' | 'findings'>;
+
+/**
+ * LIMIT: the ServiceAccounts of at most this many holders are read, because each takes a request. For further locks, any exempt
+ * ServiceAccount of the namespace is assumed to be the holder's.
+ */
+const accountsMax = 200;
+/**
+ * LIMIT: for at most this many namespaces, the command reads whether the early release of dead holders' locks has been stopped, because
+ * each takes a request. For further namespaces, it does not predict an early release.
+ */
+const releaseStopsMax = 100;
+
+export interface SnapshotWithLockLoader {
+  readonly snapshot: ClusterSnapshot;
+  /** The loader that has read the snapshot's locks. A watch can use it to keep them up to date. */
+  readonly loader: LockLoader;
+}
+
+/**
+ * Reads a full snapshot of a cluster, including the costly search for problems of locks. @throws KubeError if no kind of lock can be
+ * listed, or a request for policies fails
+ */
+export async function readClusterSnapshot(scope: ClientAndNamespaces): Promise<SnapshotWithLockLoader> {
+  const reading = await BestEffortClusterReader.begin(scope);
+  const { client, namespace } = reading;
+  const loader = new LockLoader(reading);
+  const error = await loader.list(reading);
+  if (error !== null) throw error;
+  if (loader.locks.size === 0 && namespace !== null && (await isNamespaceMissing(client, namespace)))
+    reading.note(`the namespace ${namespace} does not exist: check its name`);
+  const parts = await readSnapshotLockDetails(reading, loader, { isThorough: true });
+  throwIfPolicyReadFailed(parts.context.policies);
+  return { snapshot: await completeSnapshotWithHealth(reading, loader, parts), loader };
+}
+
+/** Reads the policies, fences, holders and signs of problems for the loaded locks. Set `only` if the command is about one lock. */
+export async function readSnapshotLockDetails(
+  reading: BestEffortClusterReader,
+  loader: LockLoader,
+  { isThorough = false, only }: { readonly isThorough?: boolean; readonly only?: LockRef } = {},
+): Promise<SnapshotLockDetails> {
+  if (loader.locks.evictions > 0) reading.note('there are more locks than are looked at: give -n');
+  const lockLimits = reading.takeLimits();
+  const context = await readPoliciesFencesAndHolders(reading, loader, only);
+  return {
+    lockLimits,
+    context,
+    findings: await readEvidenceForLockFindings(reading, loader, context.policies, isThorough),
+  };
+}
+
+/** Completes a snapshot with lockwarden's own objects. They are read last, because the heartbeat Lease expires in seconds. */
+export async function completeSnapshotWithHealth(
+  reading: BestEffortClusterReader,
+  loader: LockLoader,
+  parts: SnapshotLockDetails,
+  ownFindings: ApiServerWebhookCallResult = null,
+): Promise<ClusterSnapshot> {
+  const objects = await readLockwardenHealthObjects(reading, ownFindings);
+  const { locks, seenAt, unlisted, pods } = loader;
+  recordApiServerClockSkew(locks, foundObjectOrNull(objects.heartbeat), reading.time());
+  const loaded = {
+    locks,
+    seenAt: { ...seenAt },
+    hasAllLocks: unlisted.length === 0,
+    pods: pods.index,
+    arePodsCurrent: true,
+  };
+  return snapshotWithHealthObjects({ ...loaded, ...parts, ownNamespace: reading.ownNamespace }, objects);
+}
+
+/**
+ * Reads a snapshot with only lockwarden's health, without locks and policies, for commands that poll.
+ *
+ * @throws KubeError if a request fails, so that the polling command keeps waiting for the API server
+ */
+export async function readHealthOnlySnapshot(scope: ClientAndNamespaces): Promise<ClusterSnapshot> {
+  const reading = await BestEffortClusterReader.begin(scope);
+  const parts = {
+    lockLimits: [],
+    context: emptyPoliciesFencesAndHolders(new PolicyStore(scope.ownNamespace)),
+    findings: noEvidenceForLockFindings,
+  };
+  const snapshot = await completeSnapshotWithHealth(reading, new LockLoader(reading), parts);
+  const failure = firstNonRbacReadError(snapshot);
+  if (failure !== null) throw failure;
+  return snapshot;
+}
+
+export async function readPoliciesFencesAndHolders(
+  reading: BestEffortClusterReader,
+  loader: LockLoader,
+  only?: LockRef,
+): Promise<PoliciesFencesAndHolders> {
+  const [policies, facts, fences] = await Promise.all([
+    readPoliciesCollectingErrors(reading, only !== undefined),
+    reading.attempt(holderPodsGuessedMessage, loader.addFacts(reading, only)),
+    reading.attempt('fences are not known', readFenceNamesByLock(reading.client)),
+  ]);
+  for (const error of policies.errors) reading.note(policiesUnreadMessage, error);
+  await loader.findPods(reading);
+  await loader.addLeaseless(reading);
+  const { store } = policies;
+  const accounts = await reading.attempt(accountsUnread, readAccounts(reading, loader, store, only));
+  const releaseStops = await reading.attempt(stopsUnread, readReleaseStops(reading, loader, store));
+  return {
+    policies,
+    hasFacts: facts !== null,
+    fences,
+    leaseless: loader.leaseless.found,
+    accounts: accounts ?? new Map(),
+    releaseStops: releaseStops ?? new Map(),
+    limits: reading.takeLimits(),
+  };
+}
+
+const accountsUnread = 'the ServiceAccounts of holders are not known';
+const stopsUnread = 'whether early releases are stopped is not known';
+
+/**
+ * Reads the ServiceAccounts of the holders' pods where they matter: if a policy exempts a ServiceAccount, or to print the exemption that
+ * Apache Camel's election needs. @throws KubeError
+ */
+async function readAccounts(
+  { client }: BestEffortClusterReader,
+  loader: LockLoader,
+  store: PolicyStore,
+  only: LockRef | undefined,
+): Promise<ReadonlyMap<string, Requester>> {
+  const matters = ({ lock }: HolderPodClues): boolean => {
+    if (only !== undefined) return describeLock(lock) === describeLock(only);
+    const settings = store.effectiveFor(lock)?.settings;
+    return (
+      hasApacheCamelLabel(loader.locks.get(lock)?.last?.object) ||
+      (settings !== undefined && exemptsAnyServiceAccount(settings))
+    );
+  };
+  const accounts = new Map<string, Requester>();
+  for (const holder of loader.holders().filter(matters).slice(0, accountsMax)) {
+    const listed = loader.pods.index.resolve(holder);
+    // Ignore a pod that was found only by its name in another namespace. It may be another team's, and the command may suggest a policy
+    // that exempts the pod's ServiceAccount.
+    const isKnown = listed !== null && !isPodGuessedAcrossNamespaces(listed, holder.lock.namespace);
+    const known = holder.judged?.pod ?? (isKnown ? { ...listed, uid: '' } : null);
+    // If pods could not be listed, guess the pod's name from the holder's identity: the user may still have the permission `get`.
+    const pod = resolveHolderPod(holder.lock, holder.identity, known);
+    const account = pod && (await fetchServiceAccountUserOfPod(client, pod));
+    if (account !== null) accounts.set(describeLock(holder.lock), account);
+  }
+  return accounts;
+}
+
+/**
+ * Reads whether and why the early release of dead holders' locks has been stopped, in each namespace where a policy turns that release on.
+ * @throws KubeError
+ */
+async function readReleaseStops(
+  { client, ownNamespace }: BestEffortClusterReader,
+  loader: LockLoader,
+  store: PolicyStore,
+) {
+  const released = loader
+    .holders()
+    .filter(({ lock }) => policyReleasesDeadHolderLock(store.effectiveFor(lock)));
+  const namespaces = [...new Set(released.map(({ lock }) => lock.namespace))].slice(0, releaseStopsMax);
+  const stops = new Map<string, string | null>();
+  for (const each of namespaces)
+    stops.set(each, await readEarlyReleaseStopReason(client, ownNamespace, each));
+  return stops;
+}

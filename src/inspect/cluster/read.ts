@@ -1,0 +1,80 @@
+/** Helpers for reading from a cluster on behalf of a user who may lack some permissions. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { isKubeErrorOfKind, isObjectNotFoundError, KubeError } from '../../kube-client/errors.ts';
+import { listPages } from '../../kube-client/list.ts';
+import type { Lease, Pod } from '../../kube-client/objects.ts';
+import { get, getOrThrow } from '../../kube-client/requests.ts';
+import type { WatchedObject, WatchedResource } from '../../kube-client/resource.ts';
+import { leases, namespaces, pods } from '../../kube-client/resources.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { nodeLeaseNamespace } from '../../policy/built-in.ts';
+import { replicaSelector } from '../../webhook/replica/names.ts';
+
+export interface ClientAndNamespaces {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  /** The namespace whose locks the command is about; null means all namespaces. */
+  readonly namespace: string | null;
+  readonly ownNamespace: string;
+}
+
+export function resultOrKubeError<T>(read: Promise<T>): Promise<T | KubeError> {
+  return read.catch((error: unknown) => {
+    if (error instanceof KubeError) return error;
+    throw error;
+  });
+}
+
+/** Resolves to null if the request is denied or fails. Meant for optional data that only adds a hint to the output. */
+export async function nullOnKubeError<T>(read: Promise<T>): Promise<T | null> {
+  const result = await resultOrKubeError(read);
+  return result instanceof KubeError ? null : result;
+}
+
+/** Lists a resource page by page. A resource that the API server does not serve counts as empty. @throws KubeError */
+export async function forEachListedObject<T>(
+  client: KubeClient,
+  resource: WatchedResource<T>,
+  visit: (object: WatchedObject<T>) => void,
+): Promise<void> {
+  try {
+    await listPages(client, resource, (page) => page.forEach(visit), new AbortController().signal);
+  } catch (error) {
+    if (!isKubeErrorOfKind(error, 'not-found')) throw error;
+  }
+}
+
+/** Resolves to one warning, which starts with `consequence`, if RBAC denies the request, and to none if it succeeds. */
+export async function warningIfForbidden(
+  consequence: string,
+  read: Promise<unknown>,
+): Promise<readonly string[]> {
+  try {
+    await read;
+    return [];
+  } catch (error) {
+    if (!isKubeErrorOfKind(error, 'forbidden')) throw error;
+    return [`${consequence}: ${error.message}`];
+  }
+}
+
+/** Whether the API server says that the namespace does not exist. A failed request gives false, as this only feeds a hint. */
+export async function isNamespaceMissing(client: KubeClient, namespace: string): Promise<boolean> {
+  return isObjectNotFoundError(
+    await resultOrKubeError(getOrThrow(client, { ...namespaces, name: namespace })),
+  );
+}
+
+/** Reads the Lease of a pod's node. Null if the pod has no node, or the Lease does not exist. @throws KubeError */
+export async function readNodeLease(client: KubeClient, pod: Pod | null | undefined): Promise<Lease | null> {
+  const name = pod?.spec?.nodeName;
+  return name ? get(client, { ...leases, namespace: nodeLeaseNamespace, name }) : null;
+}
+
+/** @throws KubeError */
+export async function listReplicaPods(client: KubeClient, ownNamespace: string): Promise<readonly Pod[]> {
+  const replicas: Pod[] = [];
+  const resource = { ...pods, namespace: ownNamespace, labelSelector: replicaSelector };
+  await forEachListedObject(client, resource, ({ object }) => replicas.push(object));
+  return replicas;
+}

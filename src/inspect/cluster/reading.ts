@@ -1,0 +1,103 @@
+/**
+ * One best-effort pass of reads from a cluster. It fetches each object at most once, and turns a denied or failed request into a warning
+ * for the user instead of an exception.
+ */
+import { get } from '../../kube-client/requests.ts';
+import type { KubeClient, KubeResponse } from '../../kube-client/client.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import { sampleServerTime, type ServerTimeSample } from '../../kube-client/server-time.ts';
+import { monotonicMs } from '../../core/time.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { missingDateHeaderError, toObjectReadResult, type ObjectReadResult } from './installation.ts';
+import { distinctUnreadData, type UnreadData } from './limits.ts';
+import { resultOrKubeError, type ClientAndNamespaces } from './read.ts';
+
+export class BestEffortClusterReader implements ClientAndNamespaces {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  /** The namespace whose locks are read; null means all. `status` narrows it for a user who may not list all locks. */
+  namespace: string | null;
+  readonly ownNamespace: string;
+  readonly #time: ServerTimeSample;
+  /** One slot per request for its warning, in the order of sending, so that two runs print their warnings in the same order. */
+  readonly #attempts: { limit?: UnreadData }[] = [];
+
+  /**
+   * Starts a pass of reads by asking the API server for its time, which every user may do. @throws KubeError if the API server does not
+   * answer
+   */
+  static async begin({
+    client,
+    clock,
+    namespace,
+    ownNamespace,
+  }: ClientAndNamespaces): Promise<BestEffortClusterReader> {
+    const scope = { client: askingOnce(client), clock, namespace, ownNamespace };
+    const time = await sampleServerTime(scope.client, clock);
+    if (time === null) throw missingDateHeaderError();
+    return new BestEffortClusterReader(scope, time);
+  }
+
+  private constructor(scope: ClientAndNamespaces, time: ServerTimeSample) {
+    this.client = scope.client;
+    this.clock = scope.clock;
+    this.namespace = scope.namespace;
+    this.ownNamespace = scope.ownNamespace;
+    this.#time = time;
+  }
+
+  /** Estimates the API server's current time: the time in its first response, plus the time that has passed since. */
+  time(): ServerTimeSample {
+    const { sentAt, receivedAt, dateMs } = this.#time;
+    const now = this.clock.monotonicMs();
+    const passedMs = now - receivedAt;
+    return { sentAt: monotonicMs(sentAt + passedMs), receivedAt: now, dateMs: Math.floor(dateMs + passedMs) };
+  }
+
+  /** Awaits a request. If it is denied or fails, resolves to null, and records `consequence` as a warning for the user. */
+  async attempt<T>(consequence: string, read: Promise<T>): Promise<T | null> {
+    const result = await this.settle(consequence, read);
+    return result instanceof KubeError ? null : result;
+  }
+
+  /** Awaits a request. If it is denied or fails, resolves to the KubeError, and records `consequence` as a warning for the user. */
+  async settle<T>(consequence: string, read: Promise<T>): Promise<T | KubeError> {
+    const slot: { limit?: UnreadData } = {};
+    this.#attempts.push(slot);
+    const result = await resultOrKubeError(read);
+    if (result instanceof KubeError) slot.limit = { consequence, error: result };
+    return result;
+  }
+
+  async object<T>(consequence: string, place: ObjectApiLocation<T>): Promise<ObjectReadResult<T>> {
+    return toObjectReadResult<T>(await this.settle(consequence, get(this.client, place)));
+  }
+
+  note(consequence: string, error: KubeError | null = null): void {
+    this.#attempts.push({ limit: { consequence, error } });
+  }
+
+  /**
+   * Returns and clears the warnings about unreadable data since the last call. Each part of a snapshot keeps its own warnings, because a
+   * watching command refreshes the parts at different times.
+   */
+  takeLimits(): readonly UnreadData[] {
+    return distinctUnreadData(this.#attempts.splice(0).flatMap(({ limit }) => limit ?? []));
+  }
+}
+
+/** Makes repeated GETs of one path reuse the first response, except those with a query, whose lists may be large. */
+function askingOnce(client: KubeClient): KubeClient {
+  const answers = new Map<string, Promise<KubeResponse>>();
+  return {
+    ...client,
+    request: (request) => {
+      if (request.method !== 'GET' || Object.keys(request.query ?? {}).length > 0)
+        return client.request(request);
+      const answer = answers.get(request.path) ?? client.request(request);
+      answers.set(request.path, answer);
+      return answer;
+    },
+  };
+}

@@ -1,0 +1,123 @@
+/**
+ * Finds out quickly why locks have lost their leaders, for the commands that list locks. It reads no logs, only Events and the pods of
+ * locks that have no leader or a new one. Unreadable Events and pods are skipped silently, because diagnosis is not the main job of those
+ * commands.
+ */
+import type { Pod } from '../../../kube-client/objects.ts';
+import { readPodByName } from '../../../kube-client/pod-reports.ts';
+import { coreEvents } from '../../../kube-client/resources.ts';
+import { describeLock } from '../../../core/lock.ts';
+import { addEvidenceFromLockObject, mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
+import { addEvidenceFromKubernetesEvent } from '../../../features/diagnosis/event-facts.ts';
+import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../../features/diagnosis/evidence.ts';
+import { diagnoseLockLosses, type LockLossIncident } from '../../../features/diagnosis/incident.ts';
+import { evidenceWithPodNamesCorrected } from '../../../features/diagnosis/known-pods.ts';
+import { mergeDuplicateLockLosses } from '../../../features/diagnosis/merge.ts';
+import {
+  factsFromNodeLease,
+  lifecycleFactsOfPod,
+  guessPodFromHolderIdentity,
+} from '../../../features/diagnosis/pod-facts.ts';
+import { describeRepeatedHolderRestarts } from '../../../features/diagnosis/restarts.ts';
+import type { LockLoader } from '../lock-loader.ts';
+import { currentHolderOfLock } from '../pods/holder.ts';
+import {
+  abandonedLocksUnknownMessage,
+  evidenceOfPodsHoldingLocks,
+  readDeletedOrScaledDownWorkloads,
+} from '../pods/workload-facts.ts';
+import { forEachListedObject, nullOnKubeError, readNodeLease, type ClientAndNamespaces } from '../read.ts';
+import type { BestEffortClusterReader } from '../reading.ts';
+import type { EvidenceForLockFindings } from '../snapshot.ts';
+
+export interface DiagnosisWithoutLogs extends Pick<EvidenceForLockFindings, 'diagnosed' | 'abandoned'> {
+  /** The recent cases in which a lock lost its leader, without orderly handovers and old locks that a program has left behind. */
+  readonly incidents: readonly LockLossIncident[];
+  readonly evidence: DiagnosisEvidence;
+}
+
+/** LIMIT: by default, the diagnosis looks back for one hour, which is how long Kubernetes keeps Events. */
+const recentMs = 3_600_000;
+/** LIMIT: at most this many pods are read, because each takes two requests, all sent at once. `diagnose` reads more. */
+const podsMax = 30;
+
+export async function diagnoseLocksWithoutLogs(
+  reading: BestEffortClusterReader,
+  loader: LockLoader,
+  agoMs = recentMs,
+): Promise<DiagnosisWithoutLogs> {
+  const { client, namespace, ownNamespace } = reading;
+  const { locks, pods: holderPods } = loader;
+  const now = loader.now();
+  const nowMs = now.min;
+  const evidence = { ...emptyDiagnosisEvidence(), findPod: holderPods.finder(locks, now) };
+  const holders = new Map<string, string | null>();
+  for (const history of locks.all()) {
+    const { lock, last, record } = history;
+    if (last === null || !mayBeElectionLock(lock, ownNamespace)) continue;
+    addEvidenceFromLockObject(evidence, lock, last.state, nowMs);
+    const [key, holder] = [describeLock(lock), currentHolderOfLock(history, now)];
+    const pod = holder && holderPods.index.resolve(holder);
+    // If the holder's pod is not among the running pods, guess its name from the identity and fetch it later: it may have finished. The
+    // guess is reported only if that pod exists.
+    holders.set(
+      key,
+      pod === null ? guessPodFromHolderIdentity(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`,
+    );
+  }
+  const events = { ...coreEvents, namespace, fieldSelector: 'involvedObject.kind=Lease' };
+  await nullOnKubeError(
+    forEachListedObject(client, events, ({ object }) => addEvidenceFromKubernetesEvent(evidence, object)),
+  );
+
+  const losses = mergeDuplicateLockLosses(evidenceWithPodNamesCorrected(evidence)).filter(
+    ({ lock, next }) => holders.has(lock) && (next?.atMs ?? nowMs) > nowMs - agoMs,
+  );
+  const newestFirst = losses.toSorted((a, b) => b.atMs - a.atMs);
+  const wanted = new Set(
+    newestFirst
+      .flatMap(({ lock, pod, holder }) => [
+        pod ?? guessPodFromHolderIdentity(lock, holder ?? ''),
+        holders.get(lock) ?? null,
+      ])
+      .filter((each) => each !== null),
+  );
+  const read = async (key: string) =>
+    [key, await nullOnKubeError(readPod(reading, key, evidence, nowMs))] as const;
+  const pods = new Map(await Promise.all([...wanted].slice(0, podsMax).map(read)));
+  const gone = await reading.attempt(
+    abandonedLocksUnknownMessage,
+    readDeletedOrScaledDownWorkloads(client, losses, holderPods),
+  );
+  const whole = { ...evidence, facts: evidence.facts.concat(evidenceOfPodsHoldingLocks(loader), gone ?? []) };
+
+  const diagnosis = diagnoseLockLosses(whole);
+  const abandoned = [...diagnosis.incidents, ...diagnosis.abandoned].flatMap(({ lock, abandoned: why }) =>
+    why === undefined ? [] : [[lock, why] as const],
+  );
+  const incidents = diagnosis.incidents.filter(
+    ({ lock, cause, time, ledAgain, ongoing, pod }) =>
+      holders.has(lock) &&
+      cause !== 'Released' &&
+      (Date.parse(ledAgain ?? time) >= nowMs - agoMs || (ongoing && pods.get(pod ?? '') != null)),
+  );
+  const diagnosed = [...Map.groupBy(incidents, ({ lock }) => lock)].map(([lock, ofLock]) => {
+    const restarts = describeRepeatedHolderRestarts(pods.get(holders.get(lock) ?? '') ?? null, ofLock, nowMs);
+    return [lock, { open: ofLock.filter(({ ongoing }) => ongoing), restarts }] as const;
+  });
+  return { incidents, evidence: whole, diagnosed: new Map(diagnosed), abandoned: new Map(abandoned) };
+}
+
+async function readPod(
+  { client }: ClientAndNamespaces,
+  key: string,
+  { facts }: DiagnosisEvidence,
+  nowMs: number,
+): Promise<Pod | null> {
+  const [namespace = '', name = ''] = key.split('/');
+  const pod = await readPodByName(client, { namespace, name });
+  if (pod === null) return null;
+  const lease = await nullOnKubeError(readNodeLease(client, pod));
+  facts.push(...lifecycleFactsOfPod(pod, nowMs), ...factsFromNodeLease(key, lease, nowMs));
+  return pod;
+}

@@ -1,0 +1,268 @@
+/**
+ * Finds risks to elections that show in the candidates' pods, such as a rollout that is stuck waiting for the lock. It reads no logs, and
+ * fetches only the pods that look suspect.
+ */
+import { readPodByName } from '../../../kube-client/pod-reports.ts';
+import { coreEvents } from '../../../kube-client/resources.ts';
+import { describeLock, releasedLeaseDurationMs } from '../../../core/lock.ts';
+import { serverTimeOfLastRenewal } from '../../../core/stamps.ts';
+import { findCandidatesByLock } from '../../../features/diagnosis/candidates.ts';
+import { allowedLeaderlessTimeMs } from '../../../features/diagnosis/classify.ts';
+import { addEvidenceFromKubernetesEvent } from '../../../features/diagnosis/event-facts.ts';
+import {
+  emptyDiagnosisEvidence,
+  type LockAcquisition,
+  type DiagnosisEvidence,
+} from '../../../features/diagnosis/evidence.ts';
+import { describeCompetingWorkloads, isLockSharedByDesign } from '../../../features/diagnosis/rivals.ts';
+import { roundingMs, usualLeaseMs } from '../../../features/diagnosis/timing.ts';
+import type { ElectionCandidatePod } from '../../../features/history/candidates.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import type { ElectionRiskMessages } from '../../locks/lock-findings.ts';
+import type { LockHistory } from '../../locks/lock-history.ts';
+import type { LockLoader } from '../lock-loader.ts';
+import { holderOfLockAtTime, currentHolderOfLock } from '../pods/holder.ts';
+import { isPodOfNewerRevision, type WorkloadPod, type WorkloadPodStore } from '../pods/workloads.ts';
+import { forEachListedObject } from '../read.ts';
+import type { BestEffortClusterReader } from '../reading.ts';
+import {
+  hasPodRestartedRepeatedly,
+  rolloutRisksOfHeldLock,
+  candidateRisksOfLeaderlessLock,
+  type WorkloadPodWithObject,
+} from './replica-findings.ts';
+import { describeRenamedLock, type LockWithLeaderPod } from './two-locks.ts';
+
+/** LIMIT: at most this many pods are read in full to confirm a risk to an election, because each takes a request. */
+const podReadsMax = 200;
+
+const unchecked = 'stuck rollouts and missing candidates were not checked';
+
+/**
+ * Finds the risks that the candidates' pods show for each lock in `elections`, keyed by lock. `evidence` comes from
+ * `diagnoseLocksWithoutLogs`.
+ */
+export async function readCandidatePodRisks(
+  reading: BestEffortClusterReader,
+  loader: LockLoader,
+  elections: readonly LockHistory[],
+  evidence: DiagnosisEvidence,
+): Promise<ReadonlyMap<string, ElectionRiskMessages>> {
+  const { workloads, index, error } = loader.pods;
+  if (workloads === null) {
+    reading.note(unchecked, error);
+    return new Map();
+  }
+  const acquisitions = evidence.acquisitions.concat(elections.flatMap((each) => knownTerms(each, loader)));
+  const isListed = (namespace: string): boolean => index.namespaces?.includes(namespace) ?? true;
+  const candidates = findCandidatesByLock({ ...evidence, acquisitions }, workloads.all(), isListed);
+  const locks = elections.map((history) => {
+    const ofLock = candidates.get(describeLock(history.lock)) ?? [];
+    return { history, candidates: ofLock, holder: lastHolderOf(history, ofLock, loader) };
+  });
+  const unknown = locks.filter(
+    ({ history, holder }) => holder === null && vacancyOf(history, loader)?.isReleased,
+  );
+  if (unknown.length > 0)
+    reading.note(
+      `missing candidates were not checked for ${countWithNoun(unknown.length, 'released lock')}, because the last holder’s pod is not known`,
+    );
+  const reader = new CandidateReader(reading, loader, workloads, locks);
+  const hazards = new Map<string, ElectionRiskMessages>();
+  for (const each of locks) {
+    const lock = describeLock(each.history.lock);
+    const rivals = describeCompetingWorkloads(lock, each.candidates);
+    const ofReplicas = await reading.attempt(unchecked, reader.read(each));
+    hazards.set(lock, { ...(rivals !== null && { 'two-workloads': rivals }), ...ofReplicas });
+  }
+  return hazards;
+}
+
+interface WantedLock {
+  readonly history: LockHistory;
+  readonly candidates: readonly ElectionCandidatePod[];
+  /** The pod of the lock's present holder, or of the last holder if the lock is free. Null if that pod is not known. */
+  readonly holder: ElectionCandidatePod | null;
+}
+
+/**
+ * The acquisitions of a lock that are known even after their Events have expired: those that lockwarden's replicas have recorded, and the
+ * last one that the command has seen in the lock itself.
+ */
+function knownTerms(history: LockHistory, loader: LockLoader): readonly LockAcquisition[] {
+  const { lock, memory, last, lastHeld } = history;
+  const termOf = (
+    holder: string,
+    found: Pick<WorkloadPod, 'namespace' | 'name'> | null,
+    atMs: number,
+  ): LockAcquisition[] => {
+    const pod = found && `${found.namespace}/${found.name}`;
+    if (pod === null || Number.isNaN(atMs)) return [];
+    return [
+      { lock: describeLock(lock), holder, pod, process: pod, atMs, isElection: false, isLogged: false },
+    ];
+  };
+  const shared = memory.known.asserted
+    .filter(({ uid }) => uid === last?.state.uid)
+    .flatMap(({ holder, pod, acquireTime }) => termOf(holder, pod, Date.parse(acquireTime ?? '')));
+  const { holder = null, acquireTime = null } = lastHeld?.record ?? {};
+  const heldMs = last && serverTimeOfLastRenewal(last.state);
+  if (holder === null || heldMs === null) return shared;
+  const pod = loader.pods.index.resolve(holderOfLockAtTime(history, holder, heldMs, loader.now()));
+  return [...shared, ...termOf(holder, pod, Math.min(acquireTime?.at ?? heldMs, heldMs))];
+}
+
+function lastHolderOf(
+  history: LockHistory,
+  candidates: readonly ElectionCandidatePod[],
+  loader: LockLoader,
+): ElectionCandidatePod | null {
+  const holder = currentHolderOfLock(history, loader.now());
+  if (holder === null) return candidates.findLast(({ did }) => did === 'held') ?? null;
+  const found = loader.pods.index.resolve(holder);
+  return (found && candidates.find(({ pod }) => pod === `${found.namespace}/${found.name}`)) ?? null;
+}
+
+/** Whether the holder has renewed the lock since acquiring it. A program that uses it as a mutex or timer writes only once. */
+function isRenewed({ record }: LockHistory): boolean {
+  return (record?.renewTime?.at ?? 0) - (record?.acquireTime?.at ?? Infinity) >= roundingMs;
+}
+
+/**
+ * Says since when a lock has had no leader. Null unless the lock is used for an election, and has been free or expired for longer than a
+ * candidate needs to take it.
+ */
+function vacancyOf(history: LockHistory, loader: LockLoader) {
+  const { last, record, lastHeld } = history;
+  const sinceMs = last && serverTimeOfLastRenewal(last.state);
+  const isReleased = record?.holder == null;
+  const isElection = isReleased ? record?.leaseDurationMs === releasedLeaseDurationMs : isRenewed(history);
+  const leaseMs = lastHeld?.record.leaseDurationMs ?? usualLeaseMs;
+  // Unless the holder has released the lock, allow a whole lease duration, because a newly started candidate waits that long before it
+  // takes over.
+  const waitMs = isReleased ? allowedLeaderlessTimeMs(leaseMs) : leaseMs + allowedLeaderlessTimeMs(0);
+  if (sinceMs === null || !isElection || loader.now().min - sinceMs < waitMs) return null;
+  return currentHolderOfLock(history, loader.now())?.isLive === true
+    ? null
+    : { sinceMs, isReleased, graceMs: waitMs };
+}
+
+class CandidateReader {
+  readonly #reading: BestEffortClusterReader;
+  readonly #loader: LockLoader;
+  readonly #workloads: WorkloadPodStore;
+  /** The locks that the pods of each workload hold at present, keyed by workload. */
+  readonly #led: ReadonlyMap<string, readonly LockWithLeaderPod[]>;
+  readonly #pods = new Map<string, WorkloadPodWithObject | null>();
+
+  constructor(
+    reading: BestEffortClusterReader,
+    loader: LockLoader,
+    workloads: WorkloadPodStore,
+    locks: readonly WantedLock[],
+  ) {
+    this.#reading = reading;
+    this.#loader = loader;
+    this.#workloads = workloads;
+    this.#led = Map.groupBy(
+      locks.flatMap((each) => this.#ledLock(each) ?? []),
+      ({ leader }) => leader.workload,
+    );
+  }
+
+  /** @throws KubeError */
+  async read({ history, candidates, holder }: WantedLock): Promise<ElectionRiskMessages> {
+    if (holder === null) return {};
+    const replicas = candidates.flatMap(({ pod, workload, state }) =>
+      workload === holder.workload && state === 'runs' ? (this.#workloads.get(pod) ?? []) : [],
+    );
+    const led = this.#led.get(holder.workload) ?? [];
+    const [namespace = '', name = ''] = holder.pod.split('/');
+    const vacancy = vacancyOf(history, this.#loader);
+    const hazards =
+      vacancy === null
+        ? await this.#whileHeld(history, holder, replicas, led)
+        : candidateRisksOfLeaderlessLock(
+            await this.#readPods(replicas),
+            { ...vacancy, holder: name, holdsOtherLock: led.length > 0 },
+            this.#loader.now().min,
+          );
+    const isSeen = history.memory.known.asserted.some(({ pod }) => pod?.namespace === namespace);
+    return isSeen || namespace === history.lock.namespace ? hazards : markedAsGuess(hazards, namespace);
+  }
+
+  async #whileHeld(
+    history: LockHistory,
+    holder: ElectionCandidatePod,
+    replicas: readonly WorkloadPod[],
+    led: readonly LockWithLeaderPod[],
+  ): Promise<ElectionRiskMessages> {
+    const listed = this.#workloads.get(holder.pod);
+    if (history.record?.holder == null || listed === null) return {};
+    const own = led.find(({ lock }) => lock === describeLock(history.lock));
+    const hasOlderLeader =
+      own !== undefined && led.some(({ leader }) => isPodOfNewerRevision(listed, leader));
+    if (!hasOlderLeader && !replicas.some((each) => isPodOfNewerRevision(each, listed))) return {};
+    const read = await this.#readPods(replicas);
+    const leader = read.find(({ pod }) => pod === holder.pod);
+    if (leader === undefined) return {};
+    const others = read.filter((each) => each !== leader);
+    return {
+      ...rolloutRisksOfHeldLock(leader, others, this.#loader.now().min),
+      ...(hasOlderLeader && { 'two-locks': describeRenamedLock(own, led, read) }),
+    };
+  }
+
+  #ledLock({ history, candidates, holder }: WantedLock): LockWithLeaderPod | null {
+    const lock = describeLock(history.lock);
+    const leader = holder && this.#workloads.get(holder.pod);
+    const isLive = currentHolderOfLock(history, this.#loader.now())?.isLive === true;
+    if (leader === null || !isLive || !isRenewed(history) || isLockSharedByDesign(lock)) return null;
+    const earlierPods = candidates.flatMap(({ pod, workload, did }) =>
+      did === 'held' && workload === leader.workload && pod !== leader.pod ? pod : [],
+    );
+    return { lock, createdMs: history.last?.state.createdAt ?? 0, leader, earlierPods };
+  }
+
+  async #readPods(replicas: readonly WorkloadPod[]): Promise<readonly WorkloadPodWithObject[]> {
+    const unread = replicas.filter(({ pod }) => !this.#pods.has(pod));
+    if (this.#pods.size + unread.length > podReadsMax) {
+      this.#reading.note(
+        'some workloads were not checked for stuck rollouts and missing candidates: they have too many pods',
+      );
+      return [];
+    }
+    for (const replica of unread) this.#pods.set(replica.pod, await this.#readPod(replica));
+    return replicas.flatMap(({ pod }) => this.#pods.get(pod) ?? []);
+  }
+
+  async #readPod(replica: WorkloadPod): Promise<WorkloadPodWithObject | null> {
+    const object = await readPodByName(this.#reading.client, replica);
+    if (object === null || object.metadata?.deletionTimestamp != null) return null;
+    const isKilled =
+      hasPodRestartedRepeatedly(object) &&
+      (await this.#reading.attempt(unchecked, this.#isKilledByProbe(replica)));
+    return { ...replica, object, isKilledByProbe: isKilled === true };
+  }
+
+  async #isKilledByProbe({ namespace, name }: WorkloadPod): Promise<boolean> {
+    const evidence = emptyDiagnosisEvidence();
+    const events = { ...coreEvents, namespace, fieldSelector: `involvedObject.name=${name}` };
+    await forEachListedObject(this.#reading.client, events, ({ object }) =>
+      addEvidenceFromKubernetesEvent(evidence, object),
+    );
+    return evidence.facts.some((fact) => fact.kind === 'probeKill' && fact.pod === `${namespace}/${name}`);
+  }
+}
+
+/**
+ * Marks the messages about a lock as guesses, for a holder whose pod was found only by its name in another namespace. Different teams give
+ * their pods the same names.
+ */
+function markedAsGuess(hazards: ElectionRiskMessages, namespace: string): ElectionRiskMessages {
+  const marked = Object.entries(hazards).map(([code, message]) => [
+    code,
+    message && `if the holder is in ${namespace}, which is a guess from names: ${message}`,
+  ]);
+  return Object.fromEntries(marked) as ElectionRiskMessages;
+}

@@ -1,0 +1,119 @@
+/**
+ * Works out what commands say about one lock, which need not exist: whether a theft would be rejected, and how failover would go if its
+ * holder died. Pure.
+ *
+ * INVARIANT: an answer is null if it depends on something that could not be read.
+ */
+import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../../core/lock.ts';
+import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/time.ts';
+import { legacyLockKindAlsoHeld } from '../../../features/failover/dual-lock.ts';
+import { missingPatchPermissionMessage } from '../../../features/failover/blockers.ts';
+import { forecastFailoverIfHolderDies, type FailoverForecast } from '../../../features/failover/outlook.ts';
+import {
+  protectionOf,
+  protectionWithoutLeaseDuration,
+  type Protection,
+} from '../../../features/protection/protection.ts';
+import { theftMethodsFor, type TheftTarget } from '../../../features/protection/thefts.ts';
+import type { EffectivePolicy } from '../../../policy/effective.ts';
+import { defaultDeadHolderSettings } from '../../../policy/policy.ts';
+import { lacksPermissionToReleaseLocks } from '../policies.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+
+export function theftSimulationInputsFor(
+  { locks, seenAt, context, objects }: ClusterSnapshot,
+  lock: LockRef,
+): TheftTarget & { readonly now: Interval } {
+  const key = describeLock(lock);
+  return {
+    lock,
+    memory: locks.memoryOf(lock),
+    now: locks.serverTimeAt(seenAt[lock.kind]) ?? oneSecondIntervalFrom(serverMs(objects.nowMs)),
+    holder: context.accounts.get(key) ?? null,
+    holderProcess: context.holderDetails?.get(key)?.process ?? 'running',
+  };
+}
+
+/** Whether the command knows what checks writes to locks (the webhook, the stand-in or nothing), and with which settings. */
+export function isEnforcementStateKnown({
+  own: { state, doubt, installation, standIn },
+}: ClusterSnapshot): boolean {
+  if (state === 'NotInstalled' && standIn === 'Off' && installation.webhook === 'absent') return true;
+  // A command that looked for lockwarden in the wrong namespace has seen neither its heartbeat Lease nor a suspension.
+  if (doubt !== null || state === 'Elsewhere') return false;
+  return installation.webhook === 'called' || installation.isSuspended || standIn !== 'Unknown';
+}
+
+export function lockProtectionInSnapshot(snapshot: ClusterSnapshot, lock: LockRef): Protection | null {
+  const { leaseless, policies, hasFacts } = snapshot.context;
+  const target = theftSimulationInputsFor(snapshot, lock);
+  const isLeaseless = leaseless.has(describeLock(lock));
+  // The API server does not call the webhook for a ConfigMap or Endpoints object without a leader annotation, whatever the policies say.
+  if (
+    target.memory.stored?.state.reading.kind === 'none' ||
+    (isLeaseless && hasRecordInAnnotation(lock.kind))
+  )
+    return {
+      state: 'Nothing',
+      gaps: [{ cause: isLeaseless ? 'Untimed' : 'NoRecord', ways: theftMethodsFor(lock), subjects: [] }],
+    };
+  if (!isEnforcementStateKnown(snapshot)) return null;
+  const protection = protectionOf(
+    snapshot.own.installation,
+    target,
+    policies.store.effectiveFor(lock)?.settings ?? null,
+  );
+  if (isLeaseless) return protectionWithoutLeaseDuration(lock, protection);
+  if (hasFacts || protection.gaps.length === 0) return protection;
+  const gaps = protection.gaps.filter(({ cause }) => cause !== 'HolderUnknown');
+  return gaps.length === 0 ? null : { ...protection, gaps };
+}
+
+export function policyReleasesDeadHolderLock(effective: EffectivePolicy | null): boolean {
+  const action = effective?.deadHolder.action;
+  return action === 'Release' || action === 'ReleaseSilent';
+}
+
+/** Predicts how the lock would pass to a new leader if its holder died now. Null if that is not known, or if nobody holds the lock. */
+export function predictFailoverIfHolderDies(
+  snapshot: ClusterSnapshot,
+  lock: LockRef,
+): FailoverForecast | null {
+  const { locks, context } = snapshot;
+  const stateOf = (each: LockRef): LockState | null => locks.get(each)?.last?.state ?? null;
+  const state = stateOf(lock);
+  if (state === null || context.policies.errors.length > 0) return null;
+  const effective = context.policies.store.effectiveFor(lock);
+  const obstacle = policyReleasesDeadHolderLock(effective)
+    ? releaseObstacleIn(snapshot, lock.namespace)
+    : null;
+  const needsFacts = (effective?.deadHolder.action ?? 'Wait') !== 'Wait' && obstacle === null;
+  if (obstacle === undefined || (needsFacts && !context.hasFacts)) return null;
+  return forecastFailoverIfHolderDies({
+    kind: lock.kind,
+    state,
+    pod: locks.holderPod(lock),
+    deadHolder: effective?.deadHolder ?? defaultDeadHolderSettings,
+    obstacle,
+    olderKind: legacyLockKindAlsoHeld(lock, stateOf),
+    ...context.holderDetails?.get(describeLock(lock)),
+  });
+}
+
+/** Why lockwarden would not release a dead holder's lock early in a namespace. Null if it would, undefined if not known. */
+function releaseObstacleIn(
+  { own, objects, context }: ClusterSnapshot,
+  namespace: string,
+): string | null | undefined {
+  if (own.state === 'Suspended') return 'lockwarden is suspended';
+  if (objects.configuration.kind === 'missing') return 'lockwarden is not installed, or is turned off';
+  if (own.doubt !== null || own.state === 'Elsewhere') return undefined;
+  if (own.state === 'Down') return 'lockwarden does not answer';
+  const stop = context.releaseStops.get(namespace);
+  return (
+    stop ??
+    (lacksPermissionToReleaseLocks(context.policies, namespace)
+      ? missingPatchPermissionMessage(namespace)
+      : stop)
+  );
+}

@@ -1,0 +1,99 @@
+/**
+ * Reads the other webhooks, pods and Events that can show a leader election to be at risk. A failed read produces a warning, so that it is
+ * never mistaken for the absence of a risk.
+ */
+import type { VersionInfo } from '../../../kube-client/objects.ts';
+import { mutatingWebhookConfigurations, webhookConfigurations } from '../../../kube-client/resources.ts';
+import { describeLock } from '../../../core/lock.ts';
+import { fieldsOf } from '../../../core/locks/json.ts';
+import { ownWebhookConfigurationName } from '../../../webhook/registration/webhook-configuration.ts';
+import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
+import type { DiagnosisEvidence } from '../../../features/diagnosis/evidence.ts';
+import { usualLeaseMs } from '../../../features/diagnosis/timing.ts';
+import type { ElectionRiskMessages } from '../../locks/lock-findings.ts';
+import type { LockHistory } from '../../locks/lock-history.ts';
+import type { LockLoader } from '../lock-loader.ts';
+import type { LoadedPolicies } from '../policies.ts';
+import { forEachListedObject } from '../read.ts';
+import type { BestEffortClusterReader } from '../reading.ts';
+import type { EvidenceForLockFindings } from '../snapshot.ts';
+import { readCandidatePodRisks } from './candidate-hazards.ts';
+import { readLockFindingsFromEvents } from './lock-events.ts';
+import { describeWebhookRiskToRenewals, type ThirdPartyWebhook } from './other-webhooks.ts';
+
+/**
+ * The first Kubernetes minor version whose API server can load admission webhooks from files, which the API does not list.
+ * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.37.0/pkg/features/kube_features.go (ManifestBasedAdmissionControlConfig)
+ */
+const webhooksFromFilesMinor = 37;
+
+/**
+ * Finds the risks to each leader election, such as another webhook that could block renewals. `evidence` comes from
+ * `diagnoseLocksWithoutLogs`.
+ */
+export async function readElectionRisks(
+  reading: BestEffortClusterReader,
+  loader: LockLoader,
+  policies: LoadedPolicies,
+  evidence: DiagnosisEvidence,
+): Promise<Pick<EvidenceForLockFindings, 'hazards' | 'blindSpots'>> {
+  const hazards = new Map<string, ElectionRiskMessages>();
+  const elections = [...loader.locks.all()].filter(
+    ({ lock, record }) => record !== null && mayBeElectionLock(lock, reading.ownNamespace),
+  );
+  if (elections.length === 0) return { hazards, blindSpots: [] };
+  const webhooks = await reading.attempt('other webhooks were not checked', readWebhooks(reading));
+  const events = await reading.attempt(
+    'earlier near misses were not checked',
+    readLockFindingsFromEvents(reading, loader.now().min),
+  );
+  const acquisitions = evidence.acquisitions.concat(events?.formerTerms ?? []);
+  const ofCandidates = await readCandidatePodRisks(reading, loader, elections, { ...evidence, acquisitions });
+  for (const history of elections) {
+    const key = describeLock(history.lock);
+    const webhook = webhooks && hazardOfWebhooks(history, webhooks, policies);
+    const nearMiss = events?.nearMisses.get(key);
+    const flapping = events?.flapping.get(key);
+    hazards.set(key, {
+      ...(webhook !== null && { webhook }),
+      ...(nearMiss !== undefined && { 'near-miss': nearMiss }),
+      ...(flapping !== undefined && { flapping }),
+      ...ofCandidates.get(key),
+    });
+  }
+  return { hazards, blindSpots: await readBlindSpots(reading) };
+}
+
+async function readBlindSpots({ client }: BestEffortClusterReader): Promise<readonly string[]> {
+  const { body } = await client.request({ method: 'GET', path: '/version' });
+  const version: VersionInfo = fieldsOf(body);
+  // Providers append to the minor version, as in `37+`. An API server that reports no version is treated as new enough to load webhooks
+  // from files.
+  const isOlder = Number.parseInt(version.minor ?? '') < webhooksFromFilesMinor;
+  return isOlder ? [] : ['webhooks that the API server loads from files, because the API does not list them'];
+}
+
+async function readWebhooks({ client }: BestEffortClusterReader): Promise<readonly ThirdPartyWebhook[]> {
+  const webhooks: ThirdPartyWebhook[] = [];
+  const resources = { validating: webhookConfigurations, mutating: mutatingWebhookConfigurations };
+  for (const [type, resource] of Object.entries(resources)) {
+    await forEachListedObject(client, resource, ({ name, object }) => {
+      if (type === 'validating' && name === ownWebhookConfigurationName) return;
+      const configuration = `${type}webhookconfiguration/${name}`;
+      for (const entry of object.webhooks ?? []) webhooks.push({ configuration, entry });
+    });
+  }
+  return webhooks;
+}
+
+function hazardOfWebhooks(
+  { lock, last, lastHeld }: LockHistory,
+  webhooks: readonly ThirdPartyWebhook[],
+  { store, errors }: LoadedPolicies,
+): string | null {
+  const namespaceLabels = errors.length === 0 ? store.labelsOf(lock.namespace) : null;
+  const leaseMs = lastHeld?.record.leaseDurationMs ?? usualLeaseMs;
+  return (
+    last && describeWebhookRiskToRenewals(webhooks, { lock, object: last.object, leaseMs, namespaceLabels })
+  );
+}

@@ -1,0 +1,121 @@
+/**
+ * Reads the Events that lockwarden has recorded on locks in the last hour: dangerously late renewals, changes of holder, and identities
+ * that several processes share.
+ */
+import type { CoreEvent } from '../../../kube-client/objects.ts';
+import type { WatchedResource } from '../../../kube-client/resource.ts';
+import { coreEvents } from '../../../kube-client/resources.ts';
+import { flappingWindowMs } from '../../../core/flapping.ts';
+import type { LockAcquisition } from '../../../features/diagnosis/evidence.ts';
+import { printable } from '../../../text/print/text.ts';
+import { formatRfc3339Seconds } from '../../../text/print/words.ts';
+import {
+  lockFlappingEventReason,
+  formerHolderPodAnnotation,
+  twoWorkloadsOneLockEventReason,
+} from '../../../features/diagnosis/holder-changes.ts';
+import { lockNearlyLostEventReason } from '../../../features/diagnosis/near-miss.ts';
+import {
+  sharedIdentityEvidenceAnnotation,
+  sharedIdentityEventReason,
+  sharedIdentityEvidenceMaxAgeMs,
+} from '../../../features/diagnosis/shared-identity.ts';
+import { forEachListedObject, type ClientAndNamespaces } from '../read.ts';
+
+/** The problems of locks that lockwarden's replicas have reported in Events. The maps are keyed by `KIND/NAMESPACE/NAME`. */
+export interface LockFindingsFromEvents {
+  /** For each lock, a sentence about the latest renewal that came so late that the leader nearly lost the lock. */
+  readonly nearMisses: ReadonlyMap<string, string>;
+  /** For each lock whose holder has recently changed unusually often, the message of the Event that says so. */
+  readonly flapping: ReadonlyMap<string, string>;
+  /** For each lock that has passed from one workload to another according to lockwarden's Events, the pod that held it before. */
+  readonly formerTerms: readonly LockAcquisition[];
+}
+
+/** LIMIT: an Event's message is cut to this length. lockwarden's are shorter, but anybody in a namespace can write an Event. */
+const noteMax = 200;
+const evidenceMax = 900;
+
+/** @throws KubeError */
+export async function readLockFindingsFromEvents(
+  scope: ClientAndNamespaces,
+  nowMs: number,
+): Promise<LockFindingsFromEvents> {
+  const messageOf = ({ message = '' }: CoreEvent): string => printable(message, noteMax);
+  const nearMisses = await readNotes(scope, lockNearlyLostEventReason, messageOf);
+  const flapping = await readNotes(scope, lockFlappingEventReason, messageOf);
+  const moves = await readNotes(scope, twoWorkloadsOneLockEventReason, (event) =>
+    printable(event.metadata?.annotations?.[formerHolderPodAnnotation] ?? '', evidenceMax),
+  );
+  return {
+    nearMisses: latestSentences(nearMisses),
+    flapping: latestSentences(flapping.filter(({ atMs }) => nowMs - atMs < flappingWindowMs)),
+    formerTerms: moves.map(({ lock, atMs, note: pod }) => ({
+      lock,
+      atMs,
+      pod,
+      process: pod,
+      holder: null,
+      isElection: true,
+      isLogged: false,
+    })),
+  };
+}
+
+/** For each lock whose holder's identity is still shared at `nowMs`, the evidence from lockwarden's Event. @throws KubeError */
+export async function readSharedHolderIdentityEvents(
+  scope: ClientAndNamespaces,
+  nowMs: number,
+): Promise<ReadonlyMap<string, string>> {
+  const notes = await readNotes(scope, sharedIdentityEventReason, (event) =>
+    printable(event.metadata?.annotations?.[sharedIdentityEvidenceAnnotation] ?? '', evidenceMax),
+  );
+  const current = notes.filter(
+    ({ atMs, note }) => note !== '' && nowMs - atMs < sharedIdentityEvidenceMaxAgeMs,
+  );
+  // Use the Event that was created last. An Event with proof of a shared identity follows the one with a suspicion, and replicas may keep
+  // updating both.
+  const sorted = current.toSorted((a, b) => a.firstMs - b.firstMs);
+  return new Map(sorted.map(({ lock, note }) => [lock, note]));
+}
+
+interface Note {
+  readonly lock: string;
+  /** When the Event first occurred (`firstMs`), and when it last occurred (`atMs`). */
+  readonly firstMs: number;
+  readonly atMs: number;
+  readonly note: string;
+}
+
+/** Lists the Events on locks that have the given `reason`, oldest first. */
+async function readNotes(
+  scope: ClientAndNamespaces,
+  reason: string,
+  noteOf: (event: CoreEvent) => string,
+): Promise<readonly Note[]> {
+  const notes: Note[] = [];
+  await forEachListedObject(scope.client, eventsWith(reason, scope), ({ namespace, object }) => {
+    const { kind = '', namespace: ofLock, name = '' } = object.involvedObject ?? {};
+    const firstMs = Date.parse(object.eventTime ?? '');
+    const atMs = Date.parse(object.series?.lastObservedTime ?? '') || firstMs;
+    // Ignore an Event about a lock in another namespace, so that a user of one namespace cannot fake problems in another.
+    if (object.reason !== reason || ofLock !== namespace || Number.isNaN(firstMs)) return;
+    const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
+    notes.push({ lock, firstMs, atMs, note: noteOf(object) });
+  });
+  return oldestFirst(notes);
+}
+
+function latestSentences(notes: readonly Note[]): ReadonlyMap<string, string> {
+  return new Map(
+    notes.map(({ lock, atMs, note }) => [lock, `${note} (seen at ${formatRfc3339Seconds(atMs)})`]),
+  );
+}
+
+function eventsWith(reason: string, { namespace }: ClientAndNamespaces): WatchedResource<CoreEvent> {
+  return { ...coreEvents, namespace, fieldSelector: `reason=${reason}` };
+}
+
+function oldestFirst<T extends { readonly atMs: number }>(items: readonly T[]): readonly T[] {
+  return items.toSorted((a, b) => a.atMs - b.atMs);
+}

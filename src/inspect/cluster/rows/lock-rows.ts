@@ -1,0 +1,258 @@
+/** Builds one table row for each lock of a cluster, with its holder, lease state, policies, protection and problems. Pure. */
+import { describeLock, hasRecordInAnnotation, type LockRef } from '../../../core/lock.ts';
+import type { HolderWithPodState, DurationlessLock } from '../../../core/locks/durationless-holders.ts';
+import type { DurationlessLockProgram } from '../../../core/locks/durationless.ts';
+import { mayBeLock } from '../../../core/locks/registry.ts';
+import type { Interval } from '../../../core/time.ts';
+import type { FailoverForecast } from '../../../features/failover/outlook.ts';
+import type { ProtectionGap } from '../../../features/protection/gaps.ts';
+import {
+  lockDisplayStateOf,
+  printableTruncatedName,
+  type LockDisplayState,
+} from '../../../webhook/judge/lock-view.ts';
+import type { ProtectionState } from '../../../features/protection/protection.ts';
+import { isAddOnLock } from '../../../policy/add-ons.ts';
+import { isNodeLease, describeWhyLockIsExcluded } from '../../../policy/built-in.ts';
+import { hasApacheCamelLabel } from '../../locks/client-form.ts';
+import { policyYamlForApacheCamelLock } from '../../locks/exception.ts';
+import { findingNeedsAttention } from '../../locks/finding-codes.ts';
+import type { LockFinding } from '../../locks/lock-findings.ts';
+import type { LockHistory } from '../../locks/lock-history.ts';
+import { compareLocksByName } from '../../locks/lock-store.ts';
+import { onePodPerIdentityPolicyYaml } from '../../locks/one-pod-policy.ts';
+import type { KnownLockState } from '../../locks/seen-write.ts';
+import { currentHolderOfLock, type HolderPodClues } from '../pods/holder.ts';
+import type { HolderPod } from '../pods/pod-index.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { predictFailoverIfHolderDies, lockProtectionInSnapshot } from './claims.ts';
+import { findingsForLockRow, findingsForDurationlessLock } from './row-findings.ts';
+
+/** The program and the holders of a lock that has no lease duration. The strings are already escaped for printing. */
+export interface DurationlessLockHolders {
+  readonly program: DurationlessLockProgram;
+  readonly holders: readonly Pick<HolderWithPodState, 'identity' | 'role' | 'pod'>[];
+}
+
+export interface LockRow extends LockDisplayState, ShownProtection {
+  readonly pod: HolderPod | null;
+  readonly renewedEveryMs: number | null;
+  /**
+   * Lower and upper bounds on how far the holder's clock is ahead of the API server's. Without a watch, they come from comparing the renew
+   * time with the API server's timestamp in managedFields.
+   */
+  readonly clockOffsetMs: Interval | null;
+  readonly client: string | null;
+  /** How the lock would pass to a new leader if its holder died now. Null if the lock is free, or if that is not known. */
+  readonly ifHolderDies: FailoverForecast | null;
+  /** The fences that reject writes by this lock's former leaders. Null if the user may not read fences. */
+  readonly fences: readonly string[] | null;
+  readonly findings: readonly LockFinding[];
+  readonly leaseless: DurationlessLockHolders | null;
+}
+
+interface ShownProtection {
+  /** How well the lock is protected against theft. Null if an object that this depends on could not be read. */
+  readonly protection: ProtectionState | null;
+  /** The ways to steal the lock that lockwarden would not reject. Null if the lock's protection is not known. */
+  readonly gaps: readonly ProtectionGap[] | null;
+  /** False if a policy that may cover the lock could not be read. `guarded`, `policies` and `enforcement` may then be wrong. */
+  readonly arePoliciesKnown: boolean;
+  /** False if the lock has no lease duration or renew time, so that there is nothing to enforce. */
+  readonly hasLease: boolean;
+  /** Set if the lock belongs to an add-on in `kube-system`, which is excluded by default, and a policy could protect it. */
+  readonly isAddOn?: true;
+}
+
+/** A snapshot of the cluster without the data on lockwarden's health. `PlainRow` has the fields of a lock's table row that need no more. */
+type SeenLocks = Omit<ClusterSnapshot, 'objects' | 'own' | 'hasAllLocks' | 'lockLimits'>;
+type PlainRow = Omit<LockRow, keyof ShownProtection | 'ifHolderDies'>;
+
+export interface LockProblem extends LockFinding {
+  readonly lock: string;
+}
+
+/** One table row for each lock that exists, sorted by namespace, name and kind. */
+export function lockRowsOf(snapshot: ClusterSnapshot): readonly LockRow[] {
+  return locksIn(snapshot).flatMap((lock) => lockRowOf(snapshot, lock) ?? []);
+}
+
+/** The problems of all locks, sorted by namespace, name and kind. They do not depend on lockwarden's health. */
+export function problemsOfAllLocks(seen: SeenLocks): readonly LockProblem[] {
+  return locksIn(seen).flatMap((lock) =>
+    (plainRowOf(seen, lock, true)?.findings ?? [])
+      .filter(({ code }) => findingNeedsAttention(code))
+      .map((finding) => ({ lock: describeLock(lock), ...finding })),
+  );
+}
+
+function locksIn({ locks, context }: SeenLocks): readonly LockRef[] {
+  const all = [...locks.all(), ...context.leaseless.values()].map(
+    ({ lock }) => [describeLock(lock), lock] as const,
+  );
+  return [...new Map(all).values()].sort(compareLocksByName);
+}
+
+/** Builds one lock's table row. Null if the object does not exist or is not a lock, such as a ConfigMap without a leader annotation. */
+export function lockRowOf(snapshot: ClusterSnapshot, lock: LockRef): LockRow | null {
+  const row = plainRowOf(snapshot, lock, snapshot.objects.configuration.kind !== 'missing');
+  return (
+    row && {
+      ...row,
+      ifHolderDies: predictFailoverIfHolderDies(snapshot, lock),
+      ...shownProtection(snapshot, lock),
+    }
+  );
+}
+
+function plainRowOf(seen: SeenLocks, lock: LockRef, isRegistered: boolean): PlainRow | null {
+  const history = seen.locks.get(lock);
+  const last = history?.last ?? null;
+  if (history !== null && last !== null && mayBeLock(lock.kind, last.object))
+    return rowWithRecord(seen, history, last, isRegistered);
+  const found = seen.context.leaseless.get(describeLock(lock));
+  return found !== undefined && hasRecordInAnnotation(lock.kind) ? rowWithoutRecord(found) : null;
+}
+
+function shownProtection(snapshot: ClusterSnapshot, lock: LockRef): ShownProtection {
+  const { locks, context, ownNamespace } = snapshot;
+  const { record = null, last = null } = locks.get(lock) ?? {};
+  const { state = null, gaps = null } = lockProtectionInSnapshot(snapshot, lock) ?? {};
+  // Also look for a missing lease duration in the lock itself, because `gaps` (the ways to steal the lock) lists that cause only while the
+  // webhook is called.
+  const lacksLease =
+    context.leaseless.has(describeLock(lock)) ||
+    gaps?.[0]?.cause === 'Untimed' ||
+    (record?.holder != null &&
+      record.leaseDurationMs === null &&
+      context.policies.store.effectiveFor(lock) !== null);
+  // Do not suggest a policy for every add-on's lock: no policy applies in lockwarden's own namespace, and a plain policy would reject the
+  // takeovers that Apache Camel makes by design.
+  const isAddOn = isAddOnLock(lock) && lock.namespace !== ownNamespace && !hasApacheCamelLabel(last?.object);
+  const arePoliciesKnown = knowsPolicies(snapshot, lock);
+  return { protection: state, gaps, arePoliciesKnown, hasLease: !lacksLease, ...(isAddOn && { isAddOn }) };
+}
+
+/**
+ * Whether all policies that could cover a lock were read. Always true in lockwarden's own namespace, where no policy applies, and for node
+ * Leases, which are no elections and would fill the output by the thousand.
+ */
+function knowsPolicies({ context, ownNamespace }: SeenLocks, lock: LockRef): boolean {
+  return context.policies.errors.length === 0 || isNodeLease(lock) || lock.namespace === ownNamespace;
+}
+
+function rowWithoutRecord(found: DurationlessLock): PlainRow {
+  const { lock, state, program, holders } = found;
+  const identities = [...new Set(holders.map(({ identity }) => identity))];
+  return {
+    ...lockDisplayStateOf({ lock, state, observation: null, effective: null }, null),
+    ...(holders.length > 0 && { holder: printableTruncatedName(identities.join(', ')), lease: 'untimed' }),
+    pod: identities.length === 1 ? (holders[0]?.pod ?? null) : null,
+    renewedEveryMs: null,
+    clockOffsetMs: null,
+    client: program,
+    fences: [],
+    findings: findingsForDurationlessLock(found),
+    leaseless: durationlessLockHoldersOf(found),
+  };
+}
+
+export function durationlessLockHoldersOf({ program, holders }: DurationlessLock): DurationlessLockHolders {
+  return {
+    program,
+    holders: holders.map(({ identity, role, pod }) => ({
+      identity: printableTruncatedName(identity),
+      role,
+      pod,
+    })),
+  };
+}
+
+function rowWithRecord(
+  snapshot: SeenLocks,
+  history: LockHistory,
+  last: KnownLockState,
+  isRegistered: boolean,
+): PlainRow {
+  const { locks, context, findings, ownNamespace } = snapshot;
+  const { lock } = history;
+  const { store } = context.policies;
+  const at = snapshot.seenAt[lock.kind];
+  const serverNow = locks.serverTimeAt(at);
+  const effective = store.effectiveFor(lock);
+  const seen = locks.shown(lock, at)?.observation ?? null;
+  // The watch may have delivered a renewal after the moment of the snapshot, which would make the renewal's age negative.
+  const observation = seen && { ...seen, ageMs: { ...seen.ageMs, max: Math.max(0, seen.ageMs.max) } };
+  const view = lockDisplayStateOf({ lock, state: last.state, observation, effective }, serverNow);
+  const key = describeLock(lock);
+  const found = !hasRecordInAnnotation(lock.kind) ? context.leaseless.get(key) : undefined;
+  // `ofHolder` drops the details of the holder's pod if the watch has delivered a new holder since the pods were read.
+  const leaseless = found !== undefined && view.leaseDurationMs === null ? ofHolder(found, history) : null;
+  const pod = leaseless?.holders[0]?.pod ?? podOf(snapshot, currentHolderOfLock(history, serverNow));
+  const unguardedWhy = isRegistered
+    ? whyNotJudged(view, snapshot)
+    : 'lockwarden is not registered in this cluster';
+  return {
+    ...view,
+    guarded: view.guarded && unguardedWhy === null,
+    pod,
+    renewedEveryMs: history.renewals.everyMs,
+    clockOffsetMs: history.clockOffset(),
+    client: leaseless?.program ?? history.client()?.name ?? null,
+    fences: context.fences && (context.fences.get(key) ?? []),
+    findings: findingsForLockRow({
+      view,
+      pod,
+      history,
+      at,
+      settings: effective?.settings ?? null,
+      unguardedWhy,
+      ownNamespace,
+      diagnosed: findings.diagnosed.get(key),
+      abandoned: findings.abandoned.get(key),
+      hazards: { ...findings.hazards.get(key), 'shared-identity': findings.sharedIdentities.get(key) },
+      onePodPolicy: () => onePodPerIdentityPolicyYaml(lock, store),
+      leaseless,
+      policy: policyYamlForApacheCamelLock(lock, last.object, effective, context.accounts.get(key) ?? null),
+    }),
+    leaseless: leaseless && durationlessLockHoldersOf(leaseless),
+  };
+}
+
+/** While the list of pods is outdated, a holder's missing pod counts as unknown, not gone, because it may have started since. */
+function podOf({ pods, arePodsCurrent }: SeenLocks, holder: HolderPodClues | null): HolderPod | null {
+  const pod = holder && pods.resolve(holder);
+  return pod?.state === 'gone' && !arePodsCurrent ? { ...pod, state: 'unknown' } : pod;
+}
+
+function ofHolder(found: DurationlessLock, { record }: LockHistory): DurationlessLock {
+  const identity = record?.holder ?? null;
+  if (identity === (found.holders[0]?.identity ?? null)) return found;
+  return {
+    ...found,
+    holders: identity === null ? [] : [{ identity, role: null, podName: null, pod: null, end: null }],
+  };
+}
+
+function whyNotJudged(view: LockDisplayState, snapshot: SeenLocks): string | null {
+  return view.guarded || !knowsPolicies(snapshot, view)
+    ? null
+    : describeWhyLockIsExcluded(view, snapshot.ownNamespace);
+}
+
+export function problemsOfLockRow({ findings }: LockRow): readonly LockFinding[] {
+  return findings.filter(({ code }) => findingNeedsAttention(code));
+}
+
+/** A lock's remarks and problems, except the remark that it is excluded, which the output shows as the lock's protection. */
+export function findingsToPrintForLock({ findings }: LockRow): readonly LockFinding[] {
+  return findings.filter(({ code }) => code !== 'unguarded');
+}
+
+/**
+ * Whether a lock seems to be left over from a program that is gone. That is no proof that all is well: only logs can show that a pod is
+ * still failing to acquire the lock.
+ */
+export function isAbandonedLock({ findings }: Pick<LockRow, 'findings'>): boolean {
+  return findings.some(({ code }) => code === 'abandoned');
+}

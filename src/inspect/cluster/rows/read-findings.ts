@@ -1,0 +1,59 @@
+/** Reads Events, pods and other webhooks, to find the problems of locks that the lock objects alone do not show. */
+import { KubeError } from '../../../kube-client/errors.ts';
+import { get } from '../../../kube-client/requests.ts';
+import { webhookConfigurations } from '../../../kube-client/resources.ts';
+import { ownWebhookConfigurationName } from '../../../webhook/registration/webhook-configuration.ts';
+import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
+import type { LockLoader } from '../lock-loader.ts';
+import { currentHolderOfLock } from '../pods/holder.ts';
+import type { LoadedPolicies } from '../policies.ts';
+import { resultOrKubeError, type ClientAndNamespaces } from '../read.ts';
+import type { BestEffortClusterReader } from '../reading.ts';
+import { noEvidenceForLockFindings, type EvidenceForLockFindings } from '../snapshot.ts';
+import { diagnoseLocksWithoutLogs } from './brief-diagnosis.ts';
+import { readElectionRisks } from './hazards.ts';
+import { readSharedHolderIdentityEvents } from './lock-events.ts';
+
+/**
+ * @param isThorough whether to look for restarts and risks to elections too. If false, the function only tells abandoned locks from
+ * outages, and looks for shared holder identities, which takes one request while all locks have leaders.
+ */
+export async function readEvidenceForLockFindings(
+  reading: BestEffortClusterReader,
+  loader: LockLoader,
+  policies: LoadedPolicies,
+  isThorough: boolean,
+): Promise<EvidenceForLockFindings> {
+  const brief =
+    isThorough || hasLeaderlessLock(reading, loader) ? await diagnoseLocksWithoutLogs(reading, loader) : null;
+  const hazards =
+    isThorough && brief !== null ? await readElectionRisks(reading, loader, policies, brief.evidence) : null;
+  // Only lockwarden's replicas record Events about shared holder identities, so skip the search if it is not installed.
+  const mayShare = loader.locks.size > 0 && (await readIsWebhookRegistered(reading)) !== false;
+  const unread = 'shared identities were not checked';
+  const shared = mayShare
+    ? await reading.attempt(unread, readSharedHolderIdentityEvents(reading, loader.now().min))
+    : null;
+  return {
+    ...noEvidenceForLockFindings,
+    ...(brief && { diagnosed: brief.diagnosed, abandoned: brief.abandoned }),
+    ...hazards,
+    sharedIdentities: shared ?? new Map(),
+    limits: reading.takeLimits(),
+  };
+}
+
+export function hasLeaderlessLock({ ownNamespace }: ClientAndNamespaces, loader: LockLoader): boolean {
+  const elections = [...loader.locks.all()].filter(
+    ({ lock, record }) => record !== null && mayBeElectionLock(lock, ownNamespace),
+  );
+  return elections.some((each) => currentHolderOfLock(each, loader.now())?.isLive !== true);
+}
+
+/** Whether lockwarden's webhook configuration exists. Null if it cannot be read. */
+export async function readIsWebhookRegistered({ client }: BestEffortClusterReader): Promise<boolean | null> {
+  const configuration = await resultOrKubeError(
+    get(client, { ...webhookConfigurations, name: ownWebhookConfigurationName }),
+  );
+  return configuration instanceof KubeError ? null : configuration !== null;
+}

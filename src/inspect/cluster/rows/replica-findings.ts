@@ -1,0 +1,181 @@
+/**
+ * Detects three problems from the pods of a holder's workload: a rollout that is stuck waiting for the lock, a lock that no pod tries to
+ * acquire, and leader election that is turned off. Pure.
+ */
+import type { ContainerStatus, Pod } from '../../../kube-client/objects.ts';
+import { workloadOf } from '../../../core/pod-names.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
+import { arePodsOfDifferentReplicaSets } from '../../../features/diagnosis/abandoned.ts';
+import { findLeaderElectFlagInPod } from '../../../features/diagnosis/remedy/election-flags.ts';
+import { printable } from '../../../text/print/text.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
+import type { ElectionRiskMessages } from '../../locks/lock-findings.ts';
+import { isPodOfNewerRevision, workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
+
+export interface WorkloadPodWithObject extends WorkloadPod {
+  readonly object: Pod;
+  /** Whether the kubelet has lately restarted one of the pod's containers because a liveness or startup probe failed. */
+  readonly isKilledByProbe: boolean;
+}
+
+/**
+ * LIMIT: a new pod that is not ready after this long is suspected of waiting for the lock. Controllers are ready within seconds; slower
+ * ones have a startup probe or an initial delay, for which extra time is allowed.
+ */
+const readyWithinMs = 60_000;
+/** LIMIT: a pod is checked for a failing liveness or startup probe after this many restarts, as one may be an accident. */
+const restartsMin = 2;
+
+/** Finds the risks while `leader` holds a lock: pods of its workload with leader election off, or a stuck rollout. */
+export function rolloutRisksOfHeldLock(
+  leader: WorkloadPodWithObject,
+  others: readonly WorkloadPodWithObject[],
+  nowMs: number,
+): ElectionRiskMessages {
+  // If the leader also has the flag that turns leader election off, that flag must be about a different election.
+  const off = others.filter(
+    (each) => isOff(each) && !isOff(leader) && runningMs(each, nowMs) > readyWithinMs,
+  );
+  if (off.length > 0) return { 'no-election': `${turnedOff(off)}, beside the leader ${leader.name}` };
+  return { 'stuck-rollout': stuckRollout(leader, others, nowMs) };
+}
+
+/**
+ * Describes a rollout whose new pod cannot become ready without the lock. Undefined if a pod other than the leader is ready, because
+ * readiness then does not depend on leading.
+ */
+function stuckRollout(
+  leader: WorkloadPodWithObject,
+  others: readonly WorkloadPodWithObject[],
+  nowMs: number,
+): string | undefined {
+  if (!isReady(leader) || others.some(isReady)) return undefined;
+  const [sign] = others.flatMap((each) =>
+    isPodOfNewerRevision(each, leader) ? (signOfWaiting(each, nowMs) ?? []) : [],
+  );
+  return (
+    sign &&
+    `the rollout of ${workloadNameOf(leader.name, leader.object)} seems to wait for this lock: ${sign}, and only the leader ${leader.name} is ready`
+  );
+}
+
+/**
+ * Describes the symptom that suggests that a new pod is waiting for the lock: it stays unready, or its liveness or startup probe fails.
+ * Null for a pod that crashes by itself, or is still within its startup probe.
+ */
+function signOfWaiting(replica: WorkloadPodWithObject, nowMs: number): string | null {
+  const { name, object, isKilledByProbe } = replica;
+  if (isKilledByProbe)
+    return `the new pod ${name} fails its liveness or startup probe, and has been restarted ${restartsOf(object)} times`;
+  const forMs = runningMs(replica, nowMs);
+  const hasStarted = statusesOf(object).every(({ started }) => started !== false);
+  return hasStarted && forMs > readyWithinMs + initialDelayMs(object)
+    ? `the new pod ${name} has run for ${formatTimeSpan(forMs)} without becoming ready`
+    : null;
+}
+
+/** Whether a pod has restarted often enough to make it worth reading its Events for failed liveness or startup probes. */
+export function hasPodRestartedRepeatedly(pod: Pod): boolean {
+  return restartsOf(pod) >= restartsMin;
+}
+
+/** A lock that has been free or expired for longer than a candidate needs to take it. */
+export interface LeaderlessLockInfo {
+  /** The name of the pod that last held the lock. */
+  readonly holder: string;
+  /** The time of the lock's release or last renewal, since which it has had no leader. */
+  readonly sinceMs: number;
+  readonly isReleased: boolean;
+  /** How long a new pod may need to acquire the lock. A pod that has run for less time is not suspected of ignoring it. */
+  readonly graceMs: number;
+  readonly holdsOtherLock: boolean;
+}
+
+/**
+ * Finds out why a lock has no leader although its workload runs: leader election is off, or no pod tries to acquire the lock. `replicas`
+ * are the pods of the last holder's workload, of all revisions.
+ */
+export function candidateRisksOfLeaderlessLock(
+  replicas: readonly WorkloadPodWithObject[],
+  vacancy: LeaderlessLockInfo,
+  nowMs: number,
+): ElectionRiskMessages {
+  const { sinceMs, isReleased, graceMs, holdsOtherLock } = vacancy;
+  const { changed = [], same = [] } = Object.groupBy(
+    replicas.filter((each) => runningMs(each, nowMs) > graceMs),
+    (each) => (mayHaveChanged(each, replicas, vacancy) ? 'changed' : 'same'),
+  );
+  const off = changed.filter(isOff);
+  if (off.length > 1)
+    return { 'no-election': `${turnedOff(off)}, and nobody has led since ${formatRfc3339Seconds(sinceMs)}` };
+  // Suspect that leader election is off only if at least two new pods ignore the lock, and the workload holds no other lock. A single pod
+  // needs no election, and a new revision may have renamed the lock.
+  const idle = holdsOtherLock ? [] : changed.filter((each) => !isOff(each));
+  const [first, second] = idle.filter(({ object }) => findLeaderElectFlagInPod(object) === null);
+  if (first !== undefined && second !== undefined)
+    return {
+      'no-election': `the election of ${workloadNameOf(first.name, first.object)} seems to be off: nobody has led since ${formatRfc3339Seconds(sinceMs)}, although the newer ${podsRun(idle)}. If they fail to get the lock instead, \`lockwarden diagnose\` finds that in their logs`,
+    };
+  if (!isReleased || same.length + idle.length === 0) return {};
+  const hint =
+    same.length === 0
+      ? '. A newer pod may fail to get the lock, which `lockwarden diagnose` finds in its log'
+      : '';
+  return {
+    'no-candidate': `it was released at ${formatRfc3339Seconds(sinceMs)}, and nobody has stood for it since, although the ${podsRun([...same, ...idle])}${hint}`,
+  };
+}
+
+/**
+ * Whether a pod may be of another revision than the lock's last holder, and so have other flags. If the holder's pod is gone, its revision
+ * is known only for a Deployment, from the pod's name.
+ */
+function mayHaveChanged(
+  replica: WorkloadPod,
+  replicas: readonly WorkloadPod[],
+  { holder, sinceMs }: LeaderlessLockInfo,
+): boolean {
+  const own = replicas.find(({ name, createdMs }) => name === holder && !(createdMs > sinceMs));
+  if (own !== undefined) return replica.revision !== own.revision;
+  return workloadOf(holder)?.kind !== 'Deployment' || arePodsOfDifferentReplicaSets(holder, replica.name);
+}
+
+function isOff({ object }: WorkloadPodWithObject): boolean {
+  return findLeaderElectFlagInPod(object)?.isOn === false;
+}
+
+function turnedOff(replicas: readonly WorkloadPodWithObject[]): string {
+  const { name = '', object = {} } = replicas[0] ?? {};
+  const flag = printable(findLeaderElectFlagInPod(object)?.text ?? '');
+  return `the election of ${workloadNameOf(name, object)} is off: the ${podsRun(replicas)} with ${flag}`;
+}
+
+function podsRun([first, ...others]: readonly WorkloadPod[]): string {
+  return `pod ${first?.name ?? ''} ${others.length === 0 ? 'runs' : `and ${countWithNoun(others.length, 'other')} run`}`;
+}
+
+function statusesOf(pod: Pod): readonly ContainerStatus[] {
+  return pod.status?.containerStatuses ?? [];
+}
+
+function restartsOf(pod: Pod): number {
+  return Math.max(0, ...statusesOf(pod).map(({ restartCount = 0 }) => restartCount));
+}
+
+/** Whether all containers of a pod are ready. Its Ready condition would also depend on the node and on readiness gates. */
+function isReady({ object }: WorkloadPodWithObject): boolean {
+  const statuses = statusesOf(object);
+  return statuses.length > 0 && statuses.every((status) => status.ready === true);
+}
+
+/** How long all containers of a pod have been running; 0 if any of them is not running. */
+function runningMs({ object }: WorkloadPodWithObject, nowMs: number): number {
+  const starts = statusesOf(object).map(({ state }) => Date.parse(state?.running?.startedAt ?? ''));
+  const lastMs = Math.max(...starts);
+  return Number.isFinite(lastMs) ? nowMs - lastMs : 0;
+}
+
+function initialDelayMs(pod: Pod): number {
+  const delays = pod.spec?.containers?.map((each) => each.readinessProbe?.initialDelaySeconds ?? 0) ?? [];
+  return 1_000 * Math.max(0, ...delays);
+}

@@ -1,0 +1,208 @@
+/** Finds and explains the problems and anomalies of one lock, for the lock's row in `lockwarden locks`. Pure. */
+import { flappingHolderChangesMin, flappingWindowMs } from '../../../core/flapping.ts';
+import { releasedLeaseDurationMs, type LockRecord, type LockRef } from '../../../core/lock.ts';
+import { deadHolderPodReportsOf, type DurationlessLock } from '../../../core/locks/durationless-holders.ts';
+import { formatDurationInSeconds } from '../../../core/message.ts';
+import {
+  isForeignLockInOwnNamespace,
+  isLockwardensOwnLock,
+  lockInOwnNamespaceAdvice,
+} from '../../../core/neighbours.ts';
+import { responsiblePolicyFor, floorAndOwnSettings, type Settings } from '../../../core/settings.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
+import type { MonotonicMs } from '../../../core/time.ts';
+import type { LockDisplayState } from '../../../webhook/judge/lock-view.ts';
+import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
+import { printable } from '../../../text/print/text.ts';
+import { formatRfc3339Seconds } from '../../../text/print/words.ts';
+import { apacheCamelTakeoverExplanation } from '../../locks/exception.ts';
+import type { FindingCode } from '../../locks/finding-codes.ts';
+import {
+  lockFindingsFromMessagesByCode,
+  recentElectionRiskMessages,
+  type ElectionRiskMessages,
+  type LockFinding,
+} from '../../locks/lock-findings.ts';
+import type { LockHistory } from '../../locks/lock-history.ts';
+import {
+  holderClockSkewWarning,
+  leaseTooShortWarning,
+  leaseTooLongWarning,
+  renewalAfterExpiryWarning,
+  unreadableLockWarning,
+  missingLeaseTimingWarning,
+} from '../../locks/remarks.ts';
+import type { HolderPod } from '../pods/pod-index.ts';
+import type { LockDiagnosis } from '../snapshot.ts';
+
+interface FindingInputs {
+  readonly view: LockDisplayState;
+  readonly pod: HolderPod | null;
+  readonly history: LockHistory;
+  readonly at: MonotonicMs;
+  /** The settings by which lockwarden checks writes to the lock. Null if neither a policy nor the defaults cover it. */
+  readonly settings: Settings | null;
+  /** Why the lock is excluded from lockwarden's checks; null if its writes are checked. */
+  readonly unguardedWhy: string | null;
+  readonly ownNamespace: string;
+  readonly leaseless: DurationlessLock | null;
+  /** The YAML of the policy that a program needs if it takes unexpired locks by design, as Apache Camel does; otherwise null. */
+  readonly policy: string | null;
+  /** Builds the YAML of a policy that allows only one pod per identity, to suggest if several pods share the holder's. */
+  readonly onePodPolicy: () => string | null;
+  readonly diagnosed?: LockDiagnosis | undefined;
+  /** Why the lock seems abandoned, for example because its workload was deleted. Undefined if it does not. */
+  readonly abandoned?: string | undefined;
+  readonly hazards?: ElectionRiskMessages | undefined;
+}
+
+/**
+ * LIMIT: an expired lock is reported only after this long, because a candidate may be about to take it. client-go's candidates retry every
+ * 2 s plus up to 120 % jitter: 4.4 s.
+ */
+const candidateRetryMs = 5_000;
+/** LIMIT: the maximum length of a Kubernetes name. */
+const nameMax = 253;
+
+/**
+ * The advice for a lock that seems abandoned. A pod that fails to acquire the lock, for example for lack of permissions, leaves no trace in
+ * the lock, so only its log can tell an outage from a leftover.
+ */
+const unlessWanted =
+  'The lock may be deleted, unless a pod fails to take it: `lockwarden diagnose` reads the logs';
+
+export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[] {
+  const { view, history, settings, unguardedWhy, leaseless, policy, abandoned } = inputs;
+  const unguarded = unguardedWhy && `it is not checked: ${unguardedWhy}`;
+  if (electsNobody(inputs)) return lockFindingsFromMessagesByCode({ unguarded });
+  // For an abandoned lock, skip all other checks, because they are about a running election. The lease must still be expired or free, since
+  // the watch may have delivered a new holder meanwhile.
+  if (abandoned !== undefined && (view.lease === 'expired' || view.lease === 'free'))
+    return lockFindingsFromMessagesByCode({
+      abandoned: `${printable(abandoned)}. ${unlessWanted}`,
+      unguarded,
+    });
+  const held = history.record?.holder == null ? null : history.record;
+  // A release sets the lease to one second, and some clients leave their identity in the lock. That says nothing about their leases.
+  const mayBeReleased = view.lease === 'expired' && held?.leaseDurationMs === releasedLeaseDurationMs;
+  const timed = mayBeReleased ? null : held;
+  const foreseen = recentElectionRiskMessages(history, inputs.ownNamespace, inputs.at, inputs.hazards);
+  const findings = lockFindingsFromMessagesByCode({
+    ...foreseen,
+    expired: expired(inputs),
+    'no-candidate': noCandidate(inputs) ?? foreseen['no-candidate'],
+    'pod-gone': leaseless === null ? podGone(inputs) : holdersGone(leaseless),
+    'needs-policy':
+      policy && `${apacheCamelTakeoverExplanation}, and lockwarden rejects that while the lease is live`,
+    restarts: inputs.diagnosed?.restarts ?? null,
+    flapping: flapping(inputs) ?? foreseen.flapping,
+    // Do not report a wrong clock for the holders of lockwarden's own Leases, whose renew times can look too old without one. The heartbeat
+    // Lease's renew time is that of the last confirmed webhook call, and a later write to any of these Leases, as to add a label, gives it
+    // a newer managedFields timestamp.
+    'clock-off': isLockwardensOwnLock(view, inputs.ownNamespace)
+      ? null
+      : holderClockSkewWarning(history, ' (--watch can prove it)'),
+    durations: leaseTooLongWarning(view, held) ?? (settings && timed && durations(timed, settings, history)),
+    untimed:
+      settings !== null && leaseless === null && view.lease === 'untimed'
+        ? missingLeaseTimingWarning(held)
+        : null,
+    unreadable: unreadableLockWarning(history),
+    'own-namespace': isForeignLockInOwnNamespace(view, inputs.ownNamespace) ? lockInOwnNamespaceAdvice : null,
+    unguarded,
+  });
+  return findings.map((each) => withPolicy(each, inputs));
+}
+
+/**
+ * Whether a Lease is only a liveness signal, like a node's, and no election. Nobody takes over such a Lease, so its expiry is not a missing
+ * leader. An expired Lease that is named after its holder and has no acquire time counts as such a signal in any namespace.
+ */
+function electsNobody({ view, history: { record }, settings, ownNamespace }: FindingInputs): boolean {
+  if (view.namespace === ownNamespace) return false;
+  if (!mayBeElectionLock(view, ownNamespace)) return settings === null;
+  if (record?.holder == null || record.acquireTime !== null || record.leaseDurationMs === null) return false;
+  return view.lease === 'expired' && `-${view.name}`.endsWith(`-${record.holder}`);
+}
+
+const onePodInForce =
+  'The policy that leaves one leader is in force. This report ends within a minute after it has taken effect';
+
+function withPolicy(finding: LockFinding, { policy, onePodPolicy, settings }: FindingInputs): LockFinding {
+  const { code, message } = finding;
+  if (code === 'shared-identity' && settings?.onePodPerIdentity === true)
+    return { ...finding, message: `${message}. ${onePodInForce}` };
+  const cure = code === 'needs-policy' ? policy : code === 'shared-identity' ? onePodPolicy() : null;
+  return cure == null ? finding : { ...finding, policy: cure };
+}
+
+/** The problems of a ConfigMap lock that has no leader annotation and never expires: holders whose pods are gone. */
+export function findingsForDurationlessLock(leaseless: DurationlessLock): readonly LockFinding[] {
+  return lockFindingsFromMessagesByCode({ 'pod-gone': holdersGone(leaseless) });
+}
+
+/** Describes the holders of a never-expiring lock whose pods are gone, with the remedy, which differs between programs. */
+function holdersGone(leaseless: DurationlessLock): string | null {
+  const all = deadHolderPodReportsOf(leaseless);
+  const remedies = new Set(all.map(({ remedy }) => remedy));
+  return all.length === 0
+    ? null
+    : `${all.map(({ evidence }) => evidence).join('; ')}. ${[...remedies].join(' ')}`;
+}
+
+function expired({ view, diagnosed }: FindingInputs): string | null {
+  const { lease, leaseDurationMs, renewedAgoMs } = view;
+  if (lease !== 'expired' || leaseDurationMs === null || renewedAgoMs === null) return null;
+  const overMs = renewedAgoMs.min - leaseDurationMs;
+  if (overMs < candidateRetryMs) return null;
+  const cause = diagnosed?.open.find(({ cause }) => cause !== 'Unknown' && cause !== 'NoCandidate')?.cause;
+  const why = cause === undefined ? '' : ` (${cause}: see \`lockwarden diagnose\`)`;
+  return `its lease of ${formatDurationInSeconds(leaseDurationMs)} expired ${formatTimeSpan(overMs)} ago, and nobody has taken it${why}`;
+}
+
+function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | null {
+  const incident = diagnosed?.open.find(({ cause }) => cause === 'NoCandidate');
+  if (incident === undefined || (lease !== 'free' && lease !== 'expired')) return null;
+  return `nobody has led since ${formatRfc3339Seconds(Date.parse(incident.time))}, although the pod ${printable(incident.pod ?? '')} runs: see \`lockwarden diagnose\``;
+}
+
+/**
+ * Reports a lock whose holder's pod is gone. A pod that was only guessed from the holder's identity is not reported while the lease is
+ * live, because the identity may name something other than a pod.
+ */
+function podGone({ pod, view: { lease } }: FindingInputs): string | null {
+  if (pod?.state !== 'gone' || lease === 'free') return null;
+  const name = printable(`${pod.namespace}/${pod.name}`, 2 * nameMax);
+  if (pod.told === 'judged') return `the pod ${name} took it, and does not run any more`;
+  if (lease === 'live') return null;
+  return `by its identity its holder is the pod ${name}, and no such pod runs`;
+}
+
+/**
+ * Reports a lock whose holder changes too often. Only changes that the command has seen count. `leaseTransitions` is ignored, because a
+ * restore from a backup brings the count of another cluster.
+ */
+function flapping({ history, at }: FindingInputs): string | null {
+  const recent = history.changedAt.filter((changedAt) => at - changedAt <= flappingWindowMs).length;
+  if (recent < flappingHolderChangesMin) return null;
+  return `it was seen to change hands ${recent} times in the last ${formatTimeSpan(flappingWindowMs)}`;
+}
+
+function durations(held: LockRecord, settings: Settings, { renewals }: LockHistory): string | null {
+  const leaseMs = held.leaseDurationMs;
+  if (leaseMs === null) return null;
+  for (const each of floorAndOwnSettings(settings)) {
+    const { min, max } = each.leaseDurationMs;
+    const policy = responsiblePolicyFor(each, 'LeaseDurationOutOfBounds');
+    if (min !== null && leaseMs < min)
+      return `its lease of ${formatDurationInSeconds(leaseMs)} is shorter than the ${formatDurationInSeconds(min)} that ${policy} asks for`;
+    if (max !== null && leaseMs > max)
+      return `its lease of ${formatDurationInSeconds(leaseMs)} is longer than the ${formatDurationInSeconds(max)} that ${policy} allows`;
+  }
+  return leaseTooShortWarning(held, settings.toleranceMs) ?? renewalAfterExpiryWarning(renewals, leaseMs);
+}
+
+/** Whether a problem of one of lockwarden's own Leases only follows from its outage, which commands report instead. */
+export function isCausedByLockwardenOutage(code: FindingCode, lock: LockRef, ownNamespace: string): boolean {
+  return (code === 'expired' || code === 'pod-gone') && isLockwardensOwnLock(lock, ownNamespace);
+}

@@ -1,0 +1,66 @@
+/** Finds a rollout that has renamed the lock, so that the old and the new revision each have a leader. Pure. */
+import { parseLockRef } from '../../../core/lock.ts';
+import { identityContainsNodeName, identityContainsPodName } from '../../../core/pod-names.ts';
+import {
+  wasLockRenamedByRollout,
+  type HolderPodWithEarlierHolders,
+} from '../../../features/diagnosis/renamed.ts';
+import { workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
+import type { WorkloadPodWithObject } from './replica-findings.ts';
+
+export interface LockWithLeaderPod {
+  readonly lock: string;
+  readonly createdMs: number;
+  readonly leader: WorkloadPod;
+  /** The other pods of the leader's workload that held the lock earlier, as `NAMESPACE/NAME`. */
+  readonly earlierPods: readonly string[];
+}
+
+/**
+ * Describes a rollout that has renamed its lock, so that the workload has two leaders; undefined if there is no sign of that. `newer` is
+ * the suspected new lock, `led` has all locks that the workload holds, and `replicas` has its pods.
+ */
+export function describeRenamedLock(
+  newer: LockWithLeaderPod,
+  led: readonly LockWithLeaderPod[],
+  replicas: readonly WorkloadPodWithObject[],
+): string | undefined {
+  const { own = [], older = [] } = Object.groupBy(led, ({ leader }) =>
+    leader.name === newer.leader.name ? 'own' : 'older',
+  );
+  // If more than two pods hold the workload's locks, the locks are probably shards, and not one renamed lock.
+  const [newPod, oldPod, third] = [...new Set([newer, ...older].map(({ leader }) => leader.name))].map(
+    (name) => replicas.find((each) => each.name === name),
+  );
+  if (newPod === undefined || oldPod === undefined || third !== undefined) return undefined;
+  const rolledOutMs = Math.min(
+    ...replicas.filter(({ revision }) => revision === newPod.revision).map(({ createdMs }) => createdMs),
+  );
+  const isNew = own.every(({ createdMs }) => createdMs >= rolledOutMs);
+  const isOld = older.every(({ createdMs }) => createdMs <= newer.createdMs);
+  // If the new pod has more containers than the old one, the new lock may belong to a new sidecar with its own election.
+  const hasNewContainer = containersOf(newPod) > containersOf(oldPod);
+  if (!isNew || !isOld || hasNewContainer || isOwnLock(newer, newPod)) return undefined;
+  if (!wasLockRenamedByRollout(successionOf(newPod, own), successionOf(oldPod, older))) return undefined;
+  const others = older.map(({ lock }) => lock).join(' and ');
+  return `${workloadNameOf(newPod.name, newPod.object)} seems to have two leaders, because a rollout has changed its lock: the new pod ${newPod.name} holds this one, and the old pod ${oldPod.name} holds ${others}`;
+}
+
+function successionOf(
+  { pod }: WorkloadPod,
+  locks: readonly LockWithLeaderPod[],
+): HolderPodWithEarlierHolders {
+  return { pod, earlierPods: locks.flatMap(({ earlierPods }) => earlierPods) };
+}
+
+function containersOf({ object }: WorkloadPodWithObject): number {
+  return object.spec?.containers?.length ?? 0;
+}
+
+/** Whether a Lease is named after its holder's pod or node. Some programs keep one Lease per pod or node, and those are not elections. */
+function isOwnLock({ lock }: LockWithLeaderPod, { name, object }: WorkloadPodWithObject): boolean {
+  const ofLock = parseLockRef(lock).name;
+  return (
+    identityContainsPodName(ofLock, name) || identityContainsNodeName(ofLock, object.spec?.nodeName ?? '')
+  );
+}

@@ -1,0 +1,99 @@
+/** Counts a cluster's locks by their protection against theft. Locks whose protection is not known are not counted. Pure. */
+import { emptyLockMemory } from '../../core/lock-memory.ts';
+import { describeLock } from '../../core/lock.ts';
+import { builtInDefaults } from '../../core/settings.ts';
+import {
+  describeProtectionGap,
+  protectionGapGroupingKey,
+  type ProtectionGapDescription,
+  type ProtectionGap,
+} from '../../features/protection/gaps.ts';
+import {
+  emptyProtectionCounts,
+  protectionOf,
+  type ProtectionCounts,
+  type ProtectionState,
+} from '../../features/protection/protection.ts';
+import { builtInSettings } from '../../policy/built-in.ts';
+import type { LockRow } from './rows/lock-rows.ts';
+import type { ClusterSnapshot } from './snapshot.ts';
+
+/** A group of locks that can all be stolen for the same reason. Its text is worded for the first lock of the group. */
+export interface StealableLockGroup extends ProtectionGapDescription {
+  readonly cause: ProtectionGap['cause'];
+  readonly locks: readonly string[];
+}
+
+export interface LockCountsByProtection {
+  /** The cluster's default protection: that of a Lease that no policy selects by name or namespace. */
+  readonly byDefault: ProtectionState;
+  readonly locks: ProtectionCounts;
+  /** The number of locks that the built-in defaults exclude on purpose, by protection state. The field `locks` counts them too. */
+  readonly leftOut: ProtectionCounts;
+  /** The names of the excluded locks that belong to add-ons in `kube-system`, and that a policy could protect. */
+  readonly addOns: readonly string[];
+  /** The number of locks that have no lease duration or renew time, and so nothing to enforce. The field `locks` counts them too. */
+  readonly leaseless: ProtectionCounts;
+  /**
+   * The locks that can be stolen, grouped by the reason. Empty while lockwarden is suspended or its webhook is not called, because that one
+   * reason then applies to all locks.
+   */
+  readonly exposed: readonly StealableLockGroup[];
+}
+
+export function countLocksByProtection(
+  snapshot: ClusterSnapshot,
+  rows: readonly LockRow[],
+): LockCountsByProtection {
+  const { installation } = snapshot.own;
+  const [locks, leftOut, leaseless] = [
+    emptyProtectionCounts(),
+    emptyProtectionCounts(),
+    emptyProtectionCounts(),
+  ];
+  const addOns: string[] = [];
+  const exposed = new Map<string, StealableLockGroup & { readonly locks: string[] }>();
+  for (const row of rows) {
+    const { protection: state, gaps } = row;
+    if (state === null) continue;
+    locks[state] += 1;
+    if (!row.hasLease) leaseless[state] += 1;
+    else if (builtInSettings(row, snapshot.ownNamespace) !== builtInDefaults && row.enforcement !== 'Deny') {
+      leftOut[state] += 1;
+      if (row.isAddOn === true) addOns.push(describeLock(row));
+    } else if (installation.webhook === 'called' && !installation.isSuspended)
+      for (const gap of gaps ?? []) {
+        const exposure = exposed.get(protectionGapGroupingKey(gap)) ?? {
+          cause: gap.cause,
+          ...describeProtectionGap(gap),
+          locks: [],
+        };
+        exposed.set(protectionGapGroupingKey(gap), exposure);
+        exposure.locks.push(describeLock(row));
+      }
+  }
+  return {
+    byDefault: defaultIn(snapshot),
+    locks,
+    leftOut,
+    addOns,
+    leaseless,
+    exposed: [...exposed.values()],
+  };
+}
+
+/** A made-up Lease for finding the default protection. No namespace can have this name, so only policies for all namespaces cover it. */
+const anyLock = { kind: 'Lease', namespace: '-', name: '-' } as const;
+
+function defaultIn({ own: { installation }, context }: ClusterSnapshot): ProtectionState {
+  // To find the default protection, pretend that the webhook matches the made-up Lease and that no replica fails. A provider may restrict
+  // webhooks to namespaces with some label, which the made-up namespace lacks.
+  const selectsAll = {
+    ...installation,
+    failures: [],
+    isViewStale: false,
+    failurePolicyFor: () => installation.failurePolicyFor(anyLock) ?? 'Ignore',
+  };
+  const target = { lock: anyLock, memory: emptyLockMemory, now: null };
+  return protectionOf(selectsAll, target, context.policies.store.resolve(anyLock)?.settings ?? null).state;
+}

@@ -1,0 +1,181 @@
+/**
+ * Keeps a snapshot of a cluster up to date, for `lockwarden locks --watch` and the web page of `lockwarden ui`. Locks and pods are watched,
+ * and everything else is polled.
+ */
+import { isTransientError, KubeError } from '../../kube-client/errors.ts';
+import type { Pod } from '../../kube-client/objects.ts';
+import { timerSleep } from '../../runtime/ports.ts';
+import type { ObjectDeletedUnseen, WatchedObject } from '../../kube-client/resource.ts';
+import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
+import type { PodRef } from '../../core/facts.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import type { ObservedLockWrite } from '../locks/seen-write.ts';
+import { markHealthObjectsUnread } from './health-objects.ts';
+import type { UnreadData } from './limits.ts';
+import type { LockLoader } from './lock-loader.ts';
+import { LockStoreWatches, silentLogger } from './lock-watches.ts';
+import {
+  completeSnapshotWithHealth,
+  readPoliciesFencesAndHolders,
+  type SnapshotWithLockLoader,
+} from './read-cluster.ts';
+import { resultOrKubeError, type ClientAndNamespaces } from './read.ts';
+import { BestEffortClusterReader } from './reading.ts';
+import { readEvidenceForLockFindings } from './rows/read-findings.ts';
+import {
+  snapshotWithHealthObjects,
+  type PoliciesFencesAndHolders,
+  type ClusterSnapshot,
+} from './snapshot.ts';
+
+/** LIMIT: how often policies, fences and the replicas' records are read again. That takes few requests, and they rarely change. */
+const contextEveryMs = 10_000;
+/** LIMIT: how often the search for problems of locks is repeated. It lists Events, which is too costly for every redraw. */
+const findingsEveryMs = 30_000;
+
+export interface ClusterWatchOptions {
+  /** How often to read again the objects that show lockwarden's health. */
+  readonly objectsEveryMs: number;
+  /** Called for each write to a lock. It must apply the write to the snapshot's lock store, because the watch does not. */
+  readonly wrote: (seen: ObservedLockWrite) => void;
+}
+
+export class WatchedCluster {
+  readonly #scope: ClientAndNamespaces;
+  readonly #loader: LockLoader;
+  readonly #objectsEveryMs: number;
+  readonly #watches: LockStoreWatches;
+  readonly #podWatch: Watch<Pod> | null;
+  readonly #readAt: Record<'context' | 'findings' | 'objects', number>;
+  readonly #listLimits: readonly UnreadData[];
+  #snapshot: ClusterSnapshot;
+  #podError: KubeError | null = null;
+  #isAnswered = true;
+
+  constructor(
+    scope: ClientAndNamespaces,
+    { snapshot, loader }: SnapshotWithLockLoader,
+    { objectsEveryMs, wrote }: ClusterWatchOptions,
+  ) {
+    const { client, clock } = scope;
+    const at = clock.monotonicMs();
+    const pods = loader.pods.listed?.resource ?? null;
+    this.#scope = scope;
+    this.#loader = loader;
+    this.#objectsEveryMs = objectsEveryMs;
+    this.#snapshot = snapshot;
+    this.#listLimits = snapshot.lockLimits;
+    this.#readAt = { context: at, findings: at, objects: at };
+    this.#podWatch =
+      pods && new Watch(client, pods, this.#podSink(), { clock, sleep: timerSleep, logger: silentLogger });
+    this.#podWatch?.start();
+    loader.pods.isWatched = true;
+    this.#watches = new LockStoreWatches(scope, { locks: loader.locks, leaseless: loader.leaseless, wrote });
+  }
+
+  /** A promise that rejects when the watches of all kinds of lock have failed for good. */
+  get failed(): Promise<never> {
+    return this.#watches.failed;
+  }
+
+  /** Whether the snapshot is up to date. While the connection to the API server is lost, it shows the locks as they were last seen. */
+  get isLive(): boolean {
+    return this.#isAnswered && !this.#watches.isInterrupted;
+  }
+
+  /** Returns an up-to-date snapshot of the cluster. Never rejects with a KubeError. Calls must not overlap. */
+  async next(): Promise<ClusterSnapshot> {
+    const at = this.#scope.clock.monotonicMs();
+    // Send a request to test the connection, because a broken watch can stay silent for a long time before it fails.
+    const reading = await resultOrKubeError(BestEffortClusterReader.begin(this.#scope));
+    this.#isAnswered = !(reading instanceof KubeError);
+    const read =
+      reading instanceof KubeError ? this.#withoutAnswer(reading) : await this.#readAgain(reading, at);
+    const error = this.#podError;
+    const podLimits = error === null ? [] : [{ consequence: 'pods may be out of date', error }];
+    this.#snapshot = {
+      ...read,
+      seenAt: { ...this.#loader.seenAt },
+      arePodsCurrent: error === null,
+      lockLimits: [...this.#listLimits, ...this.#watches.limits, ...podLimits],
+    };
+    return this.#snapshot;
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#podWatch?.stop(), this.#watches.stop()]);
+  }
+
+  #withoutAnswer(error: KubeError): ClusterSnapshot {
+    // After a request has timed out, the watches may be hanging too. Reconnect, so that the snapshot's locks count as up to date again only
+    // once the watches have delivered the missed events.
+    if (error.kind === 'timeout') this.#scope.client.reconnect?.(error);
+    this.#readAt.objects = -Infinity;
+    return snapshotWithHealthObjects(this.#snapshot, markHealthObjectsUnread(this.#snapshot.objects, error));
+  }
+
+  async #readAgain(reading: BestEffortClusterReader, at: MonotonicMs): Promise<ClusterSnapshot> {
+    const [last, loader] = [this.#snapshot, this.#loader];
+    for (const kind of this.#watches.currentAt(at)) loader.seenAt[kind] = at;
+    const context = this.#takeTurn('context', at, contextEveryMs)
+      ? await this.#readContext(reading)
+      : last.context;
+    const findings = this.#takeTurn('findings', at, findingsEveryMs)
+      ? await readEvidenceForLockFindings(reading, loader, context.policies, true)
+      : last.findings;
+    return this.#takeTurn('objects', at, this.#objectsEveryMs)
+      ? completeSnapshotWithHealth(reading, loader, { lockLimits: [], context, findings })
+      : snapshotWithHealthObjects({ ...last, context, findings }, last.objects);
+  }
+
+  /**
+   * After a transient error, the previous policies are kept and marked as uncertain, because a lock without its policies would be reported
+   * with false problems.
+   */
+  async #readContext(reading: BestEffortClusterReader): Promise<PoliciesFencesAndHolders> {
+    const context = await readPoliciesFencesAndHolders(reading, this.#loader);
+    const { errors } = context.policies;
+    return errors.some(isTransientError)
+      ? { ...context, policies: { ...this.#snapshot.context.policies, errors } }
+      : context;
+  }
+
+  #takeTurn(part: 'context' | 'findings' | 'objects', at: MonotonicMs, everyMs: number): boolean {
+    const isDue = at - this.#readAt[part] >= everyMs;
+    if (isDue) this.#readAt[part] = at;
+    return isDue;
+  }
+
+  #podSink(): WatchEventHandler<Pod> {
+    const { index: pods, workloads } = this.#loader.pods;
+    const put = (pod: WatchedObject<Pod>): void => {
+      pods.put(pod);
+      workloads?.put(pod);
+    };
+    const remove = (pod: ObjectDeletedUnseen): void => {
+      pods.remove(pod);
+      workloads?.remove(pod);
+    };
+    // The watch's first list replaces the pods that were listed earlier, because some of those may be gone by now.
+    let firstList: PodRef[] | null = [];
+    return {
+      listed: (page) => {
+        for (const pod of page) {
+          const { namespace, name, uid } = pod;
+          put(pod);
+          firstList?.push({ namespace, name, uid });
+        }
+      },
+      synced: () => {
+        if (firstList !== null) pods.reset(firstList);
+        firstList = null;
+      },
+      added: put,
+      modified: put,
+      deleted: remove,
+      deletedUnseen: remove,
+      connected: () => (this.#podError = null),
+      disconnected: (error) => (this.#podError = error),
+    };
+  }
+}

@@ -1,0 +1,253 @@
+/**
+ * Tracks one lock for the commands: its last state, what a lockwarden replica would remember about it, its current leadership term, and
+ * statistics about its clients. Memory use does not grow with the number of writes.
+ */
+import type { PodRef } from '../../core/facts.ts';
+import {
+  emptyLockRecord,
+  type LockRecord,
+  type LockRef,
+  type LockState,
+  type ClientWrittenTime,
+} from '../../core/lock.ts';
+import type { LockMemory } from '../../core/lock-memory.ts';
+import { serverTimeOfLastRenewal, lockRecordOf, managedFieldsEntryOfWrite } from '../../core/stamps.ts';
+import { holderPodOf } from '../../core/stored.ts';
+import { oneSecondIntervalFrom, type Interval, type MonotonicMs } from '../../core/time.ts';
+import type { LockEntry } from '../../webhook/judge/lock-table.ts';
+import { lockWriteEventFromWatch } from '../../features/history/watched-write.ts';
+import type { LockWriteEvent } from '../../features/history/event.ts';
+import {
+  mostRecentlyRenewedTerm,
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+  termsOfPossibleLeaders,
+} from '../../features/history/history.ts';
+import type { LeadershipTerm } from '../../features/history/term.ts';
+import {
+  detectElectionClientLibrary,
+  type DetectedElectionClient,
+  type ElectionClientEvidence,
+} from './client-form.ts';
+import { HolderClockOffsetEstimator, clockOffsetFromOneRenewal } from './clock-offset.ts';
+import { LockRenewalStatistics } from './lock-renewals.ts';
+import type { OnTimeRenewal } from './routine.ts';
+import type { AuditedRequest, KnownLockState, ObservedLockWrite } from './seen-write.ts';
+import { ViolationCounts } from './verdicts.ts';
+
+/** LIMIT: this many user agents per lock are enough, because a program's replicas share one, and few programs share a lock. */
+const agentsMax = 8;
+/**
+ * LIMIT: a client counts as having a millisecond clock after this many `renewTime` values that end in 000 microseconds. A single value does
+ * so by chance once in a thousand times.
+ */
+const renewTimesMin = 3;
+/** LIMIT: this many changes of holder are kept for each lock, which is more than enough to detect flapping leadership. */
+const changesMax = 64;
+/**
+ * LIMIT: a client is assumed to read its clock for `renewTime` at most this long before its request reaches the API server. On a healthy
+ * network, the delay is far less than a second.
+ */
+const latencyMs = 1_000;
+
+export class LockHistory {
+  readonly entry: LockEntry;
+  readonly renewals = new LockRenewalStatistics();
+  readonly offset = new HolderClockOffsetEstimator();
+  readonly verdicts = new ViolationCounts();
+  /** The user agents and field managers of the lock's holders, by which their client library is identified. */
+  readonly agents = new Set<string>();
+  /** The lock's last observed state. Null if the lock was deleted, or if its last write was missed. */
+  last: KnownLockState | null = null;
+  /** The lock's last renewal, if it came on time and broke no rule. Further such renewals by the same client skip the rules. */
+  routine: OnTimeRenewal | null = null;
+  /** The lock's last on-time renewal, if `entry` already knows the pod that sent it. The next such renewal then only updates the time. */
+  settled: OnTimeRenewal | null = null;
+  /** The lock's last state with a holder. Reports take the client library and the lease duration from it, even if the lock is free. */
+  lastHeld: Pick<ElectionClientEvidence, 'object' | 'record'> | null = null;
+  writes = 0;
+  deletions = 0;
+  holderChanges = 0;
+  /** The times of the lock's most recent changes of holder, for detecting flapping leadership. */
+  changedAt: readonly MonotonicMs[] = [];
+  /** How many times the watch or the audit log has missed writes to this lock, or may have. */
+  unseen = 0;
+  /** The lock's leadership terms: who held it when. Null if the command reports only rule violations, and so does not track terms. */
+  #terms;
+  /**
+   * Whether the holder's last write came from a watch or an audit log, and not from a list call. Only then is the time until its next write
+   * a renewal interval.
+   */
+  #isFollowed = false;
+  #renewTimes = 0;
+  #onlyMilliseconds = true;
+
+  constructor(entry: LockEntry, hasTerms: boolean) {
+    this.entry = entry;
+    this.#terms = hasTerms ? emptyLeadershipHistory : null;
+  }
+
+  get lock(): LockRef {
+    return this.entry.lock;
+  }
+
+  get memory(): LockMemory {
+    return this.entry.memory;
+  }
+
+  get record(): LockRecord | null {
+    return this.last && lockRecordOf(this.last.state);
+  }
+
+  /**
+   * Records a state of the lock whose predecessor is unknown, because it comes from a list call or follows writes that were missed.
+   * `request` is the audited request that wrote the state, if that is known.
+   */
+  found(listed: KnownLockState, at: MonotonicMs, request: AuditedRequest | null = null): void {
+    const { state } = listed;
+    const { before, after } = this.entry.apply({ kind: 'shown', state, source: 'list', at, serverNow: null });
+    if (state.version !== null && state.version === this.last?.state.version) return;
+    this.missedWrite();
+    this.last = listed;
+    this.#follow(request === null ? watchedEvent(before, after, at) : requestEvent(state, request, at), at);
+    this.#isFollowed = false;
+    this.#recordHolder(listed, state.stamps.entries.find(({ ownsHolder }) => ownsHolder)?.manager ?? '');
+  }
+
+  wrote(
+    previous: LockState | null,
+    written: KnownLockState,
+    { request, arrivedAt, storedAt: at }: ObservedLockWrite,
+  ): void {
+    const { state } = written;
+    const { before, after } = this.entry.apply({
+      kind: 'shown',
+      state,
+      source: 'watch',
+      at,
+      serverNow: null,
+    });
+    this.last = written;
+    if (this.#terms === null) return;
+    const event =
+      request === null ? watchedEvent(before, after, at) : requestEvent(state, request, arrivedAt);
+    const term = this.#follow(event, at);
+    const stamp = managedFieldsEntryOfWrite(previous, state);
+    const agent = request?.agent ?? '';
+    this.#recordHolder(written, agent || (stamp?.manager ?? ''));
+    const { holder, renewTime } = term?.record ?? emptyLockRecord;
+    if (term === null || holder === null || renewTime === null) return;
+    if (previous === null || (term.writes === 1 && this.#terms.contest === null))
+      this.renewals.restart(arrivedAt);
+    else this.renewals.renewed(previous, state, term, arrivedAt);
+    if (request !== null)
+      this.#sampleClock(holder, renewTime, { min: arrivedAt - latencyMs, max: arrivedAt });
+    else if (stamp?.at != null) this.#sampleClock(holder, renewTime, oneSecondIntervalFrom(stamp.at));
+  }
+
+  /** Records that the lock no longer exists. `state` is its last state, if that is known. */
+  gone(state: LockState | null, at: MonotonicMs, serverNow: Interval | null): void {
+    this.entry.apply({ kind: 'gone', state, at, serverNow });
+    this.last = null;
+    const atMs = serverNow?.max ?? at;
+    this.#follow({ did: 'deleted', record: null, atMs, isNext: true, client: null, pod: null }, at);
+  }
+
+  /** Forgets the lock's last state, after a write whose content the watch or the audit log does not show. */
+  missedWrite(): void {
+    if (this.last !== null) this.unseen += 1;
+    this.last = null;
+    this.#isFollowed = false;
+    this.renewals.restart();
+  }
+
+  client(): DetectedElectionClient | null {
+    const { lock, lastHeld, agents } = this;
+    const onlyMilliseconds = this.#onlyMilliseconds && this.#renewTimes >= renewTimesMin;
+    return lastHeld && detectElectionClientLibrary({ ...lastHeld, lock, agents, onlyMilliseconds });
+  }
+
+  /**
+   * Returns the bounds of the holder's clock minus the API server's clock. If no renewal was observed, the lock's `renewTime` is compared
+   * with the holder's last managedFields timestamp. If that timestamp is from a later write than the renewal, the holder's clock wrongly
+   * appears to be behind.
+   */
+  clockOffset(): Interval | null {
+    const { last, record } = this;
+    const watched = this.offset.bounds();
+    if (watched !== null || last === null || record?.holder == null) return watched;
+    const stamp = serverTimeOfLastRenewal(last.state);
+    return stamp === null
+      ? null
+      : record.renewTime && clockOffsetFromOneRenewal(record.renewTime, oneSecondIntervalFrom(stamp));
+  }
+
+  /** Returns the holder's pod, if a lockwarden replica saw that pod take the lock and has published that. Otherwise null. */
+  holderPod(): PodRef | null {
+    const { stored, known } = this.memory;
+    return stored && holderPodOf(stored, known.asserted);
+  }
+
+  /** Returns the leadership term that a write has begun or renewed. Null for a release, and for an edit such as a new label. */
+  #follow(event: LockWriteEvent | null, at: MonotonicMs): LeadershipTerm | null {
+    if (event === null || this.#terms === null) return null;
+    const earlier = mostRecentlyRenewedTerm(this.#terms);
+    this.#terms = applyWriteToLeadershipHistory(
+      this.#terms,
+      this.#isFollowed ? event : { ...event, isNext: false },
+    );
+    const term = termsOfPossibleLeaders(this.#terms).find(
+      (each) => each.record === event.record && each.release === null,
+    );
+    if (term === undefined) return null;
+    this.#isFollowed = true;
+    for (const change of this.#terms.changes) if (change.how === 'shared') this.renewals.shared(change, at);
+    if (earlier !== null && earlier.record?.holder !== term.record?.holder) {
+      this.holderChanges += 1;
+      this.changedAt = [...this.changedAt, at].slice(-changesMax);
+    }
+    return term;
+  }
+
+  #recordHolder({ object, state }: KnownLockState, agent: string): void {
+    const record = lockRecordOf(state);
+    // A released lock may still name a holder, because some clients release a lock only by shortening its lease.
+    if (record?.holder == null || this.#terms?.term?.release !== null) return;
+    if (agent !== '' && this.agents.size < agentsMax) this.agents.add(agent);
+    this.lastHeld = { object, record };
+  }
+
+  #sampleClock(holder: string, renewTime: ClientWrittenTime, readAt: Interval): void {
+    this.#renewTimes += 1;
+    this.#onlyMilliseconds &&= /\.\d{3}(000)?Z$/.test(renewTime.raw);
+    const sample = clockOffsetFromOneRenewal(renewTime, readAt);
+    if (sample !== null) this.offset.renewed(holder, sample);
+  }
+}
+
+/**
+ * Converts a change that a watch has shown into an event for the lock's history. A watch may lag, so a write without a managedFields
+ * timestamp is dated by its `renewTime`. A wrong clock of the holder does no harm, because only the intervals between renewals are used.
+ */
+function watchedEvent(
+  { stored: before }: LockMemory,
+  { stored: after }: LockMemory,
+  at: MonotonicMs,
+): LockWriteEvent | null {
+  const event =
+    after && lockWriteEventFromWatch(before, after, () => lockRecordOf(after.state)?.renewTime?.at ?? at);
+  return event && after.stampedAt === null ? { ...event, isNext: true } : event;
+}
+
+function requestEvent(state: LockState, { requester, agent }: AuditedRequest, atMs: number): LockWriteEvent {
+  const pod = requester.pod && { namespace: '', name: requester.pod.name, id: requester.pod.uid };
+  const client = { user: requester.username, pod, address: '', agent };
+  return {
+    did: 'stored',
+    record: lockRecordOf(state) ?? emptyLockRecord,
+    atMs,
+    isNext: true,
+    client,
+    pod: null,
+  };
+}

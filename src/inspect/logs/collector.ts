@@ -1,0 +1,108 @@
+import { dryRunHolderIdentity } from '../../core/canary.ts';
+import type { LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
+import { unverifiedPeriodBeforeBypass } from '../../features/bypasses/bypass.ts';
+import type { PeriodMissingFromReport, ReportTimeCoverage } from '../../features/summary/coverage.ts';
+import { emptyReplicaActivitySummary } from '../../features/summary/summary.ts';
+import { splitLogIntoLinesOrObjects } from '../../text/input/log-pieces.ts';
+import { WrongFileFormatDetector } from '../../text/input/looks-like.ts';
+import {
+  coverageOfCluster,
+  coverageOfFiles,
+  LogPeriods,
+  type CoverageQuery,
+  type ReplicaLog,
+} from './coverage.ts';
+import { mayHaveBeenViolation, parseLogLine, type LockLogEntry, type ParsedLogRecord } from './entry.ts';
+
+export interface LogListeners {
+  /** Gets every entry, even those outside the requested period and namespace. */
+  readonly onEntry: (entry: LockLogEntry) => void;
+  readonly onLoss?: ((loss: LockLossWithFacts) => void) | undefined;
+}
+
+/** Passes on the records from files, pod logs or the read API, and tracks which lines and times were read. */
+export class LogCollector {
+  lines = 0;
+  incompleteLines = 0;
+  rejections = 0;
+  readonly #listeners: LogListeners;
+  /** The replicas that existed when reading began. One that appears later replaces one of these. */
+  readonly #replicas = new Map<string, ReplicaLog>();
+  readonly #files: LogPeriods[] = [];
+  readonly #damaged = new Set<LogPeriods>();
+  readonly #bypassed: PeriodMissingFromReport[] = [];
+
+  constructor(listeners: LogListeners) {
+    this.#listeners = listeners;
+  }
+
+  get replicaLogs(): readonly ReplicaLog[] {
+    return [...this.#replicas.values()];
+  }
+
+  /** Registers the replicas, whose logs cover no time until `cover` says so. */
+  expect(replicas: readonly { name: string; isRunning: boolean }[]): void {
+    if (this.#replicas.size > 0) return;
+    for (const { name, isRunning } of replicas)
+      this.#replicas.set(name, { replica: name, isRunning, periods: [] });
+  }
+
+  cover(log: ReplicaLog): void {
+    if (this.#replicas.has(log.replica)) this.#replicas.set(log.replica, log);
+  }
+
+  coverage(query: CoverageQuery, summary = emptyReplicaActivitySummary()): ReportTimeCoverage {
+    const gaps = [...this.#bypassed, ...[...this.#damaged].flatMap((log) => log.gaps)];
+    const runs = this.#files.flatMap((file) => file.runs);
+    if (this.#files.length > 0) return coverageOfFiles(runs, query, gaps);
+    return coverageOfCluster({ summary, logs: this.replicaLogs }, { ...query, of: 'violations' }, gaps);
+  }
+
+  add(record: Exclude<ParsedLogRecord, string>): void {
+    if (record.kind === 'incident') this.#listeners.onLoss?.(record.observed);
+    else if (record.kind === 'bypass')
+      this.#bypassed.push({ ...unverifiedPeriodBeforeBypass(record.bypass.atMs), cause: 'Bypassed' });
+    else if (!isOwnProbe(record)) {
+      if (record.kind === 'rejection') this.rejections += 1;
+      this.#listeners.onEntry(record);
+    }
+  }
+
+  /** Resolves to null if the log has any line of lockwarden, and otherwise to a description of what it has. */
+  async addLog(chunks: AsyncIterable<Buffer>): Promise<string | null> {
+    const detector = new WrongFileFormatDetector('a log of lockwarden');
+    const periods = new LogPeriods();
+    if (this.#replicas.size === 0) this.#files.push(periods);
+    for await (const pieces of splitLogIntoLinesOrObjects(chunks))
+      for (const piece of pieces)
+        if ('tooLong' in piece) {
+          this.lines += 1;
+          this.#addIncomplete('', periods);
+          detector.skippedLongLine();
+        } else this.#addLine(piece.bytes.toString(), periods, detector);
+    return detector.whyNothing;
+  }
+
+  #addLine(line: string, periods: LogPeriods, detector: WrongFileFormatDetector): void {
+    if (line.trim() === '') return;
+    this.lines += 1;
+    for (const record of parseLogLine(line, (sign) => periods.addLine(sign))) {
+      if (typeof record === 'object') this.add(record);
+      if (record === 'incomplete') this.#addIncomplete(line, periods);
+      if (record === 'incomplete' || record === 'foreign') detector.foundNothingIn(line);
+      else detector.found();
+    }
+  }
+
+  #addIncomplete(line: string, periods: LogPeriods): void {
+    this.incompleteLines += 1;
+    if (!mayHaveBeenViolation(line)) return;
+    periods.addDamagedLine(line);
+    this.#damaged.add(periods);
+  }
+}
+
+/** The dry runs of `suspend` and `resume`. Anybody can hide behind their identity, but only in a dry run, which takes no lock. */
+function isOwnProbe({ kind, record }: LockLogEntry): boolean {
+  return kind === 'rejection' && record.dryRun && record.wouldBeHolder === dryRunHolderIdentity;
+}

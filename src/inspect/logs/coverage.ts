@@ -1,0 +1,187 @@
+/**
+ * Works out for which times lockwarden's records are complete, so that a missing log is never mistaken for a quiet period. Records are in
+ * logs, and in the *summary*: the ConfigMap `lockwarden-summary`, to which each *run* (one process of a replica) saves its counts. Pure.
+ */
+import {
+  clipPeriodsToBounds as clip,
+  computeReportTimeCoverage,
+  smallestPeriodContainingAll,
+  subtractPeriods as subtract,
+  type PeriodMissingFromReport as Gap,
+  type ReportTimeCoverage,
+  type TimePeriod,
+} from '../../features/summary/coverage.ts';
+import {
+  idleSummarySaveIntervalMs,
+  type ReplicaActivitySummary,
+  type ReplicaProcessRun,
+} from '../../features/summary/summary.ts';
+import type { SignOfLife } from './entry.ts';
+
+/** LIMIT: enough for a restart every five minutes for a month. Later runs count as not covered. */
+const runsMax = 10_000;
+/** LIMIT: more gaps in one log would tell nothing new, so the last one grows to include the rest. */
+const gapsMax = 1_000;
+
+/** The times that one log covers, going by its lines. */
+export class LogPeriods {
+  /** From the first to the last line of each run. A log proves nothing about the time between two runs. */
+  readonly runs: TimePeriod[] = [];
+  #run: { fromMs: number; toMs: number } | null = null;
+  #lastMs = NaN;
+  readonly #gaps: Gap[] = [];
+  /** The known times around the damaged lines at the log's present end, and whether the last of them has a timestamp. */
+  #damage: { readonly times: readonly number[]; readonly isDated: boolean } | null = null;
+
+  addLine({ atMs, isStart }: SignOfLife): void {
+    if (this.#run === null || isStart) {
+      this.#run = { fromMs: atMs, toMs: atMs };
+      if (this.runs.length < runsMax) this.runs.push(this.#run);
+    }
+    this.#run.fromMs = Math.min(this.#run.fromMs, atMs);
+    this.#run.toMs = Math.max(this.#run.toMs, atMs);
+    this.#lastMs = atMs;
+
+    if (this.#damage === null) return;
+    const overflow = this.#gaps.splice(gapsMax - 1).flatMap((gap) => [gap.fromMs, gap.toMs]);
+    this.#gaps.push(gapAround([...this.#damage.times, atMs, ...overflow]));
+    this.#damage = null;
+  }
+
+  addDamagedLine(line: string): void {
+    const ownMs = Date.parse(/\d{4}-\d\d-\d\dT[\d:.]{8,18}Z/.exec(line)?.[0] ?? '');
+    const known = [...(this.#damage?.times ?? []), this.#lastMs, ownMs].filter(Number.isFinite);
+    const times = known.length === 0 ? [] : [Math.min(...known), Math.max(...known)];
+    this.#damage = { times, isDated: Number.isFinite(ownMs) };
+  }
+
+  /** From the last readable line before damaged ones to the first readable line after them. */
+  get gaps(): readonly Gap[] {
+    if (this.#damage === null) return this.#gaps;
+    const { times, isDated } = this.#damage;
+    // A damaged last line without a timestamp may be from any later time.
+    return [...this.#gaps, gapAround(isDated ? times : [times[0] ?? -Infinity, Infinity])];
+  }
+}
+
+/** The extra millisecond at each end keeps the gap from being empty, even at the start or end of a log. */
+function gapAround(times: readonly number[]): Gap {
+  return { fromMs: Math.min(...times) - 1, toMs: Math.max(...times) + 1, cause: 'Unreadable' };
+}
+
+/** The periods for which all that a replica has logged can still be read. One that includes the present ends at infinity. */
+export interface ReplicaLog {
+  readonly replica: string;
+  readonly isRunning: boolean;
+  readonly periods: readonly TimePeriod[];
+}
+
+interface Records {
+  readonly summary: ReplicaActivitySummary;
+  /** One for each existing pod of lockwarden. */
+  readonly logs: readonly ReplicaLog[];
+}
+
+export interface CoverageQuery {
+  /** Null means from the oldest record on. */
+  readonly fromMs: number | null;
+  readonly nowMs: number;
+  /** Null means all namespaces. */
+  readonly namespace: string | null;
+}
+
+export function coverageOfFiles(
+  seen: readonly TimePeriod[],
+  { fromMs, nowMs }: CoverageQuery,
+  gaps: readonly Gap[],
+): ReportTimeCoverage {
+  // Dated damage widens the default period, so that even a file without a readable line is reported as incomplete.
+  const damaged = gaps.filter((gap) => gap.cause === 'Unreadable' && Number.isFinite(gap.toMs - gap.fromMs));
+  const whole = fromMs === null ? smallestPeriodContainingAll([...seen, ...damaged]) : null;
+  return computeReportTimeCoverage(whole ?? { fromMs: fromMs ?? nowMs, toMs: nowMs }, seen, gaps);
+}
+
+/**
+ * A violation is known only to the replica that checked the write, whereas every replica sees every incident. `gaps` are those that the
+ * logs themselves show, as around damaged lines.
+ */
+export function coverageOfCluster(
+  records: Records,
+  { fromMs, nowMs, namespace, of }: CoverageQuery & { readonly of: 'violations' | 'incidents' },
+  gaps: readonly Gap[] = [],
+): ReportTimeCoverage {
+  const { summary } = records;
+  const seen = [...summary.watched, ...seenByLogsAlone(records)];
+  const lost: Gap[] = summary.dropped
+    .filter((each) => each.of === of && (namespace === null || ['', namespace].includes(each.namespace)))
+    .map((each) => ({ ...each, cause: 'Overflow' }));
+  for (const each of summary.dropped)
+    if (each.of === 'bypasses' && of === 'violations') lost.push({ ...each, cause: 'Bypassed' });
+
+  for (const run of summary.runs.filter(({ hasEnded }) => !hasEnded)) {
+    const unsaved = { fromMs: run.savedMs, toMs: latestEndOf(run, records) };
+    const logged = clip(unsaved, loggedPeriodsOf(run, records));
+    if (run.isWatching && unsaved.toMs === Infinity) seen.push(...logged);
+    if (of === 'incidents') continue;
+    for (const period of subtract([unsaved], logged)) {
+      lost.push({ ...period, cause: unsaved.toMs >= nowMs ? 'NotSaved' : 'ReplicaLost' });
+      // A period that is both seen and lost is reported with its own cause, instead of `NoRecord`.
+      seen.push(period);
+    }
+  }
+  fromMs ??= Math.min(nowMs, smallestPeriodContainingAll(seen)?.fromMs ?? nowMs);
+  const coverage = computeReportTimeCoverage({ fromMs, toMs: nowMs }, seen, [...lost, ...gaps]);
+  return { ...coverage, gaps: blameSuspensions(coverage.gaps, summary.suspended) };
+}
+
+/** Whether the logs still have every line that any replica wrote during `period`. */
+export function areLogsComplete(records: Records, { fromMs, toMs }: TimePeriod): boolean {
+  return records.summary.runs.every((run) => {
+    const ran = clip({ fromMs, toMs: toMs + 1 }, [{ fromMs: run.fromMs, toMs: run.savedMs + 1 }]);
+    return subtract(ran, loggedPeriodsOf(run, records)).length === 0;
+  });
+}
+
+function loggedPeriodsOf(run: ReplicaProcessRun, { logs }: Records): readonly TimePeriod[] {
+  return logs.find(({ replica }) => run.isLogging && replica === run.replica)?.periods ?? [];
+}
+
+/** LIMIT: a replica notices the start and end of a suspension within three seconds, and checks once a second. */
+const noticeMs = 5_000;
+
+function blameSuspensions(gaps: readonly Gap[], suspended: readonly TimePeriod[] = []): readonly Gap[] {
+  const around = suspended.map(({ fromMs, toMs }) => ({ fromMs: fromMs - noticeMs, toMs: toMs + noticeMs }));
+  const split = (gap: Gap): Gap[] => [
+    ...clip(gap, around).map((part): Gap => ({ ...part, cause: 'Suspended' })),
+    ...subtract([gap], around).map((part) => ({ ...gap, ...part })),
+  ];
+  return gaps
+    .flatMap((gap) => (gap.cause === 'NoRecord' ? split(gap) : gap))
+    .sort((a, b) => a.fromMs - b.fromMs);
+}
+
+/** LIMIT: how late a living replica may report or save. It retries a failed save after 15 s, and reports its status every 5 s. */
+const lateMs = 20_000;
+
+/** The latest time at which a run without a clean shutdown may have answered a request. Infinity if it still runs. */
+function latestEndOf(run: ReplicaProcessRun, { summary, logs }: Records): number {
+  const later = summary.runs.filter(({ replica, fromMs }) => replica === run.replica && fromMs > run.fromMs);
+  if (later.length === 0 && logs.some((log) => log.replica === run.replica && log.isRunning)) return Infinity;
+  // Had it run any longer, it would have saved again, or other replicas would have seen it alive.
+  const dueMs = Math.max(run.aliveMs, run.id === '' ? 0 : run.savedMs + idleSummarySaveIntervalMs);
+  return Math.min(dueMs + lateMs, ...later.map(({ fromMs }) => fromMs));
+}
+
+/**
+ * The fallback if a running replica has saved nothing. Only the time that all logs cover counts: before a pod started, another one answered
+ * its share of the requests, and that log is gone.
+ */
+function seenByLogsAlone({ summary, logs }: Records): readonly TimePeriod[] {
+  const saving = summary.runs.filter(({ id }) => id !== '');
+  if (logs.every((log) => !log.isRunning || saving.some(({ replica }) => replica === log.replica))) return [];
+  const always = [{ fromMs: 0, toMs: Infinity }];
+  const missing = logs.flatMap(({ periods }) => subtract(always, periods));
+  // Where there is a summary, it wins, because it also says whether the webhook was being called.
+  const summarised = saving.map(({ fromMs, savedMs }) => ({ fromMs, toMs: savedMs }));
+  return subtract(always, [...missing, ...summarised]);
+}

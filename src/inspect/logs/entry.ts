@@ -1,0 +1,247 @@
+/**
+ * Parses lockwarden's own log. Logs are untrusted and may come from other versions, so parsing never throws: text is made printable,
+ * missing keys get defaults, and unknown keys are kept. docs/review.md describes the keys.
+ */
+import { asStringList, asText, parseJson, type JsonObject, type Unchecked } from '../../core/locks/json.ts';
+import type { Enforcement } from '../../core/reasons.ts';
+import * as incidents from '../../features/diagnosis/incident-record.ts';
+import * as bypasses from '../../features/bypasses/bypass.ts';
+import { logLevels } from '../../webhook/log/log-level.ts';
+import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
+import {
+  holderChangedLogMessage,
+  processStartLogMessage,
+  violationLogMessageByEnforcement,
+  type HolderChangeRecord,
+} from '../../webhook/log/record.ts';
+import { findJsonRecordsInText } from '../../text/input/log-records.ts';
+import { parseNumberOrNumericText as number, parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
+import { printable } from '../../text/print/text.ts';
+
+type Line = Unchecked<RejectionRecord> &
+  Unchecked<HolderChangeRecord> &
+  Unchecked<Record<'level' | 'time' | 'msg' | 'observed' | 'atMs', unknown>>;
+
+interface Entry<Kind, Fields> {
+  readonly kind: Kind;
+  /** The times of the first and the last write. One line can stand for many repeats. */
+  readonly atMs: number;
+  readonly lastMs: number;
+  readonly record: Readonly<Fields> & JsonObject;
+}
+
+export type LoggedViolation = Entry<
+  'rejection',
+  ReturnType<typeof violationFields> & Pick<Line, 'neverRefusedFor'>
+>;
+export type LoggedHolderChange = Entry<'change', ReturnType<typeof changeFields>>;
+export type LockLogEntry = LoggedViolation | LoggedHolderChange;
+export type LoggedLockName = Pick<LockLogEntry['record'], 'lockKind' | 'namespace' | 'name'>;
+
+export type ParsedLogRecord =
+  | LockLogEntry
+  | { readonly kind: 'incident'; readonly observed: incidents.LockLossWithFacts }
+  | { readonly kind: 'bypass'; readonly bypass: bypasses.WriteThatBypassedWebhook }
+  | 'other' // from lockwarden, but not about a lock
+  | 'incomplete' // truncated, or without a required key
+  | 'foreign'; // from another program
+
+/** Any line of lockwarden proves that it ran at that time. `isStart` marks the first line of a process. */
+export interface SignOfLife {
+  readonly atMs: number;
+  readonly isStart: boolean;
+}
+
+const enforcementByMessage = new Map<unknown, Enforcement>([
+  [violationLogMessageByEnforcement.Deny, 'Deny'],
+  [violationLogMessageByEnforcement.Warn, 'Warn'],
+  [violationLogMessageByEnforcement.Audit, 'Audit'],
+  // Version 0.1.0 wrote these, with fewer keys.
+  ['lock write allowed with a warning', 'Warn'],
+  ['lock write allowed and recorded', 'Audit'],
+]);
+
+/** The keys that the logger adds to every line, and one that would set the prototype. */
+const droppedKeys = new Set(['level', 'time', 'msg', '__proto__']);
+/** LIMIT: lockwarden logs at most 1,024 characters of a value, and its records are flat. Anything more comes from other tools. */
+const textMax = 1_024;
+const depthMax = 4;
+
+/** Parses the records in a line, ignoring a log collector's wrapping. Returns at least one result. */
+export function parseLogLine(line: string, onLife?: (sign: SignOfLife) => void): readonly ParsedLogRecord[] {
+  const skipped: string[] = [];
+  const isRecord = ({ msg }: Line) => typeof msg === 'string' && !msg.includes('{"');
+  const found = findJsonRecordsInText(line, isRecord, (text) => skipped.push(text));
+  // A line that has lost its end runs into the next one, so a fragment can stand beside a whole record.
+  const hasFragment = skipped.some(isFragment);
+  if (typeof found === 'string')
+    return [found === 'torn' || hasFragment || violationWords.test(line) ? 'incomplete' : 'foreign'];
+
+  const records = found.map(({ value, writtenAt }) => {
+    const raw: Line = value;
+    const atMs = time(raw.time) ?? time(writtenAt);
+    const record = parseRecord(raw, atMs) ?? 'incomplete';
+    if (record !== 'foreign' && atMs !== null)
+      onLife?.({ atMs, isStart: raw.msg === processStartLogMessage });
+    return record;
+  });
+  return hasFragment ? [...records, 'incomplete'] : records;
+}
+
+/** Null if the record is incomplete. */
+function parseRecord(raw: Line, loggedMs: number | null): ParsedLogRecord | null {
+  const enforcement = enforcementByMessage.get(raw.msg);
+  if (enforcement) return parseLoggedViolation(raw, enforcement, loggedMs);
+  switch (raw.msg) {
+    case holderChangedLogMessage:
+      return parseLoggedHolderChange(raw, loggedMs);
+    case incidents.leaderLostLogMessage:
+    case incidents.leaderRegainedLogMessage: {
+      const observed = incidents.parseLockLossWithFacts(parseJson(asText(raw.observed)) ?? raw.observed);
+      return observed && { kind: 'incident', observed };
+    }
+    case bypasses.webhookBypassLogMessage: {
+      const bypass = bypasses.parseWebhookBypass({ newHolder: null, ...raw, atMs: number(raw.atMs) });
+      return bypass && { kind: 'bypass', bypass };
+    }
+  }
+  // Only violations have both of these keys, so this is one with a damaged message.
+  if ('recordVersion' in raw && 'enforcement' in raw) return null;
+  const hasLevel = logLevels.some((level) => level === asText(raw.level).toLowerCase());
+  return hasLevel && loggedMs !== null ? 'other' : 'foreign';
+}
+
+/** Null if the record lacks the time, the lock or the reason. */
+export function parseLoggedViolation(
+  raw: Line,
+  enforcement: Enforcement,
+  loggedMs: number | null,
+): LoggedViolation | null {
+  const atMs = time(raw.firstSeen) ?? loggedMs;
+  if (atMs === null || !namesLock(raw) || text(raw.reason) === '') return null;
+  const lastMs = Math.max(atMs, time(raw.lastSeen) ?? atMs);
+  const record = withUnknownKeys(violationFields(raw, enforcement, atMs, lastMs), raw);
+  return { kind: 'rejection', atMs, lastMs, record };
+}
+
+/** Null if the record lacks the time or the lock. */
+export function parseLoggedHolderChange(raw: Line, atMs: number | null): LoggedHolderChange | null {
+  if (atMs === null || !namesLock(raw)) return null;
+  return { kind: 'change', atMs, lastMs: atMs, record: withUnknownKeys(changeFields(raw), raw) };
+}
+
+function commonFields(raw: Line) {
+  return {
+    lockKind: text(raw.lockKind),
+    namespace: text(raw.namespace),
+    name: text(raw.name),
+    lockUid: text(raw.lockUid),
+    operation: text(raw.operation),
+    transition: text(raw.transition),
+    holder: text(raw.holder) || null,
+    requester: text(raw.requester),
+    pod: text(raw.pod) || null,
+    evidence: text(raw.evidence) || 'none',
+    elapsedMinMs: number(raw.elapsedMinMs),
+    elapsedMaxMs: number(raw.elapsedMaxMs),
+    leaseDurationMs: number(raw.leaseDurationMs),
+    reviewUid: text(raw.reviewUid),
+    instance: text(raw.instance),
+  };
+}
+
+function violationFields(raw: Line, enforcement: Enforcement, atMs: number, lastMs: number) {
+  return {
+    recordVersion: number(raw.recordVersion) ?? 1,
+    ...commonFields(raw),
+    enforcement,
+    wouldBeHolder: text(raw.wouldBeHolder) || null,
+    podUid: text(raw.podUid) || null,
+    rule: text(raw.rule),
+    reason: text(raw.reason),
+    alsoViolated: asStringList(raw.alsoViolated).map(text),
+    policy: text(raw.policy),
+    detail: text(raw.detail),
+    remainingMinMs: number(raw.remainingMinMs),
+    remainingMaxMs: number(raw.remainingMaxMs),
+    dryRun: raw.dryRun === true || raw.dryRun === 'true',
+    count: Math.max(1, Math.floor(number(raw.count) ?? 1)),
+    firstSeen: new Date(atMs).toISOString(),
+    lastSeen: new Date(lastMs).toISOString(),
+  };
+}
+
+function changeFields(raw: Line) {
+  return {
+    ...commonFields(raw),
+    newHolder: text(raw.newHolder) || null,
+    releaseReason: text(raw.releaseReason) || null,
+  };
+}
+
+function withUnknownKeys<Fields extends object>(known: Fields, raw: JsonObject): Fields & JsonObject {
+  const unknown = Object.entries(raw).filter(([key]) => !droppedKeys.has(key) && !Object.hasOwn(known, key));
+  return { ...known, ...printableObject(unknown, depthMax) };
+}
+
+function printableObject(entries: [string, unknown][], depth: number): JsonObject {
+  return Object.fromEntries(entries.map(([key, value]) => [text(key), printableValue(value, depth)]));
+}
+
+function printableValue(value: unknown, depth: number): unknown {
+  if (typeof value === 'string') return text(value);
+  if (typeof value !== 'object' || value === null) return value;
+  if (depth === 0) return '…';
+  if (Array.isArray(value)) return value.map((each) => printableValue(each, depth - 1));
+  return printableObject(Object.entries(value), depth - 1);
+}
+
+function namesLock({ lockKind, namespace, name }: Line): boolean {
+  return [lockKind, namespace, name].every(asText);
+}
+
+function text(value: unknown): string {
+  return printable(asText(value), textMax);
+}
+
+function time(value: unknown): number | null {
+  const parsed = parseTimestampInAnyFormat(value);
+  return parsed && Date.parse(parsed.text);
+}
+
+/** Keys and messages that only violations have. */
+const violationWords =
+  /\b(?:recordVersion|wouldBeHolder|alsoViolated)\b|lock write (?:rej|warn|aud|allow|byp)/;
+
+/** Whether invalid JSON looks like part of a record. A crash of the machine leaves zero bytes in place of lines. */
+function isFragment(text: string): boolean {
+  if (text.includes('":') && violationWords.test(text)) return true;
+  return /^\{"?\w*$|\{"level"|^[a-z" :]*ed"\}$|\0{8}/.test(text);
+}
+
+/** A damaged line may have been a violation, unless enough of it is left to show that it is another message. */
+export function mayHaveBeenViolation(line: string): boolean {
+  if (violationWords.test(line) || line.indexOf('{') !== line.lastIndexOf('{')) return true;
+  if (/"msg":"[^"]+"/.test(line)) return false;
+  const firstKey = /\{"level":"(?:debug|info)","time":"[^"]+","(\w+)":/.exec(line)?.[1];
+  // Violations begin with these keys, and so do the wrappers of log shippers.
+  return firstKey === undefined || /^(?:record|lock|name|log|message|msg|stream)/.test(firstKey);
+}
+
+export function loggedLockKey({ lockKind, namespace, name }: LoggedLockName): string {
+  return `${lockKind}/${namespace}/${name}`;
+}
+
+/** For example, `lease/orders in team`. */
+export function lockDisplayName({ lockKind, namespace, name }: LoggedLockName): string {
+  return `${lockKind.toLowerCase()}/${name} in ${namespace}`;
+}
+
+/**
+ * Identifies an entry, so that a line that is read twice counts once. A line that sums up repeats reuses the uid of the first request, so
+ * the key also has the count and the last time. Without a uid, only identical records are duplicates.
+ */
+export function entryKey({ kind, record }: LockLogEntry): string {
+  const repeats = kind === 'rejection' ? [record.reason, record.count, record.lastSeen] : null;
+  return JSON.stringify([record.reviewUid || record, record.instance, repeats]);
+}

@@ -1,0 +1,188 @@
+/** Reads recent rejections from the read API of the replicas. All are asked, because each knows only its own. */
+import { readFile } from 'node:fs/promises';
+import { KubeError } from '../../kube-client/errors.ts';
+import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
+import type { Pod } from '../../kube-client/objects.ts';
+import { openPortForward } from '../../kube-client/port-forward.ts';
+import { hostAndPortOfUrl } from '../../kube-client/proxy.ts';
+import { create, get } from '../../kube-client/requests.ts';
+import { serviceAccountTokens, webhookConfigurations } from '../../kube-client/resources.ts';
+import type { JsonObject } from '../../core/locks/json.ts';
+import { enforcementActions } from '../../core/reasons.ts';
+import { ownWebhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+import { LockwardenError, messageOf, usageError } from '../../runtime/errors.ts';
+import { readApiAudience } from '../../webhook/replica/names.ts';
+import { unreadableFileError } from '../../text/input/files.ts';
+import type { LogCollector } from './collector.ts';
+import { parseLoggedViolation, type LoggedViolation } from './entry.ts';
+import { permanentErrors, replicaPodOf } from './pod-logs.ts';
+import * as api from './read-api-client.ts';
+import { repeatKey } from './rejections.ts';
+import { logPeriodStartMs, type LogSession, type ReplicaRef, type ReplicaSource } from './source.ts';
+
+interface Replica extends ReplicaRef, api.ReadApiEndpoint {
+  /** Null with `--server`. */
+  readonly startedMs: number | null;
+}
+
+/** LIMIT: as many repeated rejections as ten replicas keep. */
+const countsMax = 10_000;
+/** LIMIT: longer than a replica keeps a watch open, so that the token does not expire first. */
+const expirationSeconds = 3_600;
+
+export function readApiSource(session: LogSession, collector: LogCollector): ReplicaSource<Replica> {
+  const { options, io } = session;
+  const { namespace } = options;
+  if (options.serviceAccount === undefined && options.tokenFile === undefined)
+    throw usageError('--live needs a token: give --service-account NAME (with -n), or --token-file');
+  const counts = new Map<string, number>();
+
+  function onRecord(raw: JsonObject): void {
+    const rejection = newWritesIn(raw, counts);
+    if (rejection) collector.add(rejection);
+  }
+
+  /** An answer covers all time since the replica started. With `--server`, neither that time nor the other replicas are known. */
+  function cover({ name: replica, startedMs }: Replica): void {
+    const periods = startedMs === null ? [] : [{ fromMs: startedMs, toMs: Infinity }];
+    collector.cover({ replica, isRunning: true, periods });
+  }
+
+  async function createQuery(signal: AbortSignal): Promise<api.ReadApiQuery> {
+    const startMs = logPeriodStartMs(options, io);
+    const params = {
+      ...(namespace !== undefined && { namespace }),
+      ...(startMs !== null && { since: new Date(startMs).toISOString() }),
+    };
+    return { token: await fetchToken(session), params, signal, onRecord };
+  }
+
+  return {
+    noReplicas: `there is no pod of lockwarden that is ready in the namespace \`${options.lockwardenNamespace}\`: name another with --lockwarden-namespace, or give --server`,
+    // LIMIT: about 15 s with the back-off. A failed port-forward does not show whether the pod still exists.
+    attemptsMax: 5,
+
+    isTransient(error) {
+      if (error instanceof api.ReadApiError) return error.isTransient;
+      return error instanceof KubeError && error.kind !== 'invalid' && !permanentErrors.includes(error.kind);
+    },
+
+    async find(signal) {
+      const replicas = await findReplicas(session, signal);
+      collector.expect(replicas);
+      return replicas;
+    },
+
+    async read(replicas, signal) {
+      const query = await createQuery(signal);
+      const lists = replicas.map((each) => api.listRejections(each, query).then(() => cover(each)));
+      const failures = (await Promise.allSettled(lists)).filter((result) => result.status === 'rejected');
+      if (failures.length === replicas.length) throw failures[0]?.reason;
+      for (const { reason } of failures) io.onCaveat(`left out: ${messageOf(reason)}`);
+    },
+
+    async follow(replica, signal, onProgress) {
+      await api.watchRejections(replica, await createQuery(signal), () => {
+        cover(replica);
+        onProgress();
+      });
+      return 'ended';
+    },
+  };
+}
+
+/**
+ * The API reports the total count of each repeated rejection, and sends all records again after a reconnection. This returns an entry for
+ * only the writes that `counts` lacks, and updates `counts`. Null if nothing is new, or the record is invalid.
+ */
+export function newWritesIn(raw: JsonObject, counts: Map<string, number>): LoggedViolation | null {
+  const enforcement = enforcementActions.find((each) => each === raw['enforcement']);
+  const rejection = enforcement && parseLoggedViolation(raw, enforcement, null);
+  if (!rejection) return null;
+  const { record, lastMs } = rejection;
+  const key = repeatKey(rejection);
+  const previous = counts.get(key);
+  setInLruMap(counts, key, record.count, countsMax);
+  if (previous === undefined) return rejection;
+  if (previous === record.count) return null;
+  // A lower count means that the replica forgot this rejection and began counting again, so all its writes are new.
+  const count = record.count > previous ? record.count - previous : record.count;
+  return { ...rejection, atMs: lastMs, record: { ...record, count, firstSeen: record.lastSeen } };
+}
+
+/** The address in `--server`, or else a port-forward to each ready pod. */
+async function findReplicas(session: LogSession, signal: AbortSignal): Promise<readonly Replica[]> {
+  const { caFile, server, serverName, readPort, lockwardenNamespace: namespace } = session.options;
+  const { ca, host } =
+    caFile === undefined ? await readRegistration(session) : { ca: await readText(caFile) };
+  const via = (fallback: string) => ({ ca, serverName: serverName ?? host ?? fallback, isRunning: true });
+  if (server !== undefined) {
+    const url = parseServer(server);
+    const given = hostAndPortOfUrl(url);
+    const transport = () => ({ host: given.host, port: Number(given.port) });
+    return [{ id: url.host, name: url.host, startedMs: null, ...via(given.host), transport }];
+  }
+  return (await session.replicaPods(signal)).filter(isReady).map((pod) => {
+    const replica = replicaPodOf(pod, namespace);
+    const target = { namespace, pod: replica.name, port: readPortOf(pod, readPort) };
+    const transport = async () => ({ socket: await openPortForward(session.config, target) });
+    return { ...replica, ...via(`lockwarden.${namespace}.svc`), transport };
+  });
+}
+
+/** Reads `--token-file`, or else requests a token for `--service-account`. The token is never cached. */
+async function fetchToken(session: LogSession): Promise<string> {
+  const { serviceAccount = '', tokenFile, namespace: asked } = session.options;
+  if (tokenFile !== undefined) return (await readText(tokenFile)).trim();
+  const [name = '', given] = serviceAccount.split('/').toReversed();
+  const namespace = parseNamespace(given ?? asked ?? contextNamespace(session.config));
+  const spec = { audiences: [readApiAudience], expirationSeconds };
+  const request = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec };
+  const { status } = await create(session.client, { ...serviceAccountTokens, namespace, name }, request);
+  return status?.token ?? '';
+}
+
+/** The webhook configuration says which CA and host name a replica's certificate must have. */
+async function readRegistration({ client }: LogSession): Promise<{ ca: string; host?: string }> {
+  const configuration = await get(client, { ...webhookConfigurations, name: ownWebhookConfigurationName });
+  if (!configuration) {
+    const advice = 'run `lockwarden status` to see whether it is installed';
+    throw new LockwardenError('StorageFailed', `lockwarden is not registered in this cluster: ${advice}`);
+  }
+  const { caBundle, service, url = '' } = configuration.webhooks?.[0]?.clientConfig ?? {};
+  if (!caBundle) {
+    const advice = 'wait until lockwarden is registered, or give --ca-file';
+    throw new LockwardenError('CertificateInvalid', `the webhook configuration has no CA yet: ${advice}`);
+  }
+  const ca = Buffer.from(caBundle, 'base64').toString();
+  if (service) return { ca, host: `${service.name ?? ''}.${service.namespace ?? ''}.svc` };
+  return URL.canParse(url) ? { ca, host: hostAndPortOfUrl(new URL(url)).host } : { ca };
+}
+
+function isReady(pod: Pod): boolean {
+  return pod.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ?? false;
+}
+
+/** The port's name and default number are those of lockwarden's manifests. */
+function readPortOf(pod: Pod, flag = '9444'): number {
+  const ports = pod.spec?.containers?.flatMap((each) => each.ports ?? []);
+  const named = ports?.find(({ name }) => name === 'review')?.containerPort;
+  if (named !== undefined) return named;
+  const port = /^\d{1,5}$/.test(flag) ? Number(flag) : 0;
+  if (port >= 1 && port <= 65_535) return port;
+  throw usageError(`--read-port does not take \`${flag}\`: give a port`);
+}
+
+function parseServer(value: string): URL {
+  const url = URL.parse(value);
+  if (url?.protocol === 'https:' && url.pathname === '/' && !url.search && !url.username) return url;
+  throw usageError(`--server does not take \`${value}\`: give https://HOST:PORT`);
+}
+
+function readText(path: string): Promise<string> {
+  return readFile(path, 'utf8').catch((error: unknown) => {
+    throw unreadableFileError(path, error, 'StorageFailed');
+  });
+}

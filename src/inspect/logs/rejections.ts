@@ -1,0 +1,65 @@
+/** Merges a logged rejection with the later lines that count its repeats, and words it for display. */
+import { asStringList } from '../../core/locks/json.ts';
+import { mergeRecordCountsAndTimes } from '../../webhook/log/record.ts';
+import { isSecondPodWithIdentityViolation } from '../../features/diagnosis/shared-identity.ts';
+import { replicaNameInReplayRecords } from '../past-writes/past-records.ts';
+import { loggedLockKey, type LockLogEntry, type LoggedViolation } from './entry.ts';
+
+type Violation = LoggedViolation['record'];
+
+/** The key that a rejection shares with its repeats. */
+export function repeatKey({ record, atMs }: LoggedViolation): string {
+  const { reviewUid, instance, rule, reason } = record;
+  return JSON.stringify([reviewUid || [loggedLockKey(record), atMs], instance, rule, reason]);
+}
+
+/** Keeps the fields of the first write and the total count. Oldest first. */
+export function mergeRepeats(entries: readonly LockLogEntry[]): readonly LoggedViolation[] {
+  const rejections = entries.filter((entry) => entry.kind === 'rejection');
+  const groups = [...Map.groupBy(rejections, repeatKey).values()];
+  return groups.map((group) => group.reduce(merge)).sort((a, b) => a.atMs - b.atMs);
+}
+
+function merge(a: LoggedViolation, b: LoggedViolation): LoggedViolation {
+  const [first, later] = (a.atMs - b.atMs || a.record.count - b.record.count) <= 0 ? [a, b] : [b, a];
+  const record = mergeRecordCountsAndTimes(first.record, later.record);
+  return { ...first, lastMs: Math.max(a.lastMs, b.lastMs), record };
+}
+
+export function countWrites(rejections: readonly LoggedViolation[]): number {
+  return rejections.reduce((sum, { record }) => sum + record.count, 0);
+}
+
+/** Whether `lockwarden replay` found the violation in an audit log. Such a write was not really rejected. */
+export function isReplayed({ instance }: Violation): boolean {
+  return instance === replicaNameInReplayRecords;
+}
+
+export const outcomeLabels = { Deny: 'rejected', Warn: 'warned', Audit: 'recorded' } as const;
+export const outcomeColors = { Deny: 'red', Warn: 'yellow', Audit: 'gray' } as const;
+
+/** For example, `rejected` or `would have been warned`. */
+export function describeOutcome({ record }: Pick<LoggedViolation, 'record'>): string {
+  const outcome = `${isReplayed(record) ? 'would have been ' : ''}${outcomeLabels[record.enforcement]}`;
+  return record.dryRun ? `${outcome} (dry run)` : outcome;
+}
+
+export function describeWriter({ pod, requester }: Pick<Violation, 'pod' | 'requester'>): string {
+  return pod ?? shortUsername(requester);
+}
+
+/** Shortens `system:serviceaccount:NS:NAME` to `serviceaccount NS/NAME`. */
+export function shortUsername(requester: string): string {
+  return requester.replace(/^system:serviceaccount:([^:]+):/, 'serviceaccount $1/');
+}
+
+/**
+ * Whether a second pod with the holder's identity was rejected. Secondary violations count too: such a pod also tries to release the lock
+ * when it gives up, and that record may name another rule first.
+ */
+export function isDuplicateIdentityRejection(record: Violation): boolean {
+  const isSecondary =
+    record.alsoViolated.includes('DuplicateIdentity') &&
+    !asStringList(record.neverRefusedFor).includes('DuplicateIdentity');
+  return isSecondPodWithIdentityViolation(record) || (record.enforcement === 'Deny' && isSecondary);
+}

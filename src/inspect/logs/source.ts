@@ -1,0 +1,103 @@
+/** What the readers of files, of pod logs and of the read API share. */
+import type { KubeConfig } from '@kubernetes/client-node';
+import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
+import { listWithoutPaging } from '../../kube-client/list.ts';
+import type { Pod } from '../../kube-client/objects.ts';
+import { pods } from '../../kube-client/resources.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { replicaSelector } from '../../webhook/replica/names.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../cluster/connect.ts';
+
+/** The flags of `lockwarden review` describe each field. */
+export interface LogSourceOptions extends KubeconfigFlags {
+  readonly namespace?: string | undefined;
+  /** Null means from the beginning. */
+  readonly sinceMs: number | null;
+  readonly files: readonly string[];
+
+  readonly cluster: boolean;
+  readonly previous: boolean;
+  readonly lockwardenNamespace: string;
+
+  readonly live?: boolean;
+  readonly server?: string;
+  readonly serverName?: string;
+  readonly caFile?: string;
+  readonly serviceAccount?: string;
+  readonly tokenFile?: string;
+  readonly readPort?: string;
+}
+
+export interface LogReaderIo {
+  readonly clock: Clock;
+  /** This and `stdin` end early when `signal` aborts. */
+  readonly sleep: (ms: number, signal?: AbortSignal) => Promise<unknown>;
+  readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
+  readonly stdinIsTerminal: boolean;
+  /** Warns that one log or replica is skipped while others are still read. The sentence may contain untrusted text. */
+  readonly onCaveat: (sentence: string) => void;
+}
+
+export function logPeriodStartMs(
+  { sinceMs }: LogSourceOptions,
+  io: Pick<LogReaderIo, 'clock'>,
+): number | null {
+  return sinceMs === null ? null : io.clock.wallMs() - sinceMs;
+}
+
+/** One reading of logs. It connects on first use, because files need no kubeconfig, nor does `--server` with a CA and a token. */
+export class LogSession {
+  readonly options: LogSourceOptions;
+  readonly io: LogReaderIo;
+  #config?: KubeConfig;
+  #client?: KubeClient;
+
+  /** @throws LockwardenError if more than one of files, --cluster and --live is given */
+  constructor(options: LogSourceOptions, io: LogReaderIo) {
+    const { live, cluster, files } = options;
+    if (live && (cluster || files.length > 0))
+      throw usageError('--live reads no logs: give neither files nor --cluster');
+    if (cluster && files.length > 0) throw usageError('give files or --cluster, not both');
+    this.options = options;
+    this.io = io;
+  }
+
+  get config(): KubeConfig {
+    return (this.#config ??= kubeconfigOf(this.options));
+  }
+
+  get client(): KubeClient {
+    return (this.#client ??= createKubeClient(this.config));
+  }
+
+  async replicaPods(signal: AbortSignal): Promise<readonly Pod[]> {
+    const namespace = parseNamespace(this.options.lockwardenNamespace);
+    return listWithoutPaging(this.client, { ...pods, namespace, labelSelector: replicaSelector }, { signal });
+  }
+
+  close(): void {
+    this.#client?.close();
+  }
+}
+
+export interface ReplicaRef {
+  /** The uid of its pod, or the address in `--server`. */
+  readonly id: string;
+  readonly name: string;
+  readonly isRunning: boolean;
+}
+
+export interface ReplicaSource<Replica extends ReplicaRef = ReplicaRef> {
+  /** The error message if `find` finds none. */
+  readonly noReplicas: string;
+  /** After this many failed connections in a row, a replica is given up until `find` lists it again. */
+  readonly attemptsMax: number;
+  find(signal: AbortSignal): Promise<readonly Replica[]>;
+  /** Reads the records that the replicas have now. Fails only if none of them can be read. */
+  read(replicas: readonly Replica[], signal: AbortSignal): Promise<void>;
+  /** Follows one replica until the connection ends. Calls `onProgress` whenever the connection is seen to work. */
+  follow(replica: Replica, signal: AbortSignal, onProgress: () => void): Promise<'ended' | 'deleted'>;
+  isTransient(error: unknown): boolean;
+}

@@ -1,0 +1,158 @@
+/** Builds the caveats of `preflight` and `replay`: which input was missing or skipped, and how that limits the result. */
+import { countWithNoun } from '../../text/print/words.ts';
+import { printable } from '../../text/print/text.ts';
+import type { AuditLogReadStatistics } from '../audit-logs/audit-reader.ts';
+import type { PastWriteChecker } from './past-write-checker.ts';
+
+/** LIMIT: an audit level is cut to this length in messages, because it comes from the log, and may be any text. */
+const levelMax = 256;
+
+/** Returns the caveats that apply to both a watch and an audit log, for example that there were too many locks to track. */
+export function caveatsOfPastWriteChecker({
+  counts,
+  locks,
+  records: { dropped },
+}: PastWriteChecker): readonly string[] {
+  const { podLookups, writes, elsewhere } = counts;
+  return [
+    writes === 0 && elsewhere > 0 && otherNamespaces(elsewhere),
+    podLookups > 0 &&
+      `${countWithNoun(podLookups, 'time')} lockwarden would have asked whether the holder’s pod still ran, which nobody can tell any more: it was taken to have run`,
+    locks.evictions > 0 &&
+      `there were more locks than are kept: ${locks.evictions} times one was forgotten, and its next write not checked; look at namespaces one by one, with -n`,
+    dropped.records > 0 &&
+      `there were more records than are kept: ${dropped.records}, of ${countWithNoun(dropped.writes, 'write')}, were dropped; the totals hold them`,
+  ].filter((caveat) => caveat !== false);
+}
+
+export function caveatsOfUnreadableInput(read: AuditLogReadStatistics): readonly string[] {
+  const { tooLong, cut } = read.skipped;
+  const notEvents = read.skipped.notEvents - read.damaged.count;
+  return [
+    ...read.wrongFiles,
+    notEvents > 0 && `${countWithNoun(notEvents, 'line is', 'lines are')} no audit events, and left out`,
+    read.damaged.count > 0 && describeDamagedAuditEvents(read),
+    tooLong > 0 && `${countWithNoun(tooLong, 'line is', 'lines are')} too long, and left out`,
+    cut > 0 && 'the last line of a file is cut, and left out',
+  ].filter((caveat) => caveat !== false);
+}
+
+export function caveatsOfAuditLog(
+  read: AuditLogReadStatistics,
+  history: PastWriteChecker,
+): readonly string[] {
+  const { sentOnly, withoutStamps } = history.counts;
+  const unseen = history.notJudged.gap + history.notJudged.late;
+  return [
+    ...caveatsOfUnreadableInput(read),
+    read.isFromGke &&
+      'the log of GKE names neither pods nor groups, so writes by the wrong pod are not found, and exemptions of groups do not apply',
+    read.withoutObjects.size > 0 &&
+      `writes were recorded without what could be checked (${levelsOf(read)}): record them at the level RequestResponse, or watch the cluster with \`lockwarden preflight\``,
+    sentOnly > 0 &&
+      `of ${countWithNoun(sentOnly, 'write')} the log has only what was sent: the times in managedFields, and what the API server or other webhooks changed, were not checked; record them at the level RequestResponse`,
+    withoutStamps > 0 &&
+      `${countWithNoun(withoutStamps, 'object')} had no managedFields (\`omitManagedFields\` of the audit policy?): they were checked with the times of the log alone`,
+    unseen > 0 &&
+      `${countWithNoun(unseen, 'time')} a lock had been written in between, or in another order than the log has: give the logs of all API servers together`,
+    ...caveatsOfPastWriteChecker(history),
+  ].filter((caveat) => caveat !== false);
+}
+
+const leftOutReasons = {
+  firstSeen: 'that came first for their lock, so the log lacks the state before them',
+  gap: 'that followed a write that is not in the log',
+  late: 'that were logged out of order',
+  unguarded: 'to locks that are excluded',
+} as const;
+
+/** The words that follow each count of unchecked writes in a report, as in "3 that were logged out of order". */
+export const uncheckedWriteReasonTexts = {
+  ...leftOutReasons,
+  withoutObjects: 'that were logged without their objects (locks or not)',
+  conflict: 'that failed because of a conflict or a missing object',
+  refusedByLockwarden: 'that lockwarden had rejected already',
+  refusedByOthers: 'that the API server or another webhook had rejected',
+} as const;
+
+/** Says how many successful writes could not be checked, and why; null if all were. Failed writes changed nothing, and do not count. */
+export function describeUncheckedWrites(
+  read: AuditLogReadStatistics,
+  { notJudged }: PastWriteChecker,
+): string | null {
+  const reasons = Object.keys(leftOutReasons) as (keyof typeof leftOutReasons)[];
+  const parts = [
+    ...reasons.map((reason) => [notJudged[reason], leftOutReasons[reason]] as const),
+    [
+      sum(read.withoutObjects.values()),
+      `that were logged without their objects (${levelsOf(read)})`,
+    ] as const,
+    [read.damaged.count, 'whose events the export has damaged'] as const,
+  ].filter(([count]) => count > 0);
+  const total = countWithNoun(sum(parts.map(([count]) => count)), 'write was', 'writes were');
+  return parts.length === 0 ? null : `${total} left out: ${parts.map((part) => part.join(' ')).join('; ')}`;
+}
+
+const policyAdvice =
+  'record leases, configmaps and endpoints at the level RequestResponse (docs/audit-logs.md has a policy)';
+export const managedClusterAuditLogAdvice =
+  'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and manifests/overlays/audit-only checks every write without rejecting any';
+
+/** Returns why an audit log is of no use for checking writes to locks, and what to do about it. Null if the log is usable. */
+export function whyAuditLogIsUnusable(
+  read: AuditLogReadStatistics,
+  { counts, notJudged }: PastWriteChecker,
+): string | null {
+  if (counts.judged + notJudged.firstSeen + notJudged.unguarded === 0) {
+    if (read.damaged.count > 0) return describeDamagedAuditEvents(read);
+    if (read.withoutObjects.size > 0) return withoutObjects(read);
+  }
+  const writes = [counts.writes, counts.elsewhere, ...Object.values(read.failed)];
+  if (writes.some((count) => count > 0)) return null;
+  return `it contains no write to a lock; ${policyAdvice}. ${managedClusterAuditLogAdvice}`;
+}
+
+/**
+ * Returns why an audit log is too incomplete for `--fail-on` to pass in CI; null if it is good enough. One damaged event is enough to fail,
+ * because a faulty export tends to damage all events of one kind, which may be the thefts.
+ */
+export function whyAuditLogCannotPassCiCheck(
+  read: AuditLogReadStatistics,
+  history: PastWriteChecker,
+): string | null {
+  if (read.damaged.count > 0) return describeDamagedAuditEvents(read);
+  return history.counts.judged > 0 ? null : `no write could be checked: ${whyNothingJudged(read, history)}`;
+}
+
+export const excludedLocksAdvice =
+  'to check the locks that are excluded, give -f a ClusterLockPolicy that names their namespace';
+
+function whyNothingJudged(read: AuditLogReadStatistics, history: PastWriteChecker): string {
+  const { writes, elsewhere } = history.counts;
+  if (writes === 0 && elsewhere > 0) return otherNamespaces(elsewhere);
+  if (read.withoutObjects.size > 0) return withoutObjects(read);
+  const next = history.notJudged.unguarded > 0 ? excludedLocksAdvice : 'give a log of a longer time';
+  return `${describeUncheckedWrites(read, history) ?? 'every write to a lock in it failed'}; ${next}`;
+}
+
+function otherNamespaces(elsewhere: number): string {
+  return `no lock of this namespace was written, but there were ${countWithNoun(elsewhere, 'write')} to locks of others: check --namespace`;
+}
+
+function withoutObjects(read: AuditLogReadStatistics): string {
+  const what = `records writes to locks without their objects (${levelsOf(read)})`;
+  if (read.isFromGke) return `it is an audit log of GKE, which ${what}. ${managedClusterAuditLogAdvice}`;
+  return `it ${what}; ${policyAdvice}. ${managedClusterAuditLogAdvice}`;
+}
+
+export function describeDamagedAuditEvents({ damaged }: AuditLogReadStatistics): string {
+  return `${countWithNoun(damaged.count, 'event')} could not be read; in the first, ${printable(damaged.why)}`;
+}
+
+function levelsOf({ withoutObjects: levels }: AuditLogReadStatistics): string {
+  return [...levels].map(([level, count]) => `${count} of ${printable(level, levelMax)}`).join(', ');
+}
+
+function sum(counts: Iterable<number>): number {
+  return [...counts].reduce((total, count) => total + count, 0);
+}

@@ -1,0 +1,49 @@
+/** Collects the rule violations in past writes, in the format of lockwarden's own log. Repetitions are merged into one record. */
+import type { Enforcement } from '../../core/reasons.ts';
+import { mergeRecordCountsAndTimes } from '../../webhook/log/record.ts';
+import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+
+export type PastViolationRecord = RejectionRecord & {
+  /** The user agent of the client that sent the violating write; empty if it is unknown. */
+  readonly agent: string;
+  /** The field manager of the violating write, taken from managedFields; empty if it is unknown. */
+  readonly manager: string;
+};
+
+/** Violations found in past writes are logged under this replica name, because no real replica checked those writes. */
+export const replicaNameInReplayRecords = 'replay';
+
+export class PastViolationRecords {
+  /** The number of writes that broke a rule, by the enforcement level of each write's most severe violation. */
+  readonly writes: Record<Enforcement, number> = { Deny: 0, Warn: 0, Audit: 0 };
+  /** How many violation records were dropped to bound memory use, and how many writes those records represented. */
+  readonly dropped = { records: 0, writes: 0 };
+  readonly #records = new Map<string, PastViolationRecord>();
+  readonly #max: number;
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  add(record: PastViolationRecord): void {
+    this.writes[record.enforcement] += 1;
+    const key = keyOf(record);
+    const first = this.#records.get(key);
+    const merged = first === undefined ? record : mergeRecordCountsAndTimes(first, record);
+    const evicted = setInLruMap(this.#records, key, merged, this.#max);
+    if (evicted === undefined) return;
+    this.dropped.records += 1;
+    this.dropped.writes += evicted.count;
+  }
+
+  list(): readonly PastViolationRecord[] {
+    return [...this.#records.values()].sort((a, b) => (a.firstSeen < b.firstSeen ? -1 : 1));
+  }
+}
+
+function keyOf(record: RejectionRecord): string {
+  const lock = [record.lockKind, record.namespace, record.name];
+  const writer = [record.requester, record.pod, record.wouldBeHolder];
+  return JSON.stringify([lock, writer, record.rule, record.reason, record.enforcement, record.dryRun]);
+}

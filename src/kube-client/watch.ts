@@ -1,0 +1,510 @@
+/**
+ * Lists a collection and then watches it from the list's resource version, like client-go's Reflector, and passes the results to a handler.
+ *
+ * The handler has separate methods for lists and for watch events, because they prove different things. An event is exactly one write, so
+ * the object's managedFields timestamps can bound the time of that write on both sides. A list shows the result of any number of writes, so
+ * its timestamps give only upper bounds. An object that is missing from a list was deleted in an unknown state.
+ *
+ * Objects that fail the client-side filter are dropped as they are parsed. Of the remaining objects, only the namespace, name and uid are
+ * kept.
+ */
+import type { MonotonicMs } from '../core/time.ts';
+import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
+import { responseBytesMax, type KubeClient, type KubeStream } from './client.ts';
+import { kubeErrorFromWatchEvent, KubeError } from './errors.ts';
+import { asText, fieldsOf, objectAt, textAt } from '../core/locks/json.ts';
+import { JsonLinesParser } from './json-lines.ts';
+import { listPages, readCurrentResourceVersion } from './list.ts';
+import { WorkTimeSlicer, urgentWorkTimeSlices } from '../runtime/pacer.ts';
+import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
+import { isWatchUpToDate } from './quiet.ts';
+import { collectionPath } from './paths.ts';
+import {
+  acceptHeaderFor,
+  isOlderResourceVersion,
+  selectorQueryParams,
+  parseWatchedObject,
+  type ObjectDeletedUnseen,
+  type WatchedObject,
+  type WatchedResource,
+} from './resource.ts';
+import { WatchedObjectUidTracker } from './tracked.ts';
+
+/**
+ * The handler that receives the lists and events of a watch, one call at a time, in resource version order. An object that stops passing
+ * the client-side filter is delivered one last time, in its new state.
+ */
+export interface WatchEventHandler<T> {
+  /**
+   * Called when a list has a lower resource version than the watch has seen, which means that etcd was restored from a backup. Writes after
+   * the backup are lost, and versions continue from `version`. The list's objects are delivered next.
+   */
+  restored?(version: string): void;
+  /** Called with each page of a list. A listed object may be the result of several writes that the watch never saw. */
+  listed(objects: readonly WatchedObject<T>[]): void;
+  /** Called when a list is complete, after the objects that are missing from the list have been reported as deleted. */
+  synced(): void;
+  added(object: WatchedObject<T>): void;
+  modified(object: WatchedObject<T>): void;
+  /** Called for a watch's DELETED event. `object` is the last state of the deleted object. */
+  deleted(object: WatchedObject<T>): void;
+  /**
+   * Called when a new list shows that a known object was deleted: the list lacks it, or has an object with the same name but another uid.
+   * The time of the deletion and the object's last state are unknown.
+   */
+  deletedUnseen(object: ObjectDeletedUnseen): void;
+  /**
+   * Called when the watch has connected or reconnected. After an idle timeout, the call waits for proof that the new connection works: an
+   * event, or a list which shows that nothing was missed.
+   */
+  connected(): void;
+  /** Called after each failed attempt to list or watch. The next attempt follows in `retryInMs`. */
+  disconnected(error: KubeError, retryInMs: number): void;
+}
+
+/** Builds a watch handler that calls `onChange` after every event and every complete list. */
+export function handlerForAnyChange(
+  onChange: () => void,
+  disconnected: WatchEventHandler<unknown>['disconnected'],
+): WatchEventHandler<unknown> {
+  const ignore = (): void => undefined;
+  return {
+    listed: ignore,
+    synced: onChange,
+    added: onChange,
+    modified: onChange,
+    deleted: onChange,
+    deletedUnseen: onChange,
+    connected: ignore,
+    disconnected,
+  };
+}
+
+export interface WatchOptions {
+  readonly clock: MonotonicClock;
+  readonly logger: Logger;
+  readonly sleep: Sleep;
+  readonly backoff?: BackoffOptions;
+  /** The time without events or bookmarks after which a watch counts as dead, unless a list shows that it missed nothing. */
+  readonly idleMs?: number;
+  /**
+   * Returns how often to compare the watch with a fresh list, given the number of watched objects. The comparison detects an API server
+   * whose watch cache is stuck but still sends bookmarks. Use it only for a collection that is seldom written and has no client-side
+   * filter. Default: no comparisons.
+   */
+  readonly compareEveryMs?: (tracked: number) => number;
+  readonly random?: () => number;
+}
+
+export interface WatchStatus {
+  readonly phase: 'idle' | 'listing' | 'watching' | 'waiting' | 'stopped';
+  /** Whether the watch has delivered its first list completely, like an informer's HasSynced. */
+  readonly synced: boolean;
+  /** When the watch's current connection was opened; null while it is not connected. */
+  readonly connectedSince: MonotonicMs | null;
+  /** When the watch last received an event or a bookmark; null if it has received none. */
+  readonly lastEventAt: MonotonicMs | null;
+  readonly lists: number;
+  readonly restarts: number;
+  readonly tracked: number;
+}
+
+/**
+ * LIMIT: each watch request lasts five to ten minutes, as in client-go. The timeout is random, so that watches do not all end together.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/cache/reflector.go (defaultMinWatchTimeout)
+ */
+const watchSecondsMin = 300;
+/**
+ * LIMIT: a watch that is silent this long counts as dead. The API server sends a bookmark every 60 to 75 seconds, so two in a row were
+ * lost; a false alarm costs one reconnection. This timeout is the last resort: TCP keep-alive notices a dead peer after 40 s
+ * (`connections.ts`), and a replica notices missing events sooner (`webhook/canary/prober.ts`).
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/storage/cacher/cacher.go (defaultBookmarkFrequency)
+ */
+const idleMsDefault = 150_000;
+/**
+ * LIMIT: after this fraction of the idle timeout, a silent watch is checked against a list. A watch that gets bookmarks is never silent for
+ * so long, and the remaining time, 15 s by default, is enough for a list of many pages.
+ */
+const quietShare = 0.9;
+/** LIMIT: a watch connection that lasts this long is healthy. One that ends sooner without events points to a failing server. */
+const stableMs = 10_000;
+/** LIMIT: a watch may end this much before its `timeoutSeconds`, because the API server starts the timer before it responds. */
+const timeoutSlackMs = 1_000;
+/** LIMIT: when a list shows a write that the watch has not delivered, the event may still be on its way for this long. */
+const eventDelayMs = 2_000;
+
+/**
+ * The `reason` of a KubeError with which lockwarden deliberately aborts its watches to reconnect them. The watches' back-off does not grow
+ * for such an error, because the code that reconnects limits its own rate.
+ */
+export const deliberateReconnectErrorReason = 'Moved';
+
+export class Watch<T> {
+  readonly #client: KubeClient;
+  readonly #resource: WatchedResource<T>;
+  readonly #sink: WatchEventHandler<T>;
+  readonly #clock: MonotonicClock;
+  readonly #logger: Logger;
+  readonly #sleep: Sleep;
+  readonly #random: () => number;
+  readonly #idleMs: number;
+  readonly #compareEveryMs: WatchOptions['compareEveryMs'];
+  readonly #backoff: Backoff;
+  readonly #tracked: WatchedObjectUidTracker<T>;
+  readonly #stopping = new AbortController();
+  #running: Promise<void> | null = null;
+  /** The latest resource version that the watch has seen, from which it resumes; empty before the first list. */
+  #version = '';
+  #mustList = true;
+  /** Whether the last watch connection ended early, so that etcd may have been restored from a backup in the meantime. */
+  #mustCheck = false;
+  /** Whether the last watch connection hit the idle timeout, and no event has arrived since. */
+  #isSilent = false;
+  /**
+   * Whether the API server has answered 410 Gone, and no watch connection has lasted `stableMs` since. A further 410 then does not reset
+   * the back-off.
+   */
+  #hasExpired = false;
+  #events = 0;
+  /** The number of events that the watch has received, apart from bookmarks. */
+  #writes = 0;
+  #hasMissed = false;
+  #connections = 0;
+  readonly #status: { -readonly [Key in Exclude<keyof WatchStatus, 'tracked'>]: WatchStatus[Key] } = {
+    phase: 'idle',
+    synced: false,
+    connectedSince: null,
+    lastEventAt: null,
+    lists: 0,
+    restarts: 0,
+  };
+
+  constructor(
+    client: KubeClient,
+    resource: WatchedResource<T>,
+    sink: WatchEventHandler<NoInfer<T>>,
+    options: WatchOptions,
+  ) {
+    this.#client = client;
+    this.#resource = resource;
+    this.#sink = sink;
+    this.#clock = options.clock;
+    this.#logger = options.logger;
+    this.#sleep = options.sleep;
+    this.#random = options.random ?? Math.random;
+    this.#idleMs = options.idleMs ?? idleMsDefault;
+    this.#compareEveryMs = options.compareEveryMs;
+    this.#backoff = new Backoff({ ...options.backoff, random: this.#random });
+    this.#tracked = new WatchedObjectUidTracker(resource.passes ?? (() => true));
+  }
+
+  /** Starts listing and watching in the background. The API server need not be reachable yet. */
+  start(): void {
+    this.#running ??= this.#run(this.#stopping.signal);
+  }
+
+  /** Stops the watch. Resolves when its handler will receive no more calls. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+    this.#update({ phase: 'stopped', connectedSince: null });
+  }
+
+  /** Whether the last comparison with a fresh list found a write that the watch had not delivered. */
+  get hasMissed(): boolean {
+    return this.#hasMissed;
+  }
+
+  status(): WatchStatus {
+    return { ...this.#status, tracked: this.#tracked.size };
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      const error = await this.#once(signal);
+      if (signal.aborted) return;
+      if (error === null) continue;
+      // A restarted API server has lost its watch history and answers 410 Gone. The first 410 therefore shows that the outage is over, so
+      // the back-off is reset and the new list starts without a long wait.
+      if ((error.kind === 'gone' && !this.#hasExpired) || error.reason === deliberateReconnectErrorReason)
+        this.#backoff.reset();
+      this.#hasExpired ||= error.kind === 'gone';
+      const retryInMs = this.#backoff.nextMs(error.retryAfterMs);
+      this.#update({ phase: 'waiting' });
+      this.#report(error, retryInMs);
+      await this.#sleep(retryInMs, signal);
+    }
+  }
+
+  /** Lists if necessary, then runs one watch request. Resolves to its error, or to null if the API server ended it normally. */
+  async #once(signal: AbortSignal): Promise<KubeError | null> {
+    try {
+      if (this.#mustList || (this.#mustCheck && (await this.#isRestored(signal)))) await this.#list(signal);
+      this.#mustCheck = true;
+      this.#mustCheck = !(await this.#watchOnce(signal));
+      return null;
+    } catch (error) {
+      const failure = this.#failureOf(error);
+      // After these errors, the collection must be listed again. After bad data or an exception in the watch's handler, it is unclear which
+      // events were delivered. After a 404, the handler may have dropped its objects.
+      this.#mustList ||= ['gone', 'invalid', 'malformed', 'too-large', 'not-found'].includes(failure.kind);
+      return failure;
+    } finally {
+      this.#update({ connectedSince: null });
+    }
+  }
+
+  /**
+   * Detects a restore of etcd from a backup: the collection's current resource version is then lower than one that the watch has seen. The
+   * API server would accept a watch from such a future version, and send nothing until it is reached. A lagging API server causes no false
+   * alarm, because the current version is read from etcd.
+   */
+  async #isRestored(signal: AbortSignal): Promise<boolean> {
+    return isOlderResourceVersion(
+      await readCurrentResourceVersion(this.#client, this.#resource, signal),
+      this.#version,
+    );
+  }
+
+  #report(error: KubeError, retryInMs: number): void {
+    try {
+      this.#sink.disconnected(error, retryInMs);
+    } catch (defect) {
+      this.#failureOf(defect);
+    }
+  }
+
+  #failureOf(error: unknown): KubeError {
+    if (error instanceof KubeError) return error;
+    this.#logger.error(
+      { err: error, path: collectionPath(this.#resource) },
+      'a watch event could not be taken in',
+    );
+    return new KubeError('malformed', 'a watch event could not be taken in', { cause: error });
+  }
+
+  async #list(signal: AbortSignal): Promise<void> {
+    this.#update({ phase: 'listing' });
+    this.#mustList = true;
+    this.#tracked.listBegins();
+    const take = (objects: readonly WatchedObject<T>[], version: string): void => {
+      if (isOlderResourceVersion(version, this.#version)) {
+        this.#logger.warn(
+          {
+            path: collectionPath(this.#resource),
+            ...selectorQueryParams(this.#resource),
+            version,
+            seen: this.#version,
+          },
+          'etcd was restored from a backup',
+        );
+        this.#isSilent = false;
+        this.#sink.restored?.(version);
+      }
+      this.#version = version;
+      this.#takePage(objects);
+    };
+    await listPages(this.#client, this.#resource, take, signal);
+    for (const object of this.#tracked.listEnds()) this.#sink.deletedUnseen(object);
+    this.#mustList = false;
+    this.#update({ lists: this.#status.lists + 1, synced: true });
+    this.#sink.synced();
+  }
+
+  #takePage(objects: readonly WatchedObject<T>[]): void {
+    const wanted = objects.filter((object) => {
+      const replaced = this.#tracked.replacedBy(object);
+      if (replaced !== null) this.#sink.deletedUnseen(replaced);
+      return this.#tracked.note(object);
+    });
+    if (wanted.length > 0) this.#sink.listed(wanted);
+  }
+
+  /** Runs one watch request from the latest resource version. Resolves to true if it lasted for its full `timeoutSeconds`. */
+  async #watchOnce(signal: AbortSignal): Promise<boolean> {
+    const timeoutSeconds = Math.round(watchSecondsMin * (1 + this.#random()));
+    const stream = await this.#client.stream({
+      method: 'GET',
+      path: collectionPath(this.#resource),
+      accept: acceptHeaderFor(this.#resource, 'watch'),
+      query: this.#watchQuery(timeoutSeconds),
+      signal,
+    });
+    const connectedAt = this.#connected();
+    const eventsBefore = this.#events;
+    const livedMs = (): number => this.#clock.monotonicMs() - connectedAt;
+    const progressed = (): boolean => this.#events > eventsBefore || livedMs() >= stableMs;
+    try {
+      await this.#readEvents(stream);
+    } finally {
+      // Reset the back-off only after a lasting connection, or a server that drops each watch early would be retried without delay.
+      if (livedMs() >= stableMs) {
+        this.#backoff.reset();
+        this.#hasExpired = false;
+      }
+    }
+    if (!progressed()) throw new KubeError('unreachable', 'the watch ended as soon as it had begun');
+    return livedMs() >= timeoutSeconds * 1000 - timeoutSlackMs;
+  }
+
+  /**
+   * Reads and handles all events of a watch stream, with short pauses. A process that has fallen behind gets thousands of events at once,
+   * and the pauses let it answer admission requests in between.
+   */
+  async #takeAll({ chunks }: KubeStream, over: AbortSignal): Promise<void> {
+    const lines = new JsonLinesParser(responseBytesMax);
+    const pacer = new WorkTimeSlicer({ clock: this.#clock, sleep: this.#sleep }, over, urgentWorkTimeSlices);
+    for await (const chunk of chunks)
+      await pacer.forEachOfBatch(lines.endedBy(chunk), (value) => this.#take(value));
+  }
+
+  async #readEvents(stream: KubeStream): Promise<void> {
+    const over = new AbortController();
+    const silent = this.#closeWhenSilent(stream, over.signal);
+    const quiet = this.#closeWhenQuiet(stream, over.signal);
+    const behind = this.#closeWhenBehind(stream, over.signal);
+    try {
+      await this.#takeAll(stream, over.signal);
+    } catch (error) {
+      over.abort();
+      if (await behind) throw new KubeError('gone', 'the watch is behind what is stored', { cause: error });
+      if (await quiet) return;
+      if (!(await silent)) throw error;
+      this.#isSilent = true;
+      throw new KubeError('timeout', `the watch was silent for ${this.#idleMs} ms`, { cause: error });
+    } finally {
+      over.abort();
+      stream.close();
+      await Promise.all([silent, quiet, behind]);
+    }
+  }
+
+  /** Closes the watch stream if nothing arrives for the idle timeout. Resolves to whether it did. */
+  async #closeWhenSilent(stream: KubeStream, over: AbortSignal): Promise<boolean> {
+    if (!(await this.#untilIdle(this.#idleMs, over))) return false;
+    stream.close();
+    return true;
+  }
+
+  /**
+   * Closes a watch stream that has long been silent, if a list shows that it has missed nothing, and then resolves to true. The stream is
+   * replaced without reporting an error, in case its connection has died unnoticed.
+   */
+  async #closeWhenQuiet(stream: KubeStream, over: AbortSignal): Promise<boolean> {
+    const quietMs = this.#idleMs * quietShare;
+    while (await this.#untilIdle(quietMs, over)) {
+      // If this process was frozen for a while, the whole idle timeout may have passed too. The idle timer then closes the watch, so no
+      // list is needed to check for missed events.
+      if (this.#silentMs >= this.#idleMs) return false;
+      const progress = { version: this.#version, tracked: this.#tracked.size };
+      if ((await isWatchUpToDate(this.#client, this.#resource, progress, over)) === true) {
+        this.#isSilent = false;
+        stream.close();
+        return true;
+      }
+      // The list failed, or showed a write that the watch has not delivered. Wait until that write's event arrives or the idle timeout ends
+      // the watch.
+      await this.#sleep(quietMs, over);
+    }
+    return false;
+  }
+
+  /** Periodically compares the watch with a fresh list. If it has missed a write, closes the stream and resolves to true. */
+  async #closeWhenBehind(stream: KubeStream, over: AbortSignal): Promise<boolean> {
+    const resource = { ...this.#resource, metadataOnly: true };
+    const waited = (ms: number): Promise<boolean> => this.#sleep(ms, over).then(() => !over.aborted);
+    let comparedAt = this.#clock.monotonicMs();
+    // Wake up often to check whether the watch is due to be compared with a fresh list, because the interval between comparisons changes
+    // with the number of watched objects.
+    while (this.#compareEveryMs !== undefined && (await waited(eventDelayMs))) {
+      const [writes, progress] = [this.#writes, { version: this.#version, tracked: this.#tracked.size }];
+      if (this.#clock.monotonicMs() - comparedAt < this.#compareEveryMs(progress.tracked)) continue;
+      comparedAt = this.#clock.monotonicMs();
+      const isComplete = await isWatchUpToDate(this.#client, resource, progress, over, true);
+      this.#hasMissed = isComplete === false && (await waited(eventDelayMs)) && this.#writes === writes;
+      if (!this.#hasMissed) continue;
+      stream.close();
+      return true;
+    }
+    return false;
+  }
+
+  /** Resolves to true once the watch has received nothing for `ms` milliseconds, and to false if the watch ends first. */
+  async #untilIdle(ms: number, over: AbortSignal): Promise<boolean> {
+    while (!over.aborted) {
+      const leftMs = ms - this.#silentMs;
+      if (leftMs <= 0) return true;
+      await this.#sleep(leftMs, over);
+    }
+    return false;
+  }
+
+  get #silentMs(): number {
+    const { connectedSince, lastEventAt } = this.#status;
+    return this.#clock.monotonicMs() - Math.max(connectedSince ?? 0, lastEventAt ?? 0);
+  }
+
+  #take(value: unknown): void {
+    const { type, object: payload } = fieldsOf(value);
+    // An ERROR event does not show that the watch is healthy, so it must neither reset the back-off nor restart the idle timer.
+    if (type === 'ERROR') throw kubeErrorFromWatchEvent(payload);
+    this.#status.lastEventAt = this.#clock.monotonicMs();
+    if (this.#isSilent) this.#sink.connected();
+    this.#isSilent = false;
+    this.#apply(asText(type), payload);
+    // An event is counted only after it has been handled, so that an event which throws does not make the watch look healthy.
+    this.#events += 1;
+  }
+
+  #apply(type: string, payload: unknown): void {
+    if (type === 'BOOKMARK') {
+      this.#version = textAt(objectAt(payload, 'metadata'), 'resourceVersion') || this.#version;
+      return;
+    }
+    const object = parseWatchedObject<T>(payload);
+    if (object === null) throw new KubeError('malformed', 'a watch event has no object');
+    this.#deliver(type, object);
+    this.#writes += 1;
+    // INVARIANT: the resource version advances only after the handler has received the event, so that resuming never skips one.
+    this.#version = object.resourceVersion;
+  }
+
+  #deliver(type: string, object: WatchedObject<T>): void {
+    switch (type) {
+      case 'ADDED':
+        if (this.#tracked.note(object)) this.#sink.added(object);
+        return;
+      case 'MODIFIED':
+        if (this.#tracked.note(object)) this.#sink.modified(object);
+        return;
+      case 'DELETED':
+        if (this.#tracked.forget(object)) this.#sink.deleted(object);
+        return;
+      default:
+        throw new KubeError('malformed', `a watch event has the unknown type \`${type}\``);
+    }
+  }
+
+  #connected(): MonotonicMs {
+    const now = this.#clock.monotonicMs();
+    const restarts = this.#connections === 0 ? 0 : this.#status.restarts + 1;
+    this.#connections += 1;
+    this.#update({ phase: 'watching', connectedSince: now, restarts });
+    if (!this.#isSilent) this.#sink.connected();
+    return now;
+  }
+
+  #update(change: Partial<Omit<WatchStatus, 'tracked'>>): void {
+    Object.assign(this.#status, change);
+  }
+
+  #watchQuery(timeoutSeconds: number): Readonly<Record<string, string>> {
+    return {
+      watch: 'true',
+      allowWatchBookmarks: 'true',
+      resourceVersion: this.#version,
+      timeoutSeconds: String(timeoutSeconds),
+      ...selectorQueryParams(this.#resource),
+    };
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * Classifies the API server's response to a dry-run takeover of the canary Lease, by which lockwarden tests that its webhook is called, and
+ * suggests a remedy for each failure. The code does no I/O.
+ *
+ * SOURCE: test/integration/canary.test.ts gets most of these messages from an API server. Those that need a cluster network come from
+ * https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/util/proxy/proxy.go (ResolveEndpoint) and from Go's package net.
+ */
+import { KubeError } from '../../kube-client/errors.ts';
+import {
+  canaryLeaseWebhookName,
+  callFailureCauseWebhookName,
+} from '../registration/webhook-configuration.ts';
+import { canaryWouldRejectWarning } from '../../core/canary.ts';
+
+/** The reasons why a dry run can fail to prove that the API server calls the webhook, each with its advice for the log. */
+export const canaryFailureAdviceByCause = {
+  allowed:
+    'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`, and repeat the command that installed lockwarden where it is missing',
+  untrusted:
+    'the API server does not trust the certificate that answers; look at the caBundle of the ValidatingWebhookConfiguration `lockwarden`, and at who else may answer at its address',
+  noClientCertificate:
+    'the API server sends no client certificate, which --client-ca-file requires; give it one, or leave out that flag',
+  noService: 'the Service that is registered does not exist; create it, or register a URL',
+  noEndpoints:
+    'the Service has no endpoints; look at its selector, and at whether lockwarden’s pods are ready',
+  refused:
+    'the API server finds nobody listening at the registered address; look at the Service, its port and its endpoints, or at the registered URL',
+  timeout:
+    'the API server gets no answer in time; look for a NetworkPolicy, a firewall or a security group between the API servers and lockwarden’s port',
+  callFailed: 'the API server could not call lockwarden',
+  judgedWrongly: 'the attempt was answered otherwise than lockwarden must',
+  unreachable: 'the API server does not answer lockwarden, so nothing can be proven',
+  notPossible:
+    'lockwarden cannot make the attempt; its namespace must exist, and it needs get, create, update and delete on the Lease `lockwarden-canary` there',
+} as const;
+
+/** The advice for a stored cause of a failed webhook test. An unknown cause, from a newer release, gets a generic text. */
+export function canaryFailureAdviceFor(cause: string): string {
+  return (
+    Object.entries(canaryFailureAdviceByCause).find(([known]) => known === cause)?.[1] ??
+    canaryFailureAdviceByCause.callFailed
+  );
+}
+
+/** Why a dry-run takeover of the canary Lease did not prove that the webhook is called. `detail` is the API server's message. */
+export interface CanaryCheckFailure {
+  readonly cause: keyof typeof canaryFailureAdviceByCause;
+  readonly detail: string;
+  /** Set if the dry run failed because the API server itself is in trouble: its `Retry-After`, and whether it did not answer at all. */
+  readonly retryAfterMs?: number;
+  readonly isStalled?: boolean;
+}
+
+/**
+ * The names of the two webhooks that get dry-run takeovers of the canary Lease, escaped for the patterns that recognise a rejection or a
+ * failed call in the API server's error message. Only the first quoted name in a message is matched, because later ones may be part of
+ * arbitrary text from another webhook or policy.
+ */
+const [entry, causeEntry] = [canaryLeaseWebhookName, callFailureCauseWebhookName].map((name) =>
+  name.replaceAll('.', String.raw`\.`),
+) as [string, string];
+const rejectedByCanary = new RegExp(`^[^"]*admission webhook "${entry}" denied the request: `, 'u');
+const canaryNotCalled = new RegExp(`^[^"]*failed calling webhook "(?:${entry}|${causeEntry})": `, 'u');
+const expectedRule = '[lockwarden U15 PrematureTakeover, ';
+
+/** Maps patterns in the API server's "failed calling webhook" message to the cause of the failure. The first match wins. */
+const callFailures: readonly (readonly [RegExp, CanaryCheckFailure['cause']])[] = [
+  // TLS errors come first, because they quote names from a certificate, which could match any other pattern.
+  [/remote error: tls: certificate required/u, 'noClientCertificate'],
+  [/x509: |tls: /u, 'untrusted'],
+  [/service "[^"]*" not found/u, 'noService'],
+  [/no endpoints available|no service port .* found|endpoints "[^"]*" not found/u, 'noEndpoints'],
+  [/connection refused|no route to host|network is unreachable|no such host/u, 'refused'],
+  [/context deadline exceeded|i\/o timeout|Client\.Timeout|TLS handshake timeout/u, 'timeout'],
+];
+
+/** The errors that mean that the API server itself is in trouble. They say nothing about lockwarden's permissions or namespace. */
+const unreachableKinds = ['unreachable', 'timeout', 'throttled', 'server-error', 'too-large', 'malformed'];
+
+/** Whether an error is lockwarden's own rejection of a takeover of the canary Lease, which proves that the webhook was called. */
+export function isExpectedCanaryRejection(error: unknown): boolean {
+  return (
+    error instanceof KubeError && rejectedByCanary.test(error.message) && error.message.includes(expectedRule)
+  );
+}
+
+/** Whether lockwarden warns that it would have rejected the takeover of the canary Lease, which proves that it was called. */
+export function hasWouldRejectWarning(warnings: readonly string[]): boolean {
+  return warnings.includes(canaryWouldRejectWarning);
+}
+
+/**
+ * Explains why a dry-run takeover of the canary Lease was allowed without the expected warning: either lockwarden answered wrongly, or the
+ * API server did not call it.
+ */
+export function canaryFailureOfAllowedTakeover(warnings: readonly string[]): CanaryCheckFailure {
+  const detail = warnings.find((each) => each.startsWith('lockwarden'));
+  if (detail !== undefined) return { cause: 'judgedWrongly', detail };
+  return { cause: 'allowed', detail: 'the attempt passed without a word' };
+}
+
+/**
+ * Finds the cause of an unexpected API error from a dry-run takeover of the canary Lease, such as an untrusted certificate or a timeout.
+ * Rethrows anything that is not a KubeError.
+ */
+export function canaryFailureOfApiError(error: unknown): CanaryCheckFailure {
+  if (!(error instanceof KubeError)) throw error;
+  const { kind, message: detail } = error;
+  if (rejectedByCanary.test(detail)) return { cause: 'judgedWrongly', detail };
+  if (canaryNotCalled.test(detail))
+    return { cause: callFailures.find(([pattern]) => pattern.test(detail))?.[1] ?? 'callFailed', detail };
+  return { cause: unreachableKinds.includes(kind) ? 'unreachable' : 'notPossible', detail };
+}
+
+/** Finds the cause in an API error which says that calling lockwarden's webhook failed. Null for any other API error. */
+export function webhookCallFailureOf(error: unknown): CanaryCheckFailure | null {
+  if (!(error instanceof KubeError)) throw error;
+  return canaryNotCalled.test(error.message) ? canaryFailureOfApiError(error) : null;
+}
+
+/**
+ * Whether a failed dry-run takeover of the canary Lease proves that the webhook does not work. If the dry run could not even be made, the
+ * webhook may still work.
+ */
+export function provesWebhookIsNotWorking({ cause }: CanaryCheckFailure): boolean {
+  return cause !== 'unreachable' && cause !== 'notPossible';
+}

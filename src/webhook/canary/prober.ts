@@ -1,0 +1,376 @@
+/**
+ * Probes each API server to learn whether it calls the webhook, what its clock says, and whether this replica's Lease watch is behind
+ * (docs/decisions/0008-canary.md). Each response is processed as it arrives. So a slow server cannot delay the renewal of lockwarden's
+ * heartbeat Lease, which keeps the stand-in inactive.
+ */
+import { KubeError } from '../../kube-client/errors.ts';
+import type { Endpoints } from '../../kube-client/objects.ts';
+import { Loop } from '../../runtime/loop.ts';
+import type { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
+import { deliberateReconnectErrorReason } from '../../kube-client/watch.ts';
+import { skipsCanaryWhileSuspended } from '../registration/webhook-configuration.ts';
+import type { HeartbeatLeaseRenewer } from '../heartbeat/heartbeat.ts';
+import { heartbeatLeaseName } from '../../features/stand-in/policies.ts';
+import { worseApiServerReportOf, type ApiServerHealthReport } from '../heartbeat/server-report.ts';
+import { provesWebhookIsNotWorking } from './canary-outcome.ts';
+import {
+  ApiServerProbeConnection,
+  isFailedWebhookCall,
+  passedProbesToRuleOutHangingReplica,
+  type CanaryProbeResult,
+} from './canary-path.ts';
+import { CachedCanaryLease } from './canary-kept.ts';
+import { ownElectionLeaseName } from '../replica/names.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
+import type { WebhookConfigurationWriter } from '../replica/webhook-writer.ts';
+import { ProbeResultReporter } from './result-reporter.ts';
+import {
+  nameSharedByAllApiServers,
+  isLeaseWatchBehindEtcd,
+  hasUnconfirmedApiServerFailure,
+  hasUnconfirmedClockSkew,
+  apiServerAddressOrName,
+  successfulProbeValidityMs,
+  summarizeApiServerProbes,
+} from './findings.ts';
+import { apiServerAddressesInEndpoints, watchApiServerEndpoints } from './listed-servers.ts';
+import {
+  initialApiServerProbeState,
+  nextApiServerProbeState,
+  probeRoundIntervalMs,
+  probeLoopIntervalMs,
+  apiServersReachingWebhook,
+  type ApiServerProbeResponse,
+  type ProbeStateEvent,
+} from './probe-state.ts';
+
+interface Options extends PickDependencies<
+  | CommonDependencyKeys
+  | 'controls'
+  | 'failures'
+  | 'memories'
+  | 'metrics'
+  | 'readiness'
+  | 'serverTime'
+  | 'sync',
+  'canaryFailsOpen' | 'election' | 'namespace' | 'standIn'
+> {
+  readonly webhookWriter: Pick<WebhookConfigurationWriter, 'recheck' | 'registered' | 'configuration'>;
+  readonly heartbeat: Pick<
+    HeartbeatLeaseRenewer,
+    'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'
+  > | null;
+}
+
+/**
+ * LIMIT: to discover the API servers behind a load balancer, the prober opens this many new connections in each of its first rounds, and in
+ * every round while a known server is missing.
+ */
+const fullSearch = { connections: 4, firstRounds: 3 };
+/**
+ * LIMIT: how often the prober looks for new API servers behind the load balancer. Each search opens two connections, because with one, a
+ * round-robin load balancer could send each replica to the same server every time.
+ */
+const regularSearch = { connections: 2, everyRounds: 5, everyRoundsWithOneName: 10 };
+/**
+ * LIMIT: if the watch shows no renewal of lockwarden's own Lease for this long, the Lease is read directly to see whether the watch is
+ * behind. The Lease is renewed in each probe round, so a renewal is two seconds overdue by then.
+ */
+const quietMs = probeRoundIntervalMs + 2 * probeLoopIntervalMs;
+/**
+ * LIMIT: the minimum time between two reconnections of all watches, which cost two requests for each watch. The time doubles if
+ * reconnecting does not help, because all API servers may be in trouble.
+ */
+const moveGapMs = { first: 10_000, max: 80_000 };
+/**
+ * LIMIT: while the Lease watch is behind, the first reconnections come in every probe round, without back-off. The load balancer may lead
+ * straight back to the one API server that lags.
+ */
+const quickMoves = 6;
+
+export class ApiServerProber {
+  readonly #options: Options;
+  readonly #canary: CachedCanaryLease;
+  readonly #announcer: ProbeResultReporter;
+  readonly #listed: SingleObjectWatch<Endpoints>;
+  readonly #loop: Loop;
+  readonly #stopping = new AbortController();
+  readonly #connections = new Map<number, ApiServerProbeConnection>();
+  readonly #busy = new Map<ApiServerProbeConnection, Promise<void>>();
+  #view = initialApiServerProbeState;
+  #opened = 0;
+  #ticks = 0;
+  #isRegistered = false;
+  #isSynced = false;
+  #readAt = -Infinity;
+  /** The start of the current run of successful webhook probes, on the monotonic clock. Infinity after a failed probe. */
+  #provenSince = Infinity;
+  #lastMove = { at: -Infinity, gapMs: 0, count: 0 };
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#canary = new CachedCanaryLease(options);
+    this.#announcer = new ProbeResultReporter(options);
+    this.#listed = watchApiServerEndpoints(options);
+    const check = () => Promise.resolve(this.#tick());
+    const onError = (error: unknown) => options.logger.error({ err: error }, 'API servers not surveyed');
+    this.#loop = new Loop({ check, onError, sleep: options.sleep });
+  }
+
+  /**
+   * The report on which API servers call the webhook and whether their clocks agree: this replica's own report or another replica's,
+   * whichever is worse.
+   */
+  get servers(): ApiServerHealthReport | null {
+    return worseApiServerReportOf(this.#report, this.#options.heartbeat?.report ?? null);
+  }
+
+  get addresses(): readonly string[] {
+    return this.#view.servers.flatMap(({ address }) => address ?? []);
+  }
+
+  /**
+   * Whether API servers are known to call the webhook: true if a recent probe succeeded and no server is known to fail. Null if no
+   * conclusive probe could be made recently.
+   */
+  get isProven(): boolean | null {
+    const outcome = this.#view.latest?.outcome;
+    if (this.servers?.uncalled.length || (typeof outcome === 'object' && provesWebhookIsNotWorking(outcome)))
+      return false;
+    // A successful probe counts only if it is recent. If this process was paused, its last probe may be very old.
+    const isRecent = this.#options.clock.monotonicMs() - this.#view.provenAt < successfulProbeValidityMs;
+    return (outcome === 'proven' && isRecent) || null;
+  }
+
+  /** Starts the probe loop. Until the webhook is registered, the loop only asks the API servers for their time. */
+  start(): void {
+    void this.#options.sync.done.then(() => (this.#isSynced = true));
+    void this.#options.webhookWriter.registered.then(() => {
+      if (this.#stopping.signal.aborted) return;
+      [this.#isRegistered, this.#ticks] = [true, 0];
+      this.#listed.start();
+      this.#loop.wake();
+    });
+    this.#loop.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await Promise.all([this.#loop.stop(), this.#listed.stop(), ...this.#busy.values()]);
+    for (const connection of this.#connections.values()) connection.close();
+  }
+
+  /**
+   * This replica's own report on the health of the API servers. Null while no server is proven to call the webhook; lockwarden's heartbeat
+   * Lease then expires by itself, which activates the stand-in.
+   */
+  get #report(): ApiServerHealthReport | null {
+    const { at, provenAt, servers } = this.#view;
+    return at - provenAt < successfulProbeValidityMs && servers.length > 0
+      ? summarizeApiServerProbes(this.#view)
+      : null;
+  }
+
+  #tick(): number {
+    const { config, memories, clock, heartbeat } = this.#options;
+    const at = clock.monotonicMs();
+    const name = config.standIn ? heartbeatLeaseName : ownElectionLeaseName;
+    const shown =
+      memories.shown({ kind: 'Lease', namespace: config.namespace, name }, at)?.state.version ?? 0;
+    const listedBefore = this.#view.listed;
+    this.#apply({ kind: 'tick', at, listed: apiServerAddressesInEndpoints(this.#listed.object), shown });
+    for (const [id, connection] of this.#connections)
+      if (!this.#busy.has(connection) && !this.#isKept(id) && this.#connections.delete(id))
+        connection.close();
+    const { outcome, at: answeredAt = 0 } = this.#view.latest ?? {};
+    const failure = typeof outcome === 'object' ? outcome : null;
+    if (at < answeredAt + (failure?.retryAfterMs ?? 0)) return probeLoopIntervalMs;
+    const round = (this.#ticks++ * probeLoopIntervalMs) / probeRoundIntervalMs;
+    // Extra probes between the regular rounds are skipped after throttling, a server error or a timeout, so that a struggling API server
+    // gets no more probes than a healthy one.
+    const isInDoubt = failure === null ? heartbeat?.isInDoubt : failure.retryAfterMs === undefined;
+    if (
+      Number.isInteger(round) ||
+      hasUnconfirmedApiServerFailure(this.#view) ||
+      hasUnconfirmedClockSkew(this.#view)
+    )
+      this.#probeAll();
+    else if (isInDoubt === true && summarizeApiServerProbes(this.#view).uncalled.length === 0)
+      this.#probe(this.#open());
+    if (!this.#isRegistered) return probeLoopIntervalMs;
+    this.#lookForServers(round, listedBefore);
+    if (this.#isSynced && (config.standIn || config.election !== null)) this.#checkWatch(name);
+    return probeLoopIntervalMs;
+  }
+
+  /**
+   * Probes each known API server on its own connection. A connection stays open after a failed probe, so that the next probe reaches the
+   * same server, and not whichever the load balancer picks.
+   */
+  #probeAll(): void {
+    const { servers } = this.#view;
+    const hasOneName = nameSharedByAllApiServers(this.#view) !== null;
+    if (hasOneName || apiServersReachingWebhook(this.#view).length === 0) this.#probe(this.#open());
+    if (hasOneName && servers.length === 1) return;
+    for (const { connection } of servers) if (connection !== null) this.#probe(connection);
+  }
+
+  #lookForServers(round: number, listedBefore: readonly string[]): void {
+    const view = this.#view;
+    const { everyRounds, everyRoundsWithOneName } = regularSearch;
+    const isDue =
+      round % (nameSharedByAllApiServers(view) === null ? everyRounds : everyRoundsWithOneName) === 0;
+    for (const address of view.listed.filter((each) => isDue || !listedBefore.includes(each)))
+      if (!view.servers.some((each) => each.address === address)) this.#meet(this.#open(address));
+    // The search for further API servers pauses while no known server passes its probe. More connections would only add to their load.
+    if (!Number.isInteger(round) || (round > 0 && apiServersReachingWebhook(view).length === 0)) return;
+    const { count = 0, clockSkewMs = null } = this.#options.heartbeat?.report ?? {};
+    const isMissing =
+      view.servers.some(({ connection }) => connection === null) ||
+      count > summarizeApiServerProbes(view).count ||
+      (clockSkewMs !== null && view.spread === null);
+    const { connections } =
+      isMissing || round < fullSearch.firstRounds ? fullSearch : isDue ? regularSearch : { connections: 0 };
+    for (let opened = 0; opened < connections; opened += 1) this.#meet(this.#open());
+  }
+
+  /**
+   * Checks that the Lease watch is current, by whether it delivers the renewals of lockwarden's own Lease. Bookmarks prove nothing, because
+   * an API server that has lost etcd still sends them.
+   */
+  #checkWatch(name: string): void {
+    const { at, shown } = this.#view;
+    if (isLeaseWatchBehindEtcd(this.#view)) this.#moveWatches('the watch of Leases is behind what is stored');
+    if (at - Math.max(shown.since, this.#readAt - probeLoopIntervalMs / 2) < quietMs - 1) return;
+    this.#readAt = at;
+    this.#use(this.#open(), async (connection) => {
+      const stored = await connection.versionOf(name).catch((error: unknown) => {
+        this.#options.logger.error({ err: error }, 'watches not checked');
+        return null;
+      });
+      if (stored !== null) this.#apply({ kind: 'read', at: this.#options.clock.monotonicMs(), stored });
+    });
+  }
+
+  #meet(id: number): void {
+    this.#use(id, async (connection) => {
+      this.#take(id, await connection.meet());
+      if (this.#isRegistered && this.#isKept(id)) await this.#probeOn(id, connection);
+    });
+  }
+
+  #probe(id: number): void {
+    if (this.#isRegistered) this.#use(id, (connection) => this.#probeOn(id, connection));
+    else this.#meet(id);
+  }
+
+  /**
+   * Probes the API server behind one connection. While another server is failing, the first working server is probed repeatedly without a
+   * pause, to show that the fault lies with the failing server and not with the webhook.
+   */
+  async #probeOn(id: number, connection: ApiServerProbeConnection): Promise<void> {
+    const { controls, webhookWriter } = this.#options;
+    for (let probes = 0; probes < passedProbesToRuleOutHangingReplica; probes += 1) {
+      const asksSuspension =
+        controls.suspension === null && skipsCanaryWhileSuspended(webhookWriter.configuration);
+      const attempt = this.#canary.attempt({
+        asksSuspension,
+        mayRenew: this.#view.spread === null || this.isProven !== true,
+      });
+      this.#take(id, await connection.probe(attempt, nameSharedByAllApiServers(this.#view)));
+      const [first] = apiServersReachingWebhook(this.#view);
+      if (
+        !hasUnconfirmedApiServerFailure(this.#view) ||
+        first?.connection !== id ||
+        first.proofs >= passedProbesToRuleOutHangingReplica
+      )
+        return;
+    }
+  }
+
+  #take(connection: number, probed: CanaryProbeResult): void {
+    this.#stopping.signal.throwIfAborted();
+    const { serverTime, controls, failures, heartbeat, webhookWriter } = this.#options;
+    const { outcome, offsetMs, date, sentAt, at } = probed;
+    const before = this.#view.servers.find((each) => each.connection === connection)?.outcome;
+    const answer: ApiServerProbeResponse = { ...probed, kind: 'answer', connection };
+    this.#apply(answer);
+    const isTimeKnown = !hasUnconfirmedClockSkew(this.#view);
+    if (date !== null && isTimeKnown) serverTime.sampled(date);
+    if (outcome === 'met') return;
+    // The policy watch is marked as failing when probes get no response from any API server. A watch on a hanging connection looks healthy
+    // for minutes, so the probes reveal the outage sooner.
+    if (date !== null) failures.worked('PolicyWatch');
+    else if (at - this.#view.provenAt > successfulProbeValidityMs)
+      failures.failed('PolicyWatch', 'no API server answers it');
+    failures.overhear(probed.failures ?? []);
+    heartbeat?.surveyed(this.#report);
+    if (outcome === 'proven') {
+      this.#provenSince = Math.min(this.#provenSince, at);
+      if (probed.isUnsuspended === true) controls.unsuspendedAt = at;
+      if (offsetMs !== null && isTimeKnown) heartbeat?.proven({ sentAt, serverAt: sentAt + offsetMs.min });
+      return;
+    }
+    if (this.#view.latest === answer) this.#provenSince = Infinity;
+    if (isFailedWebhookCall(outcome)) heartbeat?.failed(sentAt);
+    if (this.#view.latest === answer && ['allowed', 'untrusted'].includes(outcome.cause))
+      webhookWriter.recheck();
+    // If one API server hangs while others work, all watches are reconnected. Each watch has its own connection, so any of them may be
+    // connected to the hanging server.
+    const othersWork = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
+    if (outcome.isStalled === true && othersWork && !(typeof before === 'object' && before.isStalled))
+      this.#moveWatches(`the API server ${apiServerAddressOrName(answer)} does not answer`);
+  }
+
+  #apply(sample: ProbeStateEvent): void {
+    this.#view = nextApiServerProbeState(this.#view, sample);
+    this.#options.memories.setClockSpread(this.#view.spread?.offsetMs ?? null);
+    this.#announcer.show(this.#view, sample.kind === 'answer' ? sample : undefined);
+  }
+
+  #moveWatches(reason: string): void {
+    const { client, metrics, logger } = this.#options;
+    const [{ at, servers }, last] = [this.#view, this.#lastMove];
+    if (at - last.at < last.gapMs) return;
+    const count = at - last.at < 2 * last.gapMs + moveGapMs.first ? last.count + 1 : 1;
+    const isQuick = isLeaseWatchBehindEtcd(this.#view) && servers.length > 1 && count <= quickMoves;
+    const gapMs = Math.min(Math.max(count > 1 ? 2 * last.gapMs : 0, moveGapMs.first), moveGapMs.max);
+    this.#lastMove = { at, gapMs: isQuick ? probeRoundIntervalMs - 1 : gapMs, count };
+    metrics.watch.moves.inc();
+    logger.warn({ reason }, 'watches moved to new connections');
+    // The watches are interrupted with a timeout error only if the Lease watch is known to be behind. After a timeout, the replica stops
+    // trusting its watched state of locks until the watch is back.
+    client.reconnect?.(
+      new KubeError(isLeaseWatchBehindEtcd(this.#view) ? 'timeout' : 'unreachable', reason, {
+        reason: deliberateReconnectErrorReason,
+      }),
+    );
+  }
+
+  #open(address: string | null = null): number {
+    const { client, clock, config } = this.#options;
+    const options = { clock, namespace: config.namespace, address, signal: this.#stopping.signal };
+    this.#connections.set(this.#opened, new ApiServerProbeConnection(client, options));
+    return this.#opened++;
+  }
+
+  #isKept(id: number): boolean {
+    return this.#view.servers.some(({ connection }) => connection === id);
+  }
+
+  /**
+   * Runs `work` on one of the probe connections. Does nothing if that connection is busy, because a concurrent request would open a second
+   * connection, perhaps to another API server.
+   */
+  #use(id: number, work: (connection: ApiServerProbeConnection) => Promise<void>): void {
+    const connection = this.#connections.get(id);
+    if (connection === undefined || this.#busy.has(connection)) return;
+    const done = work(connection).catch((error: unknown) => this.#logDefect(error));
+    this.#busy.set(connection, done);
+    void done.then(() => this.#busy.delete(connection));
+  }
+
+  #logDefect(error: unknown): void {
+    if (!this.#stopping.signal.aborted) this.#options.logger.error({ err: error }, 'canary failed');
+  }
+}

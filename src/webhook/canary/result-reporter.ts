@@ -1,0 +1,139 @@
+/**
+ * Reports the results of probing the API servers (whether they call the webhook, and whether their clocks agree) in the log, the metrics
+ * and `/readyz`.
+ */
+import { monotonicMs } from '../../core/time.ts';
+import {
+  provesWebhookIsNotWorking,
+  canaryFailureAdviceByCause,
+  canaryFailureAdviceFor,
+  type CanaryCheckFailure,
+} from './canary-outcome.ts';
+import { printable } from '../../text/print/text.ts';
+import type { PickDependencies } from '../replica/context.ts';
+import {
+  isLeaseWatchBehindEtcd,
+  apiServerAddressOrName,
+  successfulProbeValidityMs,
+  summarizeApiServerProbes,
+} from './findings.ts';
+import {
+  initialApiServerProbeState,
+  type ApiServerProbeResponse,
+  type ProbedApiServer,
+  type ApiServerProbeState,
+} from './probe-state.ts';
+
+/**
+ * LIMIT: failed probes are not logged for this long after the first probe, because an API server takes up to a second to load a new webhook
+ * configuration. The delay is well below the ten seconds within which a failure must be reported.
+ */
+const settleMs = 4_000;
+/** LIMIT: if webhook probes keep failing for changing reasons, a new reason is logged every half minute, and not for every probe. */
+const otherCauseMs = 30_000;
+
+type Options = PickDependencies<'logger' | 'metrics' | 'readiness'>;
+
+export class ProbeResultReporter {
+  readonly #options: Options;
+  #view = initialApiServerProbeState;
+  #report = summarizeApiServerProbes(initialApiServerProbeState);
+  #firstProbeAt = Infinity;
+  /** The last failure of a webhook probe that was logged. Null again once a probe succeeds. */
+  #logged: { readonly cause: string; readonly at: number } | null = null;
+
+  constructor(options: Options) {
+    const { canary, apiServers, watch } = options.metrics;
+    this.#options = options;
+    options.readiness.setDetail('canary', false, 'not proven yet');
+    canary.lastProof.follow(() =>
+      this.#view.provenAt > -Infinity ? monotonicMs(this.#view.provenAt) : null,
+    );
+    for (const state of ['proven', 'uncalled', 'unknown'] as const)
+      apiServers.count.follow(() => this.#view.latest && this.#counts[state], { state });
+    apiServers.clockSkewSeconds.follow(() => (this.#report.clockSkewMs?.min ?? 0) / 1000);
+    watch.stale.follow(() => Number(isLeaseWatchBehindEtcd(this.#view)), { kind: 'Lease' });
+  }
+
+  /** Updates the log, the metrics and `/readyz` from the probes' state. `answer` is the probe response that led to it, if any. */
+  show(view: ApiServerProbeState, answer?: ApiServerProbeResponse): void {
+    const { attempts } = this.#options.metrics.canary;
+    if (answer !== undefined && answer.outcome !== 'met') {
+      const { outcome, sentAt, at } = answer;
+      this.#firstProbeAt = Math.min(this.#firstProbeAt, sentAt);
+      attempts.inc({ outcome: outcome === 'proven' ? outcome : outcome.cause });
+      if (outcome === 'proven') this.#proven(answer);
+      else if (view.latest === answer) this.#failed(outcome, at);
+    }
+    this.#view = view;
+    this.#logServers(view);
+  }
+
+  get #counts() {
+    const { count, proven, uncalled } = this.#report;
+    return { proven, uncalled: uncalled.length, unknown: Math.max(0, count - proven - uncalled.length) };
+  }
+
+  #proven({ sentAt, at }: ApiServerProbeResponse): void {
+    const { metrics, readiness, logger } = this.#options;
+    const unprovenForMs = Math.round(at - this.#view.provenAt);
+    metrics.canary.proven.set(1);
+    metrics.canary.durationSeconds.observe((at - sentAt) / 1000);
+    readiness.setDetail('canary', true, 'ok');
+    if (unprovenForMs === Infinity) logger.info({}, 'canary proven');
+    else if (this.#logged !== null) logger.info({ unprovenForMs }, 'canary proven');
+    this.#logged = null;
+  }
+
+  #failed({ cause, detail }: CanaryCheckFailure, at: number): void {
+    const { metrics, readiness, logger } = this.#options;
+    metrics.canary.proven.set(0);
+    const remedy = canaryFailureAdviceByCause[cause];
+    readiness.setDetail('canary', false, `not proven: ${cause}: ${remedy} (${printable(detail, 600)})`);
+    // Probes fail harmlessly until the API servers have loaded the webhook configuration, so early failures are not logged. The exception
+    // is `notPossible` (the probe could not be made at all), which does not depend on that configuration.
+    const isEarly =
+      this.#view.provenAt === -Infinity && cause !== 'notPossible' && at - this.#firstProbeAt < settleMs;
+    if (isEarly || !this.#isNews(cause, at)) return;
+    this.#logged = { cause, at };
+    // A probe that could not be made is logged as a warning and not as an error, because the webhook may still work.
+    const level = provesWebhookIsNotWorking({ cause, detail }) ? 'error' : 'warn';
+    logger[level]({ cause, remedy, detail }, 'canary not proven');
+  }
+
+  #isNews(cause: CanaryCheckFailure['cause'], at: number): boolean {
+    const last = this.#logged;
+    if (last === null) return true;
+    // If the last logged cause was the generic `callFailed`, a different cause is logged without delay. A fault often begins by cutting off
+    // a webhook call, and only the next call shows what is wrong.
+    return last.cause !== cause && (last.cause === 'callFailed' || at - last.at >= otherCauseMs);
+  }
+
+  #logServers(view: ApiServerProbeState): void {
+    const { logger } = this.#options;
+    const before = this.#report;
+    this.#report = summarizeApiServerProbes(view);
+    const { uncalled, clockSkewMs, count, proven } = this.#report;
+    const known = before.uncalled.map(({ name }) => name);
+    for (const { name: server, cause } of uncalled.filter(({ name }) => !known.includes(name)))
+      logger.error(
+        { server, cause, remedy: canaryFailureAdviceFor(cause) },
+        'an API server does not call lockwarden',
+      );
+    if (known.length > 0 && uncalled.length === 0)
+      logger.info({ servers: count }, 'no API server fails to call lockwarden');
+    const unproven = labelsOf(
+      view.servers.filter(({ provenAt }) => view.at - provenAt >= successfulProbeValidityMs),
+    );
+    if (proven > 0 && proven < before.proven && proven + uncalled.length < count)
+      logger.warn({ unproven }, 'an API server is not proven');
+    if ((before.clockSkewMs === null) === (clockSkewMs === null)) return;
+    const fastestFirst = labelsOf(view.servers.toSorted((a, b) => b.offsetMs.min - a.offsetMs.min));
+    if (clockSkewMs === null) logger.info({}, 'clocks of API servers agree');
+    else logger.error({ skewMs: clockSkewMs.min, fastestFirst }, 'clocks of API servers differ');
+  }
+}
+
+const labelsOf = (servers: readonly ProbedApiServer[]): readonly string[] => [
+  ...new Set(servers.map(apiServerAddressOrName)),
+];

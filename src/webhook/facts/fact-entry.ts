@@ -1,0 +1,200 @@
+/**
+ * Encodes and parses the line of text in which replicas share which pods held a lock and who deleted it: `lease/team/election
+ * [1,[...],null]`. The text comes from a ConfigMap, so it is validated as untrusted input, and every part has a size limit.
+ */
+import { z } from 'zod';
+import { compareVersions, parseVersion, type ResourceVersion } from '../../core/resource-version.ts';
+import { holderIdentityLengthMax } from '../../core/holder-pod.ts';
+import { podIfSeenWritingLock } from '../../core/stored.ts';
+import { parseJson } from '../../core/locks/json.ts';
+import { describeLock, lockKinds, type LockRef } from '../../core/lock.ts';
+import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../../core/shared-facts.ts';
+import { serverMs } from '../../core/time.ts';
+import { readClientWrittenTime } from '../../core/locks/recorded-time.ts';
+
+/**
+ * LIMIT: a lock's line in the shared ConfigMap has at most this many characters. That fits four records of holder pods and one deletion,
+ * with the longest values that occur together in practice.
+ */
+const lineMax = 4_096;
+/**
+ * LIMIT: the shared ConfigMap keeps at most this many records per lock of which pod wrote which holder identity. A restarted replica needs
+ * the current holder's pod, the pods that it replaced, and the previous holder.
+ */
+export const storedHolderPodFactsMax = 4;
+
+const text = (max: number): z.ZodString => z.string().min(1).max(max);
+const count = z.int().positive();
+/** The schema of a stored resource version: a JSON number, or a string if the version is too large for a number. */
+const versionEntry = count.or(z.string().transform(parseVersion).pipe(z.bigint()));
+const holder = text(holderIdentityLengthMax);
+/** LIMIT: a stored acquire or renew time has at most 64 characters. Go's longest RFC 3339 time has 35. */
+const time = text(64);
+/** LIMIT: a stored uid has at most 64 characters. A UUID has 36. */
+const uid = text(64);
+/** LIMIT: a stored namespace or object name has at most 253 characters, the length of a DNS subdomain. */
+const name = text(253);
+
+const namesEntry = z.tuple([name, name]);
+/** The schema of a stored pod: `[namespace, name, uid]`. An empty namespace means the lock's namespace. */
+const podEntry = z.tuple([name.or(z.literal('')), name, uid]).nullable();
+/**
+ * The schema of a stored record of which pod wrote a holder identity: `[version, uid, holder, pod, acquireTime, transitions]`. The uid is
+ * the lock's, and is empty if it equals that of the previous record.
+ */
+const assertionEntry = z.tuple([
+  versionEntry,
+  uid.or(z.literal('')),
+  holder,
+  podEntry,
+  time.nullable(),
+  z.number().nullable(),
+]);
+/**
+ * The schema of a lock's stored deletion: `[resource version, uid, who deleted, holder's pod, holder, lease duration, renew time,
+ * managedFields time, latest expiry]`. The last two are Unix milliseconds.
+ */
+const deletionEntry = z.tuple([
+  versionEntry,
+  uid,
+  z.enum(['holder', 'system', 'other', 'unknown']),
+  podEntry,
+  holder,
+  z.number().positive(),
+  time,
+  count.nullable(),
+  count,
+]);
+/**
+ * The versions of the format in which a lock's line is stored. Version 2 has resource versions as strings; older replicas that know only
+ * version 1 leave such lines unchanged.
+ */
+const layouts = { numbers: 1, texts: 2 };
+const factsEntry = z.tuple([
+  z.literal(Object.values(layouts)),
+  z.array(assertionEntry).max(storedHolderPodFactsMax),
+  deletionEntry.nullable(),
+]);
+
+/**
+ * The prefix on the lock's uid that marks a stored record whose pod was only looked up by name, and never seen writing. Older lockwarden
+ * releases take such a record for one about an earlier object of the same name, so they keep it, but do not treat its pod as the holder's.
+ */
+const foundMark = 'found:';
+
+/**
+ * The result of parsing one lock's line in the ConfigMap that replicas share. `foreign`: a newer lockwarden release wrote the line, which
+ * must be left unchanged. `broken`: the line is invalid.
+ */
+export type ParsedLockFactsLine =
+  { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
+
+/**
+ * Keeps those records of a lock's holder pods and last deletion that fit the size limits of its line in the ConfigMap that replicas share.
+ * `dropped` counts the records that are too large.
+ */
+export function lockFactsThatFitLineFormat({ asserted, deleted }: SharedLockFacts): {
+  readonly facts: SharedLockFacts;
+  readonly dropped: number;
+} {
+  const fit = asserted.filter((each) => assertionEntry.safeParse(entryOfAssertion(each)).success);
+  const fits = deletionEntry.nullable().safeParse(entryOfDeletion(deleted)).success;
+  return {
+    facts: { asserted: fit.slice(-storedHolderPodFactsMax), deleted: fits ? deleted : null },
+    dropped: asserted.length - fit.length + (fits ? 0 : 1),
+  };
+}
+
+/** Encodes a lock's holder pods and last deletion as one line for the shared ConfigMap. Null if the line would be too long. */
+export function encodeLockFactsLine(lock: LockRef, { asserted, deleted }: SharedLockFacts): string | null {
+  const kept = asserted
+    .slice(-storedHolderPodFactsMax)
+    .map((each) => (each.pod?.isFound === true ? { ...each, uid: `${foundMark}${each.uid}` } : each));
+  const assertions = kept.map((each, index) =>
+    entryOfAssertion(each.uid === kept[index - 1]?.uid ? { ...each, uid: '' } : each, lock.namespace),
+  );
+  const hasTexts = [...kept, deleted].some((each) => typeof each?.version === 'bigint');
+  const layout = hasTexts ? layouts.texts : layouts.numbers;
+  const line = `${describeLock(lock)} ${JSON.stringify([layout, assertions, entryOfDeletion(deleted, lock.namespace)])}`;
+  return line.length > lineMax ? null : line;
+}
+
+export function parseLockFactsLine(line: string): ParsedLockFactsLine {
+  const space = line.indexOf(' ');
+  const lock = line.length > lineMax ? null : lockOf(line.slice(0, space));
+  const value = lock === null ? null : parseJson(line.slice(space + 1));
+  if (lock === null || !Array.isArray(value)) return 'broken';
+  const read = factsEntry.safeParse(value);
+  if (!read.success) return typeof value[0] === 'number' && value[0] > layouts.numbers ? 'foreign' : 'broken';
+  const [, assertions, deletion] = read.data;
+  const asserted: HolderPodFact[] = [];
+  for (const [version, ownUid, holder, pod, acquireTime, transitions] of assertions) {
+    const uid = ownUid || asserted.at(-1)?.uid;
+    if (uid === undefined) return 'broken';
+    asserted.push({ uid, version, holder, pod: podOf(pod, lock), acquireTime, transitions });
+  }
+  asserted.sort((a, b) => compareVersions(a.version, b.version));
+  const deleted = deletion && deletionOf(deletion, lock);
+  if (deletion !== null && deleted === null) return 'broken';
+  return { lock, facts: { asserted: asserted.map(withoutMark), deleted } };
+}
+
+function withoutMark(each: HolderPodFact): HolderPodFact {
+  if (each.pod === null || !each.uid.startsWith(foundMark)) return each;
+  return { ...each, uid: each.uid.slice(foundMark.length), pod: { ...each.pod, isFound: true } };
+}
+
+function lockOf(key: string): LockRef | null {
+  const [kindText, namespace, lockName, ...more] = key.split('/');
+  const kind = lockKinds.find((each) => each.toLowerCase() === kindText);
+  const names = namesEntry.safeParse([namespace, lockName]);
+  if (kind === undefined || more.length > 0 || !names.success) return null;
+  return { kind, namespace: names.data[0], name: names.data[1] };
+}
+
+function entryOfVersion(version: ResourceVersion): number | string {
+  return typeof version === 'bigint' ? String(version) : version;
+}
+
+function entryOfPod(pod: HolderPodFact['pod'], namespace = ''): z.infer<typeof podEntry> {
+  return pod && [pod.namespace === namespace ? '' : pod.namespace, pod.name, pod.uid];
+}
+
+function entryOfAssertion(each: HolderPodFact, namespace?: string): z.input<typeof assertionEntry> {
+  const pod = entryOfPod(each.pod, namespace);
+  return [entryOfVersion(each.version), each.uid, each.holder, pod, each.acquireTime, each.transitions];
+}
+
+function entryOfDeletion(
+  deleted: LockDeletionFact | null,
+  namespace?: string,
+): z.input<typeof deletionEntry> | null {
+  if (deleted === null) return null;
+  const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
+  // The stored deletion omits the holder's pod if that pod was only looked up by name, because the separate record of the holder's pod
+  // already names it.
+  const pod = entryOfPod(podIfSeenWritingLock(deleted.holderPod), namespace);
+  const promise = [deleted.holder, leaseDurationMs, renewTime.raw, stampedAt, spentBy] as const;
+  return [entryOfVersion(version), deleted.uid, attribution, pod, ...promise];
+}
+
+function podOf(entry: z.infer<typeof podEntry>, lock: LockRef): HolderPodFact['pod'] {
+  return entry && { namespace: entry[0] || lock.namespace, name: entry[1], uid: entry[2] };
+}
+
+function deletionOf(entry: z.infer<typeof deletionEntry>, lock: LockRef): LockDeletionFact | null {
+  const [version, uid, attribution, pod, holder, leaseDurationMs, renewed, stampedAt, spentBy] = entry;
+  const renewTime = readClientWrittenTime(renewed);
+  if (renewTime === null) return null;
+  return {
+    uid,
+    version,
+    attribution,
+    holderPod: podOf(pod, lock),
+    holder,
+    leaseDurationMs,
+    renewTime,
+    stampedAt: stampedAt === null ? null : serverMs(stampedAt),
+    spentBy: serverMs(spentBy),
+  };
+}

@@ -1,0 +1,228 @@
+/**
+ * The format of the 64 ConfigMaps in which webhook replicas share which pod holds each lock, and who deleted it. Each lock has one line in
+ * one of the ConfigMaps. The code does no I/O.
+ *
+ * A single ConfigMap would be too small, because the API server accepts only 1 MiB per object.
+ */
+import type { ConfigMap, ObjectMeta } from '../../kube-client/objects.ts';
+import type { WatchedResource } from '../../kube-client/resource.ts';
+import { configMaps } from '../../kube-client/resources.ts';
+import { parseLockRef, describeLock, type LockRef } from '../../core/lock.ts';
+import { mergeSharedLockFacts, noSharedLockFacts, type SharedLockFacts } from '../../core/shared-facts.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import { storedHolderPodFactsMax, encodeLockFactsLine, parseLockFactsLine } from './fact-entry.ts';
+import { replicasConfigMapName } from '../replica/presence.ts';
+import { summaryConfigMapName } from '../../features/summary/summary.ts';
+
+/**
+ * LIMIT: the records of which pod holds each lock, and who deleted it, are spread over this many ConfigMaps, because each change rewrites a
+ * whole ConfigMap. 10,000 locks make 160 lines in each, some 50 KiB.
+ */
+const shardsMax = 64;
+/**
+ * LIMIT: each shared ConfigMap holds at most this many bytes of lines. The API server accepts an object of 1 MiB, and etcd a request of 1.5
+ * MiB; half of the smaller limit leaves room for the rest of the object.
+ */
+const bytesMax = 512 * 1024;
+/**
+ * LIMIT: a ConfigMap line about a lock that this replica has not seen is kept for at least this long. The lock and the line arrive through
+ * different watches, which may be a minute apart after an outage.
+ */
+const unknownLockGraceMs = 60_000;
+
+const namePrefix = 'lockwarden-facts-';
+const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'facts' };
+
+/** The label selector by which earlier lockwarden releases find the ConfigMaps that replicas share (`lockwarden-facts-NN`). */
+export const factsConfigMapLabelSelector = Object.entries(labels)
+  .map((each) => each.join('='))
+  .join(',');
+
+/**
+ * Describes the watch on the ConfigMaps `lockwarden-facts-NN`. They are recognised by name, because a mutating webhook may replace their
+ * labels. A field selector cannot list names, so it only excludes lockwarden's other ConfigMaps that are large or often written.
+ */
+export function factsConfigMapsToWatch(namespace: string): WatchedResource<ConfigMap> {
+  return {
+    ...configMaps,
+    namespace,
+    fieldSelector: `metadata.name!=${summaryConfigMapName},metadata.name!=${replicasConfigMapName}`,
+    passes: (object) => factsConfigMapNames.includes(object.metadata?.name ?? ''),
+  };
+}
+
+export interface LockWithSharedFacts {
+  readonly lock: LockRef;
+  readonly facts: SharedLockFacts;
+}
+
+/** One lock's line in a shared ConfigMap, and when this replica first saw that text. */
+interface ShardLine {
+  readonly line: string;
+  readonly seenAt: MonotonicMs;
+}
+
+/** The lines of one shared ConfigMap, keyed by the lock that each line describes (`lease/namespace/name`). */
+export type FactLinesByLock = ReadonlyMap<string, ShardLine>;
+
+/**
+ * The name of the shared ConfigMap that holds a lock's line, chosen by the FNV-1a hash of the lock's kind, namespace and name. Every
+ * version of lockwarden must compute the same name.
+ */
+export function factsConfigMapNameOf(lock: LockRef): string {
+  let hash = 0x811c9dc5;
+  for (const byte of Buffer.from(describeLock(lock))) hash = Math.imul(hash ^ byte, 0x01000193);
+  return shardName((hash >>> 0) % shardsMax);
+}
+
+export const factsConfigMapNames: readonly string[] = Array.from({ length: shardsMax }, (_, index) =>
+  shardName(index),
+);
+
+function shardName(index: number): string {
+  return `${namePrefix}${String(index).padStart(2, '0')}`;
+}
+
+/**
+ * Parses one of the ConfigMaps that replicas share. Returns all valid lines, the parsed content of the lines that changed since the
+ * previous read (`known`), and the number of invalid lines.
+ */
+export function parseFactsConfigMap(
+  name: string,
+  object: ConfigMap,
+  known: FactLinesByLock,
+  seenAt: MonotonicMs,
+): {
+  readonly lines: FactLinesByLock;
+  readonly changed: readonly LockWithSharedFacts[];
+  readonly broken: number;
+} {
+  const lines = new Map<string, ShardLine>();
+  const changed: LockWithSharedFacts[] = [];
+  let broken = 0;
+  for (const piece of factsConfigMapTextOf(object).split('\n')) {
+    if (piece === '') continue;
+    const before = known.get(keyOf(piece));
+    if (before?.line === piece) {
+      lines.set(keyOf(before.line), before);
+      continue;
+    }
+    // The line is copied, because in V8 a substring keeps its whole source string in memory. Otherwise each line would retain another
+    // version of the ConfigMap.
+    const line = Buffer.from(piece).toString();
+    const read = parseLockFactsLine(line);
+    if (read === 'broken' || (read !== 'foreign' && factsConfigMapNameOf(read.lock) !== name)) {
+      broken += 1;
+      continue;
+    }
+    lines.set(keyOf(line), { line, seenAt });
+    if (read !== 'foreign') changed.push(read);
+  }
+  return { lines, changed, broken };
+}
+
+/** Reads one lock's holder pods and last deletion from a shared ConfigMap. Null if it has no readable line for the lock. */
+export function lockFactsInConfigMap(object: ConfigMap | null, lock: LockRef): SharedLockFacts | null {
+  const key = describeLock(lock);
+  const line = factsConfigMapTextOf(object)
+    .split('\n')
+    .findLast((each) => keyOf(each) === key);
+  // The line is copied before parsing, because in V8 its substrings would keep the whole ConfigMap's text in memory.
+  const read = parseLockFactsLine(Buffer.from(line ?? '').toString());
+  return typeof read === 'string' ? null : read.facts;
+}
+
+/** The text of a ConfigMap that replicas share, with one line per lock. Empty if the ConfigMap does not exist. */
+export function factsConfigMapTextOf(object: ConfigMap | null): string {
+  return object?.data?.['facts'] ?? '';
+}
+
+function keyOf(line: string): string {
+  return line.slice(0, line.indexOf(' '));
+}
+
+/**
+ * Merges new records about locks into the lines of a shared ConfigMap. Changed lines move to the end, so that the oldest lines are dropped
+ * first if the ConfigMap is full. `dropped` counts the locks whose records did not fit.
+ */
+export function mergeFactsIntoLines(
+  lines: FactLinesByLock,
+  added: Iterable<LockWithSharedFacts>,
+  seenAt: MonotonicMs,
+): { readonly lines: FactLinesByLock; readonly dropped: number } {
+  const next = new Map(lines);
+  let dropped = 0;
+  for (const { lock, facts } of added) {
+    const key = describeLock(lock);
+    const before = parseLockFactsLine(next.get(key)?.line ?? '');
+    // A ConfigMap line that a newer lockwarden release wrote is left unchanged, because this release cannot parse it.
+    const known = before === 'broken' ? noSharedLockFacts : before === 'foreign' ? null : before.facts;
+    const line =
+      known && encodeLockFactsLine(lock, mergeSharedLockFacts(known, facts, storedHolderPodFactsMax));
+    if (line === null) dropped += 1;
+    else {
+      next.delete(key);
+      next.set(key, { line, seenAt });
+    }
+  }
+  let bytes = 0;
+  for (const { line } of next.values()) bytes += Buffer.byteLength(line) + 1;
+  for (const [key, { line }] of next) {
+    if (bytes <= bytesMax) break;
+    bytes -= Buffer.byteLength(line) + 1;
+    next.delete(key);
+    dropped += 1;
+  }
+  return { lines: next, dropped };
+}
+
+/**
+ * Removes a shared ConfigMap's lines about locks that are gone, unless the deleted lock's lease may still be live.
+ *
+ * @param serverMs a lower bound on the API server's time
+ */
+export function withoutFactLinesOfGoneLocks(
+  lines: FactLinesByLock,
+  isGone: (lock: LockRef) => boolean,
+  at: MonotonicMs,
+  serverMs: number,
+): FactLinesByLock {
+  const isNeeded = (key: string, { line, seenAt }: ShardLine): boolean => {
+    if (at - seenAt < unknownLockGraceMs || !isGone(parseLockRef(key))) return true;
+    const read = parseLockFactsLine(line);
+    return typeof read === 'string' || serverMs < (read.facts.deleted?.spentBy ?? 0);
+  };
+  return new Map([...lines].filter(([key, entry]) => isNeeded(key, entry)));
+}
+
+/** Builds a shared ConfigMap from its lines about locks. With a resource version, writing the object is a compare-and-swap. */
+export function buildFactsConfigMap(
+  name: string,
+  namespace: string,
+  lines: FactLinesByLock,
+  resourceVersion = '',
+  marks: LabelsAndAnnotations = {},
+): ConfigMap {
+  return {
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: {
+      name,
+      namespace,
+      ...marks,
+      labels: { ...marks.labels, ...labels },
+      ...(resourceVersion !== '' && { resourceVersion }),
+    },
+    data: { facts: [...lines.values()].map(({ line }) => `${line}\n`).join('') },
+  };
+}
+
+/** The labels and annotations of a stored ConfigMap. Rewrites keep them, because an admission policy may require them. */
+export type LabelsAndAnnotations = Pick<ObjectMeta, 'labels' | 'annotations'>;
+
+export function labelsAndAnnotationsOf({ metadata }: ConfigMap): LabelsAndAnnotations {
+  return {
+    labels: metadata?.labels ?? {},
+    ...(metadata?.annotations && { annotations: metadata.annotations }),
+  };
+}

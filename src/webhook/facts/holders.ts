@@ -1,0 +1,216 @@
+/**
+ * Finds out which pod holds a lock, and as which Kubernetes user that pod writes. A replica learns both from the admission request of a
+ * takeover. For all other holders, it reads the pod in the background. A newly found pod is shared with the other replicas, and the user is
+ * kept to check whether policies would reject the holder.
+ */
+import { Backoff } from '../../runtime/backoff.ts';
+import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
+import { serviceAccountUserOfPod } from '../../kube-client/holder-requester.ts';
+import { Loop, retryAfterOf } from '../../runtime/loop.ts';
+import { summarizePodProcesses, readPodByName } from '../../kube-client/pod-reports.ts';
+import { TokenBucket } from '../../runtime/token-bucket.ts';
+import type { Decision } from '../../core/decision.ts';
+import { expiryOf } from '../../core/expiry.ts';
+import { matchPodToHolder } from '../../core/found-pod.ts';
+import {
+  holderIdentityLengthMax,
+  possiblePodNamesInIdentity,
+  resolveHolderPod,
+} from '../../core/holder-pod.ts';
+import { describeLock, type LockRef, type LockWrite, type Requester } from '../../core/lock.ts';
+import { holderAcquireAndRenewTimesOf } from '../../core/process.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { LockRecordWithHolderUser } from '../../features/lint/lock-out.ts';
+import { isNodeLease } from '../../policy/built-in.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
+
+interface Known {
+  readonly holder: string;
+  /** The Kubernetes user as which the lock's holder writes. Null if the holder's pod was not found. */
+  readonly requester: Requester | null;
+  /** The UID of the pod that held the lock when the holder's user was cached. Empty if the pod was not known. */
+  readonly podUid: string;
+}
+
+/** LIMIT: the maximum number of locks for which the holder's Kubernetes user is cached. Each entry takes about 500 bytes. */
+const knownMax = 10_000;
+/**
+ * LIMIT: the Kubernetes user of a lock's holder is looked up in advance for up to this many locks. For further locks, it is looked up only
+ * when a policy or a fence needs it.
+ */
+const inAdvanceMax = 1_000;
+/**
+ * LIMIT: the pods of holders are looked up for at most 100 locks a second. A cluster with 300 elections takes three seconds, and one with
+ * 100,000 a quarter of an hour.
+ */
+const [batchMax, pauseMs] = [10, 100];
+/** LIMIT: examining this many queued locks in one pass blocks admission requests for only a few milliseconds. */
+const scanMax = 500;
+/**
+ * LIMIT: the lookup of a new holder's pod is delayed by this long. If another replica has admitted the takeover, it has shared the pod's
+ * name by then, and no search is needed.
+ */
+const settleMs = 1_000;
+const taking: readonly Decision['transition'][] = ['create-held', 'acquire', 'takeover'];
+
+type Options = PickDependencies<CommonDependencyKeys | 'memories' | 'ownNamespace' | 'sync'>;
+
+export class HolderPodResolver extends Loop {
+  readonly #options: Options;
+  readonly #known = new Map<string, Known>();
+  /**
+   * The locks whose holder's pod is to be looked up, the earliest due first. A lock is queued when it gets a new holder (`isNew`), or when
+   * a policy or a fence needs the holder's user.
+   */
+  readonly #queue = new Map<string, { lock: LockRef; dueAt: number; isNew: boolean }>();
+  /** The locks whose holder's pod is looked up only after the next renewal, usually because the lease has expired. */
+  readonly #dormant = new Set<string>();
+  /**
+   * LIMIT: the lookups of holders' Kubernetes users are rate-limited however fast locks change hands, because no admission decision depends
+   * on them.
+   */
+  readonly #userLookups = new TokenBucket({ burst: inAdvanceMax, perSecond: 5 });
+  /**
+   * LIMIT: failed pod lookups back off for at most five seconds, so they resume soon after a missing permission is granted. This back-off
+   * is separate from the loop's own, which would reset whenever no lookup is due.
+   */
+  readonly #backoff = new Backoff({ capMs: 5_000 });
+  #hasWarned = false;
+
+  constructor(options: Options) {
+    const { memories, sleep } = options;
+    super({
+      check: (signal) => this.#check(signal),
+      onError: (error) => this.#failed(error),
+      retryAfterMs: (error) => this.#backoff.nextMs(retryAfterOf(error)),
+      retryMs: pauseMs,
+      sleep,
+    });
+    this.#options = options;
+    memories.onShown((lock, before, after) => this.#shown(lock, before, after));
+    void options.sync.done.then(() => this.wake());
+  }
+
+  decided({ lock, after, requester, dryRun }: LockWrite, { outcome, transition }: Decision): void {
+    if (outcome === 'Deny' || dryRun || !taking.includes(transition)) return;
+    const holder = lockRecordOf(after)?.holder ?? null;
+    if (holder !== null) this.#remember(lock, { holder, requester, podUid: requester.pod?.uid ?? '' });
+  }
+
+  /**
+   * Returns a lock's leader-election record and the Kubernetes user of its holder, or null if the lock has no holder. An unknown user is
+   * looked up in the background, for a later call.
+   */
+  holdingOf(lock: LockRef): LockRecordWithHolderUser | null {
+    const record = lockRecordOf(this.#options.memories.memoryOf(lock).stored?.state ?? null);
+    if (record?.holder == null) return null;
+    const known = this.#knownOf(lock, record.holder);
+    if (known === null && !this.#queue.has(describeLock(lock))) this.#enqueue(lock, false);
+    return { record, requester: known?.requester ?? null };
+  }
+
+  #shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
+    const isSameTerm = after?.term === before?.term;
+    if (isSameTerm && this.#dormant.size === 0) return;
+    const key = describeLock(lock);
+    if (!this.#dormant.delete(key) && isSameTerm) return;
+    this.#queue.delete(key);
+    if (after === null) this.#known.delete(key);
+    const isOfWorkload = !isNodeLease(lock) && lock.namespace !== this.#options.ownNamespace;
+    if (after?.holder != null && isOfWorkload) this.#enqueue(lock, true);
+  }
+
+  #knownOf(lock: LockRef, holder: string): Known | null {
+    const known = this.#known.get(describeLock(lock));
+    const pod = this.#options.memories.holderPod(lock);
+    return known?.holder === holder && (pod === null || pod.uid === known.podUid) ? known : null;
+  }
+
+  #remember(lock: LockRef, known: Known): void {
+    if (known.holder.length <= holderIdentityLengthMax)
+      setInLruMap(this.#known, describeLock(lock), known, knownMax);
+  }
+
+  #enqueue(lock: LockRef, isNew: boolean): void {
+    const dueAt = this.#options.clock.monotonicMs() + settleMs;
+    if (this.#queue.set(describeLock(lock), { lock, dueAt, isNew }).size === 1) this.wake();
+  }
+
+  async #check(signal: AbortSignal): Promise<number> {
+    const { sync, clock } = this.#options;
+    if (!sync.isDone) return Infinity;
+    const lookups: Promise<void>[] = [];
+    // After a failed pod lookup, only one lookup runs at a time, until one succeeds.
+    const atOnce = this.#backoff.attempts === 0 ? batchMax : 1;
+    const leftMin = this.#queue.size - scanMax;
+    for (const [key, { lock, dueAt, isNew }] of this.#queue) {
+      if (dueAt > clock.monotonicMs() || lookups.length === atOnce || this.#queue.size === leftMin) break;
+      this.#queue.delete(key);
+      const lookup = this.#lookUp(lock, isNew, signal);
+      if (lookup !== null) lookups.push(lookup);
+    }
+    const failure = (await Promise.allSettled(lookups)).find((each) => each.status === 'rejected');
+    if (failure !== undefined) throw failure.reason;
+    if (lookups.length > 0) this.#backoff.reset();
+    // The pause between batches of lookups is a plain sleep, so that waking the loop cannot exceed the rate limit.
+    if (lookups.length > 0) await this.#options.sleep(pauseMs, signal);
+    const [next] = this.#queue.values();
+    return next === undefined ? Infinity : Math.max(1, next.dueAt - clock.monotonicMs());
+  }
+
+  /** Looks up the pod and the Kubernetes user of a lock's holder. Returns null if that needs no request. */
+  #lookUp(lock: LockRef, isNew: boolean, signal: AbortSignal): Promise<void> | null {
+    const { client, memories, clock } = this.#options;
+    const [at, holder] = [clock.monotonicMs(), memories.memoryOf(lock).stored?.holder ?? null];
+    if (holder === null || holder.length > holderIdentityLengthMax) return null;
+    const pod = resolveHolderPod(lock, holder, memories.holderPod(lock));
+    if (pod === null) return null;
+    const unknown = isNew ? memories.withUnknownAuthor(lock) : null;
+    if (unknown !== null) {
+      const { verdict } = expiryOf(unknown.state, null, memories.serverTimeAt(at), 0);
+      if (verdict !== 'expired') return this.#search(lock, unknown, signal);
+      // Most clusters have many abandoned locks, so the holder of an expired lock is not looked up until the lock is renewed.
+      this.#dormant.add(describeLock(lock));
+    }
+    const isWanted = !isNew || (this.#known.size < inAdvanceMax && (pod.uid !== '' || unknown !== null));
+    if (!isWanted || this.#knownOf(lock, holder) !== null || !this.#userLookups.take(at)) return null;
+    return readPodByName(client, pod, signal).then((object) =>
+      this.#remember(lock, { holder, requester: serviceAccountUserOfPod(object, pod), podUid: pod.uid }),
+    );
+  }
+
+  /** Reads each pod whose name the holder identity may contain. @throws KubeError, after queueing the lock again */
+  async #search(lock: LockRef, stored: ObservedStoredLock, signal: AbortSignal): Promise<void> {
+    const { client, memories } = this.#options;
+    const tenancy = holderAcquireAndRenewTimesOf(stored.state);
+    if (tenancy === null) return;
+    const [{ namespace }, { holder }] = [lock, tenancy];
+    for (const name of possiblePodNamesInIdentity(holder)) {
+      const object = await readPodByName(client, { namespace, name }, signal).catch((error: unknown) => {
+        this.#enqueue(lock, true);
+        throw error;
+      });
+      const report = summarizePodProcesses(object, false);
+      if (report === null) continue;
+      const [match, pod] = [matchPodToHolder(report, tenancy), { namespace, name, uid: report.uid }];
+      if (match === 'yes') memories.found(lock, stored, pod);
+      if (match === 'not yet') this.#dormant.add(describeLock(lock));
+      if (this.#knownOf(lock, holder) === null)
+        this.#remember(lock, { holder, requester: serviceAccountUserOfPod(object, pod), podUid: pod.uid });
+      if (match !== 'no') return;
+    }
+  }
+
+  #failed(error: unknown): void {
+    const { logger } = this.#options;
+    const fields = { reason: messageOf(error) };
+    // Only the first Forbidden error is a warning. Other components already report an unreachable API server.
+    if (this.#hasWarned || !isKubeErrorOfKind(error, 'forbidden'))
+      logger.debug(fields, 'holder not looked up');
+    else logger.warn(fields, 'pods cannot be read, so leaders that were there first are not fully protected');
+    this.#hasWarned ||= isKubeErrorOfKind(error, 'forbidden');
+  }
+}

@@ -1,0 +1,425 @@
+/**
+ * Shares what each replica has learned about locks, such as the holder's pod or who deleted a lock, with the other replicas and across
+ * restarts. These "facts" are stored in ConfigMaps in lockwarden's namespace.
+ *
+ * A fact is written after the admission request has been answered. If it is late or lost, other replicas simply do not know it, and missing
+ * knowledge never causes a rejection. Anyone who may write ConfigMaps in the namespace is trusted.
+ */
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { mergeSharedLockFacts, noSharedLockFacts, type SharedLockFacts } from '../../core/shared-facts.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import { isKubeErrorOfKind, isPermanentRejection, KubeError } from '../../kube-client/errors.ts';
+import type { ConfigMap } from '../../kube-client/objects.ts';
+import { sendObjectRequest, get } from '../../kube-client/requests.ts';
+import { Loop } from '../../runtime/loop.ts';
+import {
+  isOlderResourceVersion,
+  parseWatchedObject,
+  type WatchedObject,
+} from '../../kube-client/resource.ts';
+import { configMaps } from '../../kube-client/resources.ts';
+import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
+import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
+import { storedHolderPodFactsMax, lockFactsThatFitLineFormat } from './fact-entry.ts';
+import {
+  factsConfigMapsToWatch,
+  labelsAndAnnotationsOf,
+  parseFactsConfigMap,
+  buildFactsConfigMap,
+  factsConfigMapNameOf,
+  factsConfigMapTextOf,
+  mergeFactsIntoLines,
+  withoutFactLinesOfGoneLocks,
+  type FactLinesByLock,
+  type LabelsAndAnnotations,
+  type LockWithSharedFacts,
+} from './fact-shard.ts';
+import type { SharedLockFactsDropCause } from '../metrics/metrics.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
+import {
+  createAccessCheckLoop,
+  accessCheckFailureKey,
+  accessCheckRetryMs,
+  dryRunSharedLockFactsWrites,
+} from './access-checks.ts';
+import { LockFactsWriteScheduler } from './turns.ts';
+
+/**
+ * LIMIT: even in a burst, a replica writes at most 2 MiB of shared lock state a second. With 100,000 locks each ConfigMap has 400 KiB, and
+ * forty such writes a second would keep the API server and all replicas busy.
+ */
+const burstBytesPerMs = (2 * 1024 * 1024) / 1000;
+/**
+ * LIMIT: the sustained byte rate for writing shared lock state. At this rate one replica fills 182 MiB of etcd's 2 GiB quota, if etcd keeps
+ * ten minutes of history. The burst allowance is enough for 10,000 changes of holder in a minute.
+ */
+const bytesPerMs = (256 * 1024) / 1000;
+const burstMs = 128_000;
+/**
+ * LIMIT: the maximum number of locks with queued updates for one ConfigMap. All queues together hold three times the 10,000 locks that may
+ * change holders in a minute. At a kilobyte for each lock, that is 32 MiB.
+ */
+const batchMax = 512;
+/** LIMIT: a stopping replica has this long to write its queued lock state, out of its pod's grace period of thirty seconds. */
+const flushMs = 1_500;
+/** LIMIT: this timeout is some twenty times as long as a write of a shared ConfigMap usually takes. */
+const timeoutMs = 5_000;
+/**
+ * LIMIT: the ConfigMaps of shared lock state are listed in pages of four. Parsing a full ConfigMap takes 30 ms, so all 64 in one page would
+ * block the replica for longer than an admission request may take.
+ */
+const pageObjects = 4;
+
+const notWrittenYet = 'shared facts not written yet';
+const cannotWrite =
+  'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
+
+/** What this replica has yet to share about one lock. `since` is when the oldest part of it was queued. */
+interface Queued extends LockWithSharedFacts {
+  readonly since: MonotonicMs;
+}
+
+type Batch = Map<string, Queued>;
+
+interface Shard {
+  /** The ConfigMap's latest known resourceVersion. Empty if the ConfigMap does not exist. */
+  version: string;
+  lines: FactLinesByLock;
+  marks?: LabelsAndAnnotations;
+  broken: number;
+  watchedVersion: string;
+  /**
+   * This replica's last write to the ConfigMap, until the watch delivers it: its resourceVersion, and when its updates were queued. Used
+   * for the metric of the sharing delay.
+   */
+  written: { readonly version: string; readonly since: readonly MonotonicMs[] } | null;
+}
+
+type Options = PickDependencies<
+  CommonDependencyKeys | 'failures' | 'memories' | 'metrics' | 'sync',
+  'namespace'
+>;
+
+export class LockFactsConfigMapSyncer {
+  readonly #options: Options;
+  readonly #metrics: Options['metrics']['sharedFacts'];
+  readonly #shards = new Map<string, Shard>();
+  /** The lock updates that wait to be written, by ConfigMap name. The oldest batch comes first. */
+  readonly #queue = new Map<string, Batch>();
+  readonly #turns = new LockFactsWriteScheduler();
+  readonly #watch: Watch<ConfigMap>;
+  readonly #loop: Loop;
+  readonly #accessCheck: Loop;
+  readonly #flushTimeout = new AbortController();
+  #isStopped = false;
+  /** The ConfigMaps whose last write the API server rejected. Their updates stay queued, and do not hold up the others. */
+  readonly #rejected = new Set<string>();
+  /** When to retry a ConfigMap whose last write the API server rejected, on the monotonic clock. */
+  #retryAt = -Infinity;
+  /** The ConfigMap write in flight, so that its watch event is not mistaken for news from another replica. */
+  #sending: { readonly name: string; readonly lines: FactLinesByLock } | null = null;
+  #nextWriteAt = -Infinity;
+  #lastBytes = 0;
+  /** The last logged warning about failing ConfigMap writes, so that it is not repeated. Null once writes succeed again. */
+  #lastWarning: string | null = null;
+
+  constructor(options: Options) {
+    const { config, client, metrics, sleep } = options;
+    this.#options = options;
+    this.#metrics = metrics.sharedFacts;
+    const resource = { ...factsConfigMapsToWatch(config.namespace), pageObjects };
+    this.#watch = new Watch(client, resource, this.#sink(), options);
+    this.#loop = new Loop({
+      check: (signal) => this.#check(signal),
+      onError: (error) => this.#failed(error),
+      sleep,
+    });
+    this.#accessCheck = createAccessCheckLoop(
+      options,
+      'FactWrites',
+      (signal) => this.#tryWrites(signal),
+      (error) => {
+        // If the dry run that tests the permission to write the shared ConfigMaps fails, only a rejection is logged. Other components
+        // already log an unreachable API server.
+        if (isPermanentRejection(error)) this.#warn(error);
+      },
+    );
+  }
+
+  start(): void {
+    this.#watch.start();
+    this.#loop.start();
+    this.#accessCheck.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    const flushed = new AbortController();
+    const timer = this.#options.sleep(flushMs, flushed.signal).then(() => this.#flushTimeout.abort());
+    await Promise.all([this.#loop.stop(), this.#accessCheck.stop()]);
+    for (const [name, batch] of this.#queue) {
+      await this.#write(name, batch).catch(() => this.#drop('stopped', batch.size));
+    }
+    this.#queue.clear();
+    flushed.abort();
+    await Promise.all([timer, this.#watch.stop()]);
+  }
+
+  /** Queues what this replica has learned about a lock, to be shared with the other replicas. Never blocks, and never throws. */
+  publish(lock: LockRef, all: SharedLockFacts): void {
+    const { facts, dropped } = lockFactsThatFitLineFormat(all);
+    this.#drop('size', dropped);
+    if (facts.asserted.length === 0 && facts.deleted === null) return;
+    if (this.#isStopped) this.#drop('stopped', 1);
+    else if (this.#enqueue({ lock, facts, since: this.#options.clock.monotonicMs() })) {
+      this.#metrics.published.inc();
+      this.#loop.wake();
+    }
+  }
+
+  #enqueue({ lock, facts, since }: Queued): boolean {
+    const name = factsConfigMapNameOf(lock);
+    const batch = this.#queue.get(name) ?? new Map<string, Queued>();
+    const before = batch.get(describeLock(lock));
+    if (before === undefined && batch.size >= batchMax) {
+      this.#drop(this.#rejected.has(name) ? 'unavailable' : 'queue', 1);
+      return false;
+    }
+    const all = mergeSharedLockFacts(before?.facts ?? noSharedLockFacts, facts, storedHolderPodFactsMax);
+    batch.set(describeLock(lock), { lock, facts: all, since: before?.since ?? since });
+    this.#queue.set(name, batch);
+    return true;
+  }
+
+  async #check(signal: AbortSignal): Promise<number> {
+    const { clock, failures } = this.#options;
+    if (this.#queue.size === 0) {
+      failures.worked('FactWrites');
+      return Infinity;
+    }
+    const startedAt = clock.monotonicMs();
+    const retryInMs = this.#retryAt - startedAt;
+    const next = this.#turns.choose(
+      [...this.#queue].filter(([name]) => retryInMs <= 0 || !this.#rejected.has(name)),
+    );
+    if (next === undefined) return retryInMs;
+    const [name, batch] = next;
+    // The batch is dequeued before it is written, so that lock updates that arrive during the write start a new batch.
+    this.#queue.delete(name);
+    try {
+      await this.#write(name, batch);
+      this.#written(name);
+    } catch (error) {
+      this.#notWritten(name, batch, error);
+    }
+    const gapMs = this.#turns.pauseMs(startedAt, clock.monotonicMs());
+    const waitMs = this.#nextWriteAt - clock.monotonicMs();
+    await this.#options.sleep(Math.max(gapMs, this.#lastBytes / burstBytesPerMs, waitMs), signal);
+    return 0;
+  }
+
+  async #tryWrites(signal: AbortSignal): Promise<void> {
+    // The dry run that tests the permission to write the shared ConfigMaps is skipped while real writes back off. They report their own
+    // failure, and the API server needs no more load.
+    if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
+    await dryRunSharedLockFactsWrites(
+      this.#options.client,
+      this.#options.config.namespace,
+      this.#shards,
+      signal,
+    );
+    this.#worked(accessCheckFailureKey);
+  }
+
+  #written(name: string): void {
+    this.#rejected.delete(name);
+    if (this.#rejected.size === 0) this.#worked();
+  }
+
+  #worked(part?: string): void {
+    const { failures, logger } = this.#options;
+    failures.worked('FactWrites', part);
+    if (failures.current.some(({ task }) => task === 'FactWrites')) return;
+    if (this.#lastWarning === cannotWrite) logger.info({}, 'shared facts are written again');
+    this.#lastWarning = null;
+  }
+
+  /**
+   * Handles a failed ConfigMap write. The batch of updates is queued again, unless it is too large ever to succeed. An error that calls for
+   * a back-off is rethrown.
+   */
+  #notWritten(name: string, batch: Batch, error: unknown): void {
+    const { clock, config, logger } = this.#options;
+    if (error instanceof KubeError && (error.kind === 'too-large' || error.status === 413)) {
+      this.#rejected.delete(name);
+      this.#drop('refused', batch.size);
+      const fields = { reason: error.message, namespace: config.namespace };
+      logger.warn(fields, 'shared facts refused by the API server');
+      return;
+    }
+    for (const queued of batch.values()) this.#enqueue(queued);
+    if (!isPermanentRejection(error)) throw error;
+    this.#rejected.add(name);
+    this.#retryAt = clock.monotonicMs() + accessCheckRetryMs;
+    this.#failed(error);
+  }
+
+  async #write(name: string, batch: Batch): Promise<void> {
+    const known = this.#shards.get(name)?.version ?? '';
+    let isRaced = false;
+    await retryOnConflict(
+      async () => {
+        if (isRaced) await this.#read(name);
+        isRaced = true;
+        // The ConfigMap's resourceVersion has gone backwards, so etcd was restored from a backup. This batch of lock updates is dropped,
+        // because it describes writes that the restore undid.
+        if (isOlderResourceVersion(this.#shards.get(name)?.version ?? known, known)) return;
+        await this.#writeOnce(name, batch);
+      },
+      (error) =>
+        isKubeErrorOfKind(error, 'conflict') ||
+        isKubeErrorOfKind(error, 'already-exists') ||
+        (isKubeErrorOfKind(error, 'not-found') && this.#shards.has(name)),
+    );
+  }
+
+  async #writeOnce(name: string, batch: Batch): Promise<void> {
+    const { client, config, memories, clock } = this.#options;
+    const at = clock.monotonicMs();
+    const { version = '', lines: known = new Map(), marks } = this.#shards.get(name) ?? {};
+    const serverMs = memories.serverTimeAt(at)?.min ?? -Infinity;
+    const needed = withoutFactLinesOfGoneLocks(known, (lock) => memories.isGone(lock), at, serverMs);
+    const { lines, dropped } = mergeFactsIntoLines(needed, batch.values(), at);
+    const body = buildFactsConfigMap(name, config.namespace, lines, version, marks);
+    const bytes = Buffer.byteLength(factsConfigMapTextOf(body));
+    this.#nextWriteAt = Math.max(this.#nextWriteAt, at - burstMs) + bytes / bytesPerMs;
+    this.#lastBytes = bytes;
+    const method = version === '' ? 'POST' : 'PUT';
+    const place = { ...configMaps, namespace: config.namespace, name };
+    const query = { fieldManager: 'lockwarden' };
+    const { signal } = this.#flushTimeout;
+    this.#sending = { name, lines };
+    try {
+      const answer = await sendObjectRequest(client, place, { method, query, body, timeoutMs, signal });
+      const stored = parseWatchedObject<ConfigMap>(answer.object);
+      if (stored === null)
+        throw new KubeError('malformed', 'the answer to a write of shared facts is no object');
+      this.#metrics.writes.inc();
+      this.#metrics.bytesWritten.inc(bytes);
+      this.#drop('room', dropped);
+      const shard = this.#receive(stored);
+      const since = [...(shard.written?.since ?? []), ...[...batch.values()].map((each) => each.since)];
+      shard.written = { version: stored.resourceVersion, since: since.slice(-batchMax) };
+      this.#measureWindow(shard);
+    } catch (error) {
+      this.#metrics.writeFailures.inc();
+      throw error;
+    } finally {
+      this.#sending = null;
+    }
+  }
+
+  async #read(name: string): Promise<void> {
+    const { signal } = this.#flushTimeout;
+    const { client, config } = this.#options;
+    const stored = await get(
+      client,
+      { ...configMaps, namespace: config.namespace, name },
+      { timeoutMs, signal },
+    );
+    if (stored === null) this.#shards.delete(name);
+    const object = parseWatchedObject<ConfigMap>(stored);
+    if (object === null) return;
+    if (isOlderResourceVersion(object.resourceVersion, this.#shards.get(name)?.version ?? ''))
+      this.#shards.delete(name);
+    this.#receive(object);
+  }
+
+  #failed(error: unknown): void {
+    this.#options.failures.failed('FactWrites', error);
+    this.#warn(error);
+  }
+
+  #warn(error: unknown): void {
+    const { config, logger } = this.#options;
+    const fields =
+      error instanceof KubeError ? { reason: error.message, namespace: config.namespace } : { err: error };
+    const warning = isPermanentRejection(error) ? cannotWrite : notWrittenYet;
+    if (this.#lastWarning !== warning) logger.warn(fields, warning);
+    this.#lastWarning = warning;
+  }
+
+  #sink(): WatchEventHandler<ConfigMap> {
+    const { config, logger, sync, failures } = this.#options;
+    let isLogged = false;
+    const receive = (object: WatchedObject<ConfigMap>): void => {
+      const shard = this.#receive(object);
+      shard.watchedVersion = object.resourceVersion;
+      this.#measureWindow(shard);
+    };
+    const drop = ({ name }: { readonly name: string }): void => void this.#shards.delete(name);
+    return {
+      restored: () => {
+        // etcd was restored from a backup. The queued lock updates are dropped, because they describe writes that the restore undid.
+        this.#queue.clear();
+        this.#shards.clear();
+        this.#rejected.clear();
+      },
+      listed: (objects) => objects.forEach(receive),
+      synced: () => sync.listed('SharedFacts'),
+      added: receive,
+      modified: receive,
+      deleted: drop,
+      deletedUnseen: drop,
+      connected: () => {
+        isLogged = false;
+        failures.connected('FactWatch');
+      },
+      disconnected: (error) => {
+        failures.failed('FactWatch', error);
+        const fields = { reason: error.message, namespace: config.namespace };
+        if (!isLogged) logger.warn(fields, 'watch on shared facts interrupted');
+        isLogged = true;
+        // If the ConfigMaps of shared lock state cannot be listed, the replica becomes ready without them.
+        sync.listed('SharedFacts');
+      },
+    };
+  }
+
+  #receive({ name, object, resourceVersion }: WatchedObject<ConfigMap>): Shard {
+    const { clock, logger, memories } = this.#options;
+    const none: Shard = { version: '', lines: new Map(), broken: 0, watchedVersion: '', written: null };
+    const shard = this.#shards.get(name) ?? none;
+    if (shard.version !== '' && !isOlderResourceVersion(shard.version, resourceVersion)) return shard;
+    const at = clock.monotonicMs();
+    const known = this.#sending?.name === name ? this.#sending.lines : shard.lines;
+    const { lines, changed, broken } = parseFactsConfigMap(name, object, known, at);
+    if (broken > shard.broken)
+      logger.warn({ configMap: name, lines: broken }, 'shared facts that cannot be read are ignored');
+    Object.assign(shard, { version: resourceVersion, lines, broken, marks: labelsAndAnnotationsOf(object) });
+    this.#shards.set(name, shard);
+    this.#metrics.received.inc(changed.length);
+    for (const { lock, facts } of changed) memories.addSharedFacts(lock, facts, at);
+    return shard;
+  }
+
+  /**
+   * Records the metric of the sharing delay: the time from queueing a lock update until this replica's own watch delivers it. Other
+   * replicas receive it at about the same time, but their clocks cannot be compared with this one.
+   */
+  #measureWindow(shard: Shard): void {
+    const { clock } = this.#options;
+    const { written, watchedVersion } = shard;
+    // The time that sharing a lock update took is recorded once both the response to the ConfigMap write and its watch event have arrived.
+    // The event often comes first.
+    if (written === null || watchedVersion === '' || isOlderResourceVersion(watchedVersion, written.version))
+      return;
+    for (const since of written.since)
+      this.#metrics.windowSeconds.observe((clock.monotonicMs() - since) / 1000);
+    shard.written = null;
+  }
+
+  #drop(cause: SharedLockFactsDropCause, count: number): void {
+    if (count > 0) this.#metrics.dropped.inc({ cause }, count);
+  }
+}

@@ -1,0 +1,227 @@
+/**
+ * The admission endpoint. Every request gets a well-formed AdmissionReview, whatever is wrong with it.
+ *
+ * The HTTP status is 200 if the uid is known, because the API server treats any other status as a failed call and applies its failure
+ * policy. Without the uid it could not use the answer anyway. On overload the status is 503, so that the failure policy decides, and
+ * `Retry-After` makes the API server retry until its own timeout.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/rest/with_retry.go (checkWait)
+ *
+ * The JSON middleware of express is not used, because it answers errors in HTML and decompresses bodies.
+ */
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import express from 'express';
+import type { Clock } from '../../runtime/clock.ts';
+import { canaryLeaseName } from '../../core/canary.ts';
+import type { WebhookMetrics, MalformedRequestCause } from '../metrics/metrics.ts';
+import type { Log } from '../log/logger.ts';
+import { BodyReader, type BufferedRequestBody } from './body.ts';
+import type { AdmissionRequestHandler } from '../judge/handler.ts';
+import type { JudgeDependencies } from '../judge/judge.ts';
+import type { RequestLimits } from './limits.ts';
+import { errorResponse, type AdmissionReviewResponse } from '../judge/response.ts';
+import { findRequestUidInRawBody, parseReview, type AdmissionRequest } from '../judge/review.ts';
+import { responseForUncheckedWrite } from './unchecked.ts';
+
+export interface AdmissionAppOptions {
+  readonly judge: AdmissionRequestHandler;
+  /** Returns a lock's effective policy settings. They say whether to allow or reject a write if checking it fails or times out. */
+  readonly settingsFor: JudgeDependencies['settingsFor'];
+  readonly ownNamespace: string;
+  readonly limits: RequestLimits;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: WebhookMetrics;
+}
+
+/** Why a request was rejected as malformed. `uid` is the AdmissionReview's uid, or empty if it could not be read. */
+interface Malformed {
+  readonly uid: string;
+  readonly status: number;
+  readonly message: string;
+}
+
+const bodyFailures = {
+  size: { status: 413, message: 'the body is too large' },
+  slow: { status: 408, message: 'the body did not arrive in time' },
+  overload: { status: 503, message: 'too many reviews at once' },
+};
+
+/** `POST /validate` accepts admission.k8s.io/v1 AdmissionReviews, and any other request gets 404 or 405. */
+export function createAdmissionApp(options: AdmissionAppOptions): RequestListener {
+  const bodies = new BodyReader(options.limits);
+  const app = express().disable('x-powered-by').disable('etag').set('query parser', false);
+  app.post('/validate', (_request, response) => {
+    serve(options, bodies, response).catch(() => response.destroy());
+  });
+  app.all('/validate', (_request, response) => {
+    response.setHeader('Allow', 'POST');
+    reject(options, response, 'method', { uid: '', status: 405, message: 'reviews are sent with POST' });
+  });
+  app.use((_request, response) => {
+    reject(options, response, 'path', { uid: '', status: 404, message: 'reviews are sent to /validate' });
+  });
+  return app;
+}
+
+async function serve(
+  options: AdmissionAppOptions,
+  bodies: BodyReader,
+  response: ServerResponse,
+): Promise<void> {
+  const { metrics, clock, log } = options;
+  const startMs = clock.monotonicMs();
+  metrics.inFlight.inc();
+  const body = await bodies.read(response.req);
+  try {
+    const review = readReview(options, body, response);
+    const judged = review === null ? null : judgeInTime(options, review, body.bytes.length, response);
+    const answer = judged instanceof Promise ? await judged : judged;
+    if (answer !== null) response.end(writeHead(response, 200, answer));
+  } catch (error) {
+    log.error({ err: error }, 'request failed');
+    if (response.headersSent) response.destroy();
+    else response.end(writeHead(response, 500, errorResponse('', 500, 'internal error')));
+  } finally {
+    bodies.release(body);
+    metrics.inFlight.dec();
+    metrics.durationSeconds.observe((clock.monotonicMs() - startMs) / 1000);
+  }
+}
+
+/** Parses the AdmissionReview in a request body. If it is incomplete or invalid, this sends an error and returns null. */
+function readReview(
+  options: AdmissionAppOptions,
+  body: BufferedRequestBody,
+  response: ServerResponse,
+): AdmissionRequest | null {
+  const { failure, bytes } = body;
+  if (failure === 'gone') {
+    options.metrics.malformed.inc({ cause: 'gone' });
+  } else if (failure !== null) {
+    const uid = failure === 'overload' ? '' : findRequestUidInRawBody(bytes);
+    reject(options, response, failure, { uid, ...bodyFailures[failure] });
+  } else if (!isJson(response.req)) {
+    const message = 'reviews are sent as application/json';
+    reject(options, response, 'contentType', { uid: findRequestUidInRawBody(bytes), status: 415, message });
+  } else {
+    const parsed = parseReview(bytes);
+    if (parsed.ok) return parsed.request;
+    reject(options, response, 'review', parsed);
+  }
+  return null;
+}
+
+/** Parameters of the Content-Type, such as a charset, are ignored, because the body is validated as UTF-8 anyway. */
+function isJson({ headers }: IncomingMessage): boolean {
+  return /^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '');
+}
+
+/**
+ * Decides on an admission request, and produces a response before the API server times out, even if the decision logic throws or hangs.
+ * Null if the caller has disconnected.
+ */
+function judgeInTime(
+  options: AdmissionAppOptions,
+  review: AdmissionRequest,
+  bytes: number,
+  response: ServerResponse,
+): AdmissionReviewResponse | Promise<AdmissionReviewResponse | null> {
+  // The connection is closed after each self-test request (a dry run on lockwarden's canary Lease). The next self-test must use a new
+  // connection, because a reused one tests neither the Service nor the certificate.
+  if (review.dryRun && review.name === canaryLeaseName && review.namespace === options.ownNamespace)
+    response.shouldKeepAlive = false;
+  try {
+    const answer = options.judge(review, bytes);
+    return answer instanceof Promise ? waitFor(answer, options, review, response) : answer;
+  } catch (error) {
+    return answerFailed(options, review, error);
+  }
+}
+
+async function waitFor(
+  answer: Promise<AdmissionReviewResponse>,
+  options: AdmissionAppOptions,
+  review: AdmissionRequest,
+  response: ServerResponse,
+): Promise<AdmissionReviewResponse | null> {
+  const { settingsFor, limits, metrics, log } = options;
+  const { promise: interrupted, resolve } = Promise.withResolvers<'late' | 'gone'>();
+  const timer = setTimeout(
+    resolve,
+    admissionDecisionTimeoutMs(response.req.url ?? '', limits.judgeTimeoutMs),
+    'late',
+  );
+  response.once('close', () => resolve('gone'));
+  try {
+    const result = await Promise.race([answer, interrupted]);
+    if (typeof result === 'object') return result;
+    if (result === 'gone') {
+      metrics.malformed.inc({ cause: 'gone' });
+      return null;
+    }
+    metrics.unjudged.inc({ cause: 'late' });
+    log.warn({ reviewUid: review.uid }, 'judgement took too long');
+    return responseForUncheckedWrite(review, 'it took too long', settingsFor);
+  } catch (error) {
+    return answerFailed(options, review, error);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+function answerFailed(
+  options: AdmissionAppOptions,
+  review: AdmissionRequest,
+  error: unknown,
+): AdmissionReviewResponse {
+  options.metrics.unjudged.inc({ cause: 'failed' });
+  options.log.error({ reviewUid: review.uid, err: error }, 'judgement failed');
+  return responseForUncheckedWrite(review, 'internal error', options.settingsFor);
+}
+
+/**
+ * Returns how long an admission decision may take: `maxMs`, or less if the API server's timeout is shorter. The API server sends its
+ * timeout in the query (`?timeout=2s`), rounded up to a second. A fifth of that time is reserved for sending the response.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/webhook/validating/dispatcher.go (callHook)
+ */
+export function admissionDecisionTimeoutMs(url: string, maxMs: number): number {
+  const match = /[?&]timeout=(?:(\d{1,3})m)?(?:(\d{1,5})s)?(?:&|$)/.exec(url);
+  const givenMs = (Number(match?.[1] ?? 0) * 60 + Number(match?.[2] ?? 0)) * 1000;
+  return givenMs > 0 ? Math.min(maxMs, givenMs * 0.8) : maxMs;
+}
+
+function reject(
+  options: AdmissionAppOptions,
+  response: ServerResponse,
+  cause: MalformedRequestCause,
+  why: Malformed,
+): void {
+  const { uid, status, message } = why;
+  const isBodyUnread = cause in bodyFailures;
+  options.metrics.malformed.inc({ cause });
+  if (cause === 'overload') response.setHeader('Retry-After', '1');
+  if (isBodyUnread) response.shouldKeepAlive = false;
+  response.write(writeHead(response, uid === '' ? status : 200, errorResponse(uid, status, message)));
+  if (isBodyUnread) endAfterBody(response, options.limits.lingerMs);
+  else response.end();
+}
+
+/**
+ * Ends the response after reading and discarding the rest of the request body, for up to `lingerMs`. Closing a socket with unread bytes
+ * resets the connection, and the client may then never see the response.
+ */
+function endAfterBody(response: ServerResponse, lingerMs: number): void {
+  const end = (): void => {
+    clearTimeout(timer);
+    response.end();
+  };
+  const timer = setTimeout(end, lingerMs);
+  response.req.on('end', end).on('close', end).resume();
+}
+
+function writeHead(response: ServerResponse, status: number, answer: AdmissionReviewResponse): string {
+  const body = JSON.stringify(answer);
+  const length = Buffer.byteLength(body);
+  response.writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': length });
+  return body;
+}

@@ -1,0 +1,47 @@
+/** The limits of the webhook's HTTPS server, each with its reason. */
+import type { ServerOptions } from 'node:https';
+import { reviewBytesMax } from '../judge/bounds.ts';
+
+export type RequestLimits = Readonly<typeof requestLimits>;
+
+export const requestLimits = {
+  bodyBytesMax: reviewBytesMax,
+  // LIMIT: an API server sends an AdmissionReview in one go, and waits only two seconds for the whole call. So a request body that is
+  // incomplete after this time is a fault or an attack.
+  bodyTimeoutMs: 5_000,
+  // LIMIT: an admission decision may wait up to 800 ms in all for information from other replicas and for a pod lookup.
+  judgeTimeoutMs: 1_000,
+  // LIMIT: the memory budget for all request bodies that are being read or checked. It fits three of the largest AdmissionReviews, or four
+  // thousand typical ones. Further requests get 503 at once.
+  bytesInFlightMax: 64 * 1024 * 1024,
+  // How long the rest of a rejected request body is discarded, so that the caller gets the error and not a connection reset.
+  lingerMs: 1_000,
+};
+
+/** The timeouts of node:https, in milliseconds, and the maximum number of connections. */
+export type ConnectionLimits = ServerOptions & { readonly connectionsMax: number };
+
+/**
+ * LIMIT: the webhook's idle timeout exceeds the 90 s for which API servers keep idle connections, so that lockwarden never closes first.
+ * Closing a connection just as the API server sends on it fails the POST, which Go does not retry.
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/net/http.go (SetTransportDefaults, http.DefaultTransport)
+ */
+const idleTimeoutMs = 120_000;
+
+export const connectionLimits: ConnectionLimits = {
+  keepAliveTimeout: idleTimeoutMs,
+  // LIMIT: the header and request timeouts equal the idle timeout, because node:http also applies them to connections that have sent
+  // nothing yet. Go may open a connection, send the request on another one, and keep the first for later. Slow headers gain an attacker
+  // nothing over an idle connection. Bodies have a shorter limit (`bodyTimeoutMs`).
+  // SOURCE: https://github.com/golang/go/blob/go1.26.0/src/net/http/transport.go (queueForDial)
+  // SOURCE: https://github.com/nodejs/node/blob/v26.12.1/src/node_http_parser.cc (Initialize, ConnectionsList::Expired)
+  headersTimeout: idleTimeoutMs,
+  requestTimeout: idleTimeoutMs,
+  // LIMIT: a TLS handshake needs only two round trips and a millisecond of work, and API servers give up on it after 10 s.
+  handshakeTimeout: 10_000,
+  connectionsCheckingInterval: 1_000,
+  // LIMIT: the maximum number of connections to the webhook. By default an API server handles 200 writes at a time, each with one webhook
+  // call, so five API servers need 1,000. A connection takes some 50 KiB.
+  // SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/server/config.go (MaxMutatingRequestsInFlight)
+  connectionsMax: 1_000,
+};

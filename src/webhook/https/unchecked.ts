@@ -1,0 +1,54 @@
+/**
+ * Builds the admission response for a write whose check has failed or timed out. The lock's policy decides the response; by default the
+ * write is allowed with a warning. Deletions by Kubernetes' own controllers, such as the garbage collector, are always allowed.
+ */
+import { controlPlaneDeleterUsers } from '../../core/identity.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { responsiblePolicyFor, type Settings } from '../../core/settings.ts';
+import { lockKindOf } from '../../core/locks/registry.ts';
+import { requestedNameOf } from '../../core/locks/write.ts';
+import {
+  allowedResponse,
+  allowedWithoutCheckResponse,
+  rejectedResponse,
+  type AdmissionReviewResponse,
+} from '../judge/response.ts';
+import type { AdmissionRequest } from '../judge/review.ts';
+
+/**
+ * Returns the admission response for a write that could not be checked. `why` is the cause of the failure, as a lower-case clause for the
+ * message. Never throws.
+ */
+export function responseForUncheckedWrite(
+  request: AdmissionRequest,
+  why: string,
+  settingsFor: (lock: LockRef) => Settings | null,
+): AdmissionReviewResponse {
+  const kind = lockKindOf(request.kind);
+  if (kind === null) return allowedWithoutCheckResponse(request.uid, why);
+  const lock: LockRef = { kind, namespace: request.namespace, name: requestedNameOf(request) };
+  const isHousekeeping =
+    request.operation === 'DELETE' && controlPlaneDeleterUsers.includes(request.userInfo.username);
+  const settings = isHousekeeping ? null : settingsOf(lock, settingsFor);
+  switch (settings?.enforcement.CouldNotJudge) {
+    case 'Deny': {
+      const note = settings.note === '' ? '' : `; ${settings.note}`;
+      const message = `${describeLock(lock)}: lockwarden could not check the write (${why})${note}; [lockwarden CouldNotJudge, ${responsiblePolicyFor(settings, 'CouldNotJudge')}]`;
+      return rejectedResponse(request.uid, { message, auditAnnotations: { reason: 'CouldNotJudge' } });
+    }
+    case 'Audit':
+      return allowedResponse(request.uid, { auditAnnotations: { reason: 'CouldNotJudge' } });
+    case 'Warn':
+    case undefined:
+      return allowedWithoutCheckResponse(request.uid, why);
+  }
+}
+
+/** Returns a lock's settings, or null on an error: `settingsFor` may have made the write's check fail, and may throw again. */
+function settingsOf(lock: LockRef, settingsFor: (lock: LockRef) => Settings | null): Settings | null {
+  try {
+    return settingsFor(lock);
+  } catch {
+    return null;
+  }
+}

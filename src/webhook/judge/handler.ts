@@ -1,0 +1,105 @@
+/** Handles one admission request: reads it as a write to a lock, decides on the write, reports the decision and builds the response. */
+import { isWarnOnlyCanaryTakeover, canaryWouldRejectWarning } from '../../core/canary.ts';
+import type { Decision } from '../../core/decision.ts';
+import type { LockWrite } from '../../core/lock.ts';
+import { toLockWrite } from '../../core/locks/write.ts';
+import { apiGroup } from '../../policy/api.ts';
+import type { Judge } from './judge.ts';
+import { warningsForPolicyOrFence, type PolicyAdmissionLinter } from '../../features/lint/policy-review.ts';
+import {
+  allowedResponse,
+  allowedWithoutCheckResponse,
+  rejectedResponse,
+  type AdmissionReviewResponse,
+} from './response.ts';
+import type { AdmissionRequest } from './review.ts';
+
+/** Answers an admission request, synchronously if possible. It is never cancelled, so slow steps need their own timeouts. */
+export type AdmissionRequestHandler = (
+  request: AdmissionRequest,
+  bytes?: number,
+) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
+
+/** Called with each decision, except on the dry runs with which lockwarden tests its webhook. Must not throw or block. */
+export type DecisionListener = (write: LockWrite, decision: Decision, reviewUid: string) => void;
+
+/**
+ * Creates the handler of admission requests. It answers synchronously unless it must look up a pod, or wait for a watch event or another
+ * replica. It throws or rejects only on a bug, and `app.ts` then answers the request.
+ */
+export function createAdmissionRequestHandler(
+  judge: Judge,
+  report?: DecisionListener,
+  reviewer?: PolicyAdmissionLinter,
+  canaryWarnings: () => readonly string[] = () => [],
+): AdmissionRequestHandler {
+  function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
+    if (decision === null) return allowedResponse(uid);
+    if (judge.isCanary(write)) return answerCanary(uid, write, decision, canaryWarnings());
+    report?.(write, decision, uid);
+    return withTestMark(answer(uid, decision), judge.testedUntilMs(write));
+  }
+
+  return (request, bytes) => {
+    if (request.kind.group === apiGroup)
+      return allowedResponse(request.uid, {
+        warnings: reviewer?.warningsFor(request) ?? warningsForPolicyOrFence(request),
+      });
+    const write = toLockWrite(request);
+    if ('notALock' in write) return allowedWithoutCheckResponse(request.uid, write.notALock);
+    const judged = judge.judge(write, bytes);
+    if (!(judged instanceof Promise)) return conclude(request.uid, write, judged);
+    return judged.then((decision) => conclude(request.uid, write, decision));
+  };
+}
+
+/**
+ * The key of the audit annotation that says until when `lockwarden test --cluster` stages thefts on the lock. Clients cannot forge it,
+ * because only a webhook can write audit annotations under its own name.
+ */
+export const policyTestAuditAnnotationKey = 'tested-until';
+
+function withTestMark(review: AdmissionReviewResponse, untilMs: number | null): AdmissionReviewResponse {
+  if (untilMs === null) return review;
+  const { response } = review;
+  const auditAnnotations = {
+    ...response.auditAnnotations,
+    [policyTestAuditAnnotationKey]: new Date(untilMs).toISOString(),
+  };
+  return { ...review, response: { ...response, auditAnnotations } };
+}
+
+/**
+ * Answers a dry-run theft of the canary Lease, with which lockwarden tests its webhook. If the attempt is allowed, the response has a
+ * warning, so that the sender can tell it from an attempt that never reached the webhook.
+ */
+function answerCanary(
+  uid: string,
+  write: LockWrite,
+  decision: Decision,
+  warnings: readonly string[],
+): AdmissionReviewResponse {
+  const isExpected = decision.outcome === 'Deny' && decision.violations[0]?.reason === 'PrematureTakeover';
+  if (isExpected && isWarnOnlyCanaryTakeover(write))
+    return allowedResponse(uid, { warnings: [canaryWouldRejectWarning, ...warnings] });
+  if (decision.outcome === 'Deny') return answer(uid, decision, warnings);
+  const why = decision.violations[0]?.message ?? 'it found nothing wrong';
+  return allowedResponse(uid, { warnings: [`lockwarden did not reject an attempt on its canary: ${why}`] });
+}
+
+function answer(
+  uid: string,
+  { outcome, violations }: Decision,
+  moreWarnings: readonly string[] = [],
+): AdmissionReviewResponse {
+  const [first] = violations;
+  if (first === undefined) return allowedResponse(uid);
+  const warnings = violations
+    .filter((each) => each.enforcement === 'Warn')
+    .map((each) => each.message)
+    .concat(moreWarnings);
+  const auditAnnotations = { reason: first.reason, clause: first.clause, detail: first.message };
+  if (outcome === 'Deny')
+    return rejectedResponse(uid, { message: first.message, warnings, auditAnnotations });
+  return allowedResponse(uid, { warnings, auditAnnotations });
+}

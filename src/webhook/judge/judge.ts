@@ -1,0 +1,193 @@
+/**
+ * Wraps the pure decision on a write with state and I/O: gathers what is known about the lock, decides, looks up the holder's process if
+ * needed, and remembers an allowed write. An admission request waits only for that lookup, for a read that confirms which of two pods with
+ * the same identity is the holder, or for news from a watch or another replica (`update-waiter.ts`).
+ */
+import type { HolderProcessLookupResult } from '../../kube-client/holder-processes.ts';
+import { canaryLeasePolicySettings, isDryRunTakeoverOfCanary } from '../../core/canary.ts';
+import { whoEndedLeaseAfterPodLookup, decide, processLookupForEarlyTakeover } from '../../core/decide.ts';
+import type { Decision } from '../../core/decision.ts';
+import type { DecisionFacts, HolderProcessLookup } from '../../core/facts.ts';
+import { withForcedReleaseUserGroup } from '../../core/identity.ts';
+import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
+import type { HolderProcessState } from '../../core/process.ts';
+import { holderPodInSharedFacts } from '../../core/second-pod.ts';
+import type { Settings } from '../../core/settings.ts';
+import type { SharedLockFacts } from '../../core/shared-facts.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import type { LockUpdateWaiter, PendingAdmissionRequest } from './update-waiter.ts';
+import type { LockMemories } from './lock-memories.ts';
+import { PodLookupRateLimiter } from './lookup-limiter.ts';
+
+export function resolvedHolderProcessLookup(state: HolderProcessState): HolderProcessLookupResult {
+  const given = Promise.resolve(state);
+  return { soon: given, late: given };
+}
+
+export interface JudgeDependencies {
+  readonly memories: Pick<LockMemories, 'factsFor' | 'admitted' | 'attributed'>;
+  readonly monotonicNow: () => MonotonicMs;
+  /** The policy settings in force for a lock; null if the lock is excluded. It is synchronous, because policies are cached. */
+  readonly settingsFor: (lock: LockRef) => Settings | null;
+  /**
+   * lockwarden's own namespace. Dry-run thefts of its test Lease there (the canary) are checked whatever the policies say. If absent, no
+   * Lease is treated as the canary.
+   */
+  readonly ownNamespace?: string;
+  /**
+   * Whether lockwarden itself makes this write, to a lock that it may release early. The write is then checked as if it came from the user
+   * group that may release the locks of others (`forcedReleaseUserGroup`). Default: false.
+   */
+  readonly isReleaser?: (write: LockWrite) => boolean;
+  /** Looks up whether the holder's process still runs. It must limit the duration and number of lookups. */
+  readonly processOf: (question: HolderProcessLookup, deadlineMs?: number) => HolderProcessLookupResult;
+  /**
+   * Reads from the API server what the replicas have published about a lock's holder pods; null if that took too long. If absent, this
+   * replica's own knowledge is taken to be up to date.
+   */
+  readonly publishedFacts?: (lock: LockRef, deadlineMs?: number) => Promise<SharedLockFacts | null>;
+  /** Lets admission requests wait for a watch event or for news from other replicas. If absent, no request waits. */
+  readonly waits?: LockUpdateWaiter;
+  /** Until when `lockwarden test --cluster` has marked this lock as under test, in Unix milliseconds; null if it has not. */
+  readonly testedUntilMs?: (lock: LockRef) => number | null;
+  readonly metrics?: JudgeMetrics;
+}
+
+interface JudgeMetrics {
+  readonly canary: { readonly reviews: { inc(labels: Pick<Decision, 'outcome'>): void } };
+  readonly decisions: { record(write: LockWrite, decision: Decision, tookMs: number): void };
+}
+
+type LookUp = JudgeDependencies['processOf'];
+
+export class Judge {
+  readonly #ports: JudgeDependencies;
+  readonly #lookups = new PodLookupRateLimiter();
+
+  constructor(ports: JudgeDependencies) {
+    this.#ports = ports;
+  }
+
+  isCanary(write: LockWrite): boolean {
+    const { ownNamespace } = this.#ports;
+    return ownNamespace !== undefined && isDryRunTakeoverOfCanary(write, ownNamespace);
+  }
+
+  testedUntilMs({ lock }: LockWrite): number | null {
+    return this.#ports.testedUntilMs?.(lock) ?? null;
+  }
+
+  /**
+   * Decides on a write; null if its lock is excluded. The result is synchronous unless the replica waits for a watch event or another
+   * replica, or must look up the holder's process. `bytes` is the size of the AdmissionReview.
+   */
+  judge(given: LockWrite, bytes = 0): Decision | null | Promise<Decision> {
+    const { memories, monotonicNow, settingsFor, isReleaser, processOf, waits } = this.#ports;
+    const write = isReleaser?.(given) === true ? withForcedReleaseUserGroup(given) : given;
+    const isCanary = this.isCanary(write);
+    const settings = isCanary ? canaryLeasePolicySettings : settingsFor(write.lock);
+    if (settings === null) return null;
+    const at = monotonicNow();
+    const review = { write, facts: memories.factsFor(write, at), settings, at, bytes };
+    if (isCanary || waits === undefined) return this.#decide(review, processOf);
+    const hurried: LookUp = (question) => processOf(question, waits.leftMs(review));
+    const decideAgain = () => this.#decide({ ...review, facts: memories.factsFor(write, at) }, hurried);
+    return waits.untilKnown(review)?.then(decideAgain) ?? this.#decide(review, processOf);
+  }
+
+  #decide(review: PendingAdmissionRequest, lookUp: LookUp): Decision | Promise<Decision> {
+    const { memories, monotonicNow, metrics, waits } = this.#ports;
+    const { write, facts, settings, at } = review;
+    const conclude = (decision: Decision): Decision => {
+      if (decision.effect !== null) memories.admitted(write.lock, decision.effect, at);
+      if (this.isCanary(write)) metrics?.canary.reviews.inc({ outcome: decision.outcome });
+      else if (this.testedUntilMs(write) === null)
+        metrics?.decisions.record(write, decision, monotonicNow() - at);
+      return decision;
+    };
+    const decision = decide(write, facts, settings);
+    if (decision.question === null)
+      return this.#forDeadHolder(decision, review, lookUp)?.then(conclude) ?? conclude(decision);
+    const { soon, late } = lookUp(decision.question);
+    const informed =
+      decision.question.needsConfirmation === true
+        ? this.#confirmed(review, soon)
+        : soon.then((state) => {
+            // A deleted or released lock's remembered lease (its tombstone) can still keep candidates out. If it was unclear whether it
+            // does, it is read again, because the watch may have settled that during the pod lookup.
+            const { tombstone } = facts.tombstone?.mayBeOver === true ? memories.factsFor(write, at) : facts;
+            return withProcess({ ...facts, tombstone }, state);
+          });
+    return informed.then((known) => {
+      const final = conclude(decide(write, known, settings));
+      if (known.bindings.holderProcess === 'unknown' && final.outcome === 'Allow')
+        void late.then((lateState) => this.#attribute(write, withProcess(facts, lateState), settings));
+      return waits?.untilSpread(review, final)?.then(() => final) ?? final;
+    });
+  }
+
+  /**
+   * Gathers the inputs for deciding on a write by a second pod with the holder's identity: whether the first pod still runs, and whether
+   * the data that replicas have published confirms that pod as the holder.
+   */
+  async #confirmed(
+    review: PendingAdmissionRequest,
+    process: Promise<HolderProcessState>,
+  ): Promise<DecisionFacts> {
+    const { memories, publishedFacts, waits } = this.#ports;
+    const { write, at } = review;
+    const [state, published] = await Promise.all([
+      process,
+      publishedFacts?.(write.lock, waits?.leftMs(review)),
+    ]);
+    // The watch or another replica may have shown meanwhile that the lock has passed to another pod.
+    const facts = memories.factsFor(write, at);
+    const uid = facts.bindings.holderPod?.uid;
+    const holderProcess = uid === review.facts.bindings.holderPod?.uid ? state : 'unknown';
+    const isConfirmed =
+      published === undefined || (published !== null && holderPodInSharedFacts(published)?.uid === uid);
+    return {
+      ...facts,
+      bindings: { ...facts.bindings, holderProcess, ...(!isConfirmed && { isUnconfirmed: true }) },
+    };
+  }
+
+  /**
+   * For an early takeover, looks up the holder's pod, and decides again if the holder's process has ended. Otherwise the first decision
+   * stands. Null if no lookup is made.
+   */
+  #forDeadHolder(
+    decision: Decision,
+    { write, facts, settings, at }: PendingAdmissionRequest,
+    lookUp: LookUp,
+  ): Promise<Decision> | null {
+    if (!decision.violations.some(({ clause }) => clause === 'U15')) return null;
+    const question = processLookupForEarlyTakeover(write, facts, settings);
+    if (question === null) return null;
+    const key = `${describeLock(write.lock)} ${question.pod.uid}`;
+    if (!this.#lookups.spend(key, at)) return null;
+    return lookUp(question).soon.then((state) => {
+      if (state !== 'ended' && state !== 'outlived') return decision;
+      // An allowed takeover resets the rate limit on pod lookups, because after a conflict the API server sends the same admission request
+      // again, and must get the same answer.
+      const final = decide(write, withProcess(facts, state), settings);
+      if (final.outcome === 'Allow' && !write.dryRun) this.#lookups.refill(key);
+      return final;
+    });
+  }
+
+  /**
+   * Uses a pod lookup that finished only after the write was allowed, to record who released, shortened or deleted the lock. If that was a
+   * thief, its next write, which takes the lock, can then still be rejected.
+   */
+  #attribute(write: LockWrite, facts: DecisionFacts, settings: Settings): void {
+    const { memories, monotonicNow } = this.#ports;
+    const attribution = whoEndedLeaseAfterPodLookup(write, facts, settings);
+    if (attribution !== null && write.before !== null)
+      memories.attributed(write.lock, write.before, attribution, monotonicNow());
+  }
+}
+
+function withProcess(facts: DecisionFacts, holderProcess: HolderProcessState): DecisionFacts {
+  return { ...facts, bindings: { ...facts.bindings, holderProcess } };
+}

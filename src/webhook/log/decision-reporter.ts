@@ -1,0 +1,170 @@
+/**
+ * Reports a replica's admission decisions. Each rule violation goes to the log, to an Event on the lock and to lockwarden's HTTP read API.
+ * Each change of holder goes to the log.
+ */
+import type { Counter } from 'prom-client';
+import type { EventRecorder } from '../../kube-client/event-recorder.ts';
+import { repeatUntilAborted, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
+import type { Decision } from '../../core/decision.ts';
+import type { LockRef, LockWrite } from '../../core/lock.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import { ViolationDeduplicator, type GroupedViolationReport } from './deduplicator.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+import type { RecentRejectionsStore } from './recent-rejections.ts';
+import {
+  holderChangedLogMessage,
+  buildHolderChangeRecord,
+  violationLogMessageByEnforcement,
+  buildRejectionRecord,
+  mergeRecordCountsAndTimes,
+} from './record.ts';
+import type { RejectionRecord } from './record-schema.ts';
+import { kubernetesEventForViolation } from './rejection-event.ts';
+import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
+
+export interface AdmissionDecisionReporterOptions {
+  readonly instance: string;
+  readonly clock: MonotonicClock;
+  readonly sleep: Sleep;
+  /** Returns the current time in Unix milliseconds, by the API server's clock if that is known. */
+  readonly nowMs: () => number;
+  readonly log: Pick<Logger, 'info' | 'warn'>;
+  readonly events: Pick<EventRecorder, 'record'>;
+  readonly recent: Pick<RecentRejectionsStore, 'add'>;
+  /**
+   * The component that keeps totals of violations and changes of holder. It receives every record before the log's rate limits apply,
+   * because under those limits a noisy tenant can crowd out other tenants.
+   */
+  readonly summary?: {
+    violated(record: RejectionRecord): void;
+    changed(namespace: string, atMs: number): void;
+  };
+  readonly memories: {
+    shown(lock: LockRef, at: MonotonicMs): { readonly state: { readonly uid: string } } | null;
+    exists(lock: LockRef, at: MonotonicMs): boolean;
+  };
+  /** Counts each rejected write for the status of the policy that rejected it. */
+  readonly policies: { countRejection(policy: string): void };
+  /** The metric that counts the violations and changes of holder that were not reported because there were too many. */
+  readonly dropped: Pick<Counter<'record'>, 'inc'>;
+}
+
+/** LIMIT: pending reports need no more frequent check, because repeated violations wait at least ten seconds anyway. */
+const tickMs = 1_000;
+/**
+ * LIMIT: changes of holder are logged at a limited rate. An election takes seconds, so a lock that changes holders more often than every
+ * ten seconds is unhealthy, and twenty lines are enough to show that. The total rate is high, because the loss of a zone may change the
+ * holders of ten thousand locks in a minute, and all of those changes must be logged.
+ */
+const changesPerLock: RateLimit = { burst: 20, perSecond: 0.1 };
+const changesInTotal: RateLimit = { burst: 20_000, perSecond: 50 };
+const changingLocksMax = 10_000;
+/**
+ * LIMIT: rejected creations are remembered, to attach their Events to the lock once it exists. A lock that is still needed exists again
+ * within minutes, and at 6 KiB each the records take 6 MiB at most.
+ */
+const creationsKeptMs = 600_000;
+const creationsMax = 1_000;
+
+export class AdmissionDecisionReporter {
+  readonly #options: AdmissionDecisionReporterOptions;
+  readonly #violations = new ViolationDeduplicator();
+  readonly #changes = new TokenBucket(changesInTotal);
+  readonly #changesByLock = new Map<string, TokenBucket>();
+  /**
+   * The records of rejected attempts to create locks that do not exist yet, by the number of their group of repeated violations. Their
+   * Events are recorded again once the lock exists.
+   */
+  readonly #creations = new Map<number, RejectionRecord>();
+  readonly #stopping = new AbortController();
+
+  constructor(options: AdmissionDecisionReporterOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    void repeatUntilAborted(() => this.tick(), tickMs, this.#options.sleep, this.#stopping.signal);
+  }
+
+  /** Stops the periodic reporting, and reports all violations that are still pending. */
+  stop(): void {
+    this.#stopping.abort();
+    this.#write(this.#violations.flush());
+  }
+
+  /**
+   * Reports the repeated violations whose next report is due, and records Events again for locks that have been created since their
+   * creation was rejected.
+   */
+  tick(): void {
+    this.#write(this.#violations.due(this.#options.clock.monotonicMs()));
+    this.#repeatEvents();
+  }
+
+  report(write: LockWrite, decision: Decision, reviewUid: string): void {
+    const { instance, nowMs, clock, log, policies, dropped, summary, memories } = this.#options;
+    const now = clock.monotonicMs();
+    const judged = { reviewUid, instance, atMs: nowMs() };
+    if (decision.outcome === 'Deny') policies.countRejection(decision.policy);
+    const violation = buildRejectionRecord(write, decision, judged);
+    if (violation !== null) {
+      summary?.violated(violation);
+      if (!this.#violations.add(violation, now)) dropped.inc({ record: 'violation' });
+      if (this.#violations.isLatestDue(now)) this.#write(this.#violations.due(now));
+    }
+    const change = buildHolderChangeRecord(write, decision, judged);
+    // A CREATE is not logged as a change of holder while the watch shows that the lock exists, because admission runs before the API server
+    // finds that the name is taken.
+    if (change === null || (write.operation === 'CREATE' && memories.exists(write.lock, now))) return;
+    summary?.changed(change.namespace, judged.atMs);
+    // The key of the lock's rate limit uses the log record's truncated names, because an AdmissionReview may contain names of any length.
+    const lock = JSON.stringify([change.lockKind, change.namespace, change.name]);
+    const bucket = this.#changesByLock.get(lock) ?? new TokenBucket(changesPerLock);
+    setInLruMap(this.#changesByLock, lock, bucket, changingLocksMax);
+    if (bucket.take(now) && this.#changes.take(now)) log.info(change, holderChangedLogMessage);
+    else dropped.inc({ record: 'change' });
+  }
+
+  #write(reports: readonly GroupedViolationReport[]): void {
+    const { log, recent } = this.#options;
+    for (const report of reports) {
+      const { record } = report;
+      log[record.enforcement === 'Deny' ? 'warn' : 'info'](
+        record,
+        violationLogMessageByEnforcement[record.enforcement],
+      );
+      // No Event is recorded for a dry run, because a dry run must have no side effects in the cluster.
+      if (!record.dryRun) this.#recordEvent(report);
+      recent.add(report);
+    }
+  }
+
+  #recordEvent({ group, record }: GroupedViolationReport): void {
+    const lockUid = record.lockUid === '' ? this.#uidOf(record) : record.lockUid;
+    this.#options.events.record(kubernetesEventForViolation({ ...record, lockUid }), record.count);
+    if (lockUid !== '') return;
+    const known = this.#creations.get(group);
+    if (known !== undefined) this.#creations.set(group, mergeRecordCountsAndTimes(known, record));
+    else if (this.#creations.size < creationsMax) this.#creations.set(group, record);
+  }
+
+  /**
+   * Records the Events about rejected creations again once the lock exists, because `kubectl describe` shows only the Events that carry the
+   * lock's uid.
+   */
+  #repeatEvents(): void {
+    for (const [group, record] of this.#creations) {
+      const lockUid = this.#uidOf(record);
+      if (lockUid !== '')
+        this.#options.events.record(kubernetesEventForViolation({ ...record, lockUid }), record.count);
+      const isOld = this.#options.nowMs() - Date.parse(record.lastSeen) > creationsKeptMs;
+      if (lockUid !== '' || isOld) this.#creations.delete(group);
+    }
+  }
+
+  /** Returns the uid of a lock as the replica's watch shows it; empty if the lock does not exist. */
+  #uidOf({ lockKind: kind, namespace, name }: RejectionRecord): string {
+    const { memories, clock } = this.#options;
+    return memories.shown({ kind, namespace, name }, clock.monotonicMs())?.state.uid ?? '';
+  }
+}

@@ -1,0 +1,28 @@
+/** Builds the Kubernetes Event that a replica records on a lock when a write to the lock violates a rule. */
+import { truncateEventNote, type EventContent } from '../../kube-client/event.ts';
+import { apiVersionOf } from '../../core/locks/lock-object.ts';
+import type { RejectionRecord } from './record-schema.ts';
+
+const actions = { Deny: 'Reject', Warn: 'Warn', Audit: 'Audit' };
+
+/**
+ * Builds the Event for a violating write. Its note has the message that the client received, the writer, and the admission request's uid,
+ * by which the full record can be found in the log.
+ * INVARIANT: all reports of the same repeated violation produce the same content, or each report would become a separate Event.
+ */
+export function kubernetesEventForViolation(record: RejectionRecord): EventContent {
+  const { lockKind: kind, namespace, name, lockUid, enforcement, reason, reviewUid } = record;
+  const lock = { apiVersion: apiVersionOf(kind), kind, namespace, name };
+  return {
+    regarding: lockUid === '' ? lock : { ...lock, uid: lockUid },
+    type: enforcement === 'Audit' ? 'Normal' : 'Warning',
+    reason,
+    action: actions[enforcement],
+    note: truncateEventNote(record.detail, ` (${writerOf(record)}; review ${reviewUid})`),
+  };
+}
+
+function writerOf({ pod, requester, wouldBeHolder }: RejectionRecord): string {
+  const by = pod === null ? `by ${requester}` : `by pod ${pod} as ${requester}`;
+  return wouldBeHolder === null ? by : `${by} for ${wouldBeHolder}`;
+}

@@ -1,0 +1,306 @@
+/**
+ * Keeps the replica's in-memory store of policies up to date, with one watch each on LockPolicies, ClusterLockPolicies and namespaces (for
+ * their labels).
+ *
+ * The CRDs are optional: without them there are no policies. They may be installed or removed at any time.
+ */
+import { EventEmitter } from 'node:events';
+import type { Namespace } from '../../kube-client/objects.ts';
+import { namespaces } from '../../kube-client/resources.ts';
+import type { KubeError } from '../../kube-client/errors.ts';
+import { listPages } from '../../kube-client/list.ts';
+import { Loop } from '../../runtime/loop.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { labelsOf, type ObjectDeletedUnseen, type WatchedObject } from '../../kube-client/resource.ts';
+import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
+import {
+  clusterLockPolicyKindDefinition,
+  lockPolicyKindDefinition,
+  policyResources,
+  type LockPolicyObject,
+} from '../../policy/api.ts';
+import { nodeLeaseNamespace } from '../../policy/built-in.ts';
+import { isNamespaceNamedByLeasePolicy } from '../../policy/classes.ts';
+import { mustReloadPolicyBackWithinQuota } from '../../policy/group.ts';
+import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
+import { PolicyStore } from '../../policy/store.ts';
+import {
+  generationOf,
+  lastValidGenerationOf,
+  unvalidatedPolicyFromApiObject,
+} from '../../policy/stored-object.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
+import type { LockWatches } from '../replica/lock-watch.ts';
+
+export interface WatchedPolicy {
+  /**
+   * The policy object from the latest watch event, reduced to its generation and status. A tenant could put hundreds of kilobytes into the
+   * other fields.
+   */
+  latest: WatchedObject<LockPolicyObject>;
+  /** The generation of the policy that this replica last saved in `status.lastValid`, the copy of the last valid spec. */
+  offeredGeneration?: number;
+  /** How many writes this replica has rejected under the policy, and has not yet added to the policy's status. */
+  unwrittenRejections: number;
+  /** A status update that got no response, and so may be stored: how many rejections it added, and the resulting total. */
+  unconfirmed?: { readonly added: number; readonly total: number } | undefined;
+}
+
+/**
+ * LIMIT: policy changes are debounced for this long. A policy must take effect within two seconds, and a list of five thousand policies
+ * should trigger only one reconciliation.
+ */
+const debounceMs = 100;
+/**
+ * LIMIT: after a burst of thirty policy changes, at most one change a second is passed on. Each makes the leader rewrite CEL expressions,
+ * which every API server must compile.
+ */
+const sustainedMs = 1_000;
+const burstMs = 30 * sustainedMs;
+/** LIMIT: the policy watch backs off only briefly, so that the first policy takes effect soon after the CRDs are installed. */
+const backoff = { capMs: 5_000 };
+/** LIMIT: the policy CRDs count as removed only after 404s for this long. A starting API server answers 404 for a few seconds. */
+const startingMs = 10_000;
+/**
+ * LIMIT: how often policies and namespaces are listed again, to catch changes that a watch has missed. A missed policy change is noticed
+ * within 15 s, like a missed Lease change. A missed first policy or namespace label takes longer, because every installation pays for those
+ * lists. No list reads more than 50 objects a second on average.
+ */
+const comparePoliciesMs = (count: number): number => (count === 0 ? 60_000 : Math.max(11_000, 20 * count));
+const compareNamespacesMs = (count: number): number => Math.max(120_000, 20 * count);
+
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'failures' | 'memories' | 'metrics' | 'sync',
+  'enforcement' | 'inspectRenewals' | 'namespace'
+> {
+  readonly locks: Pick<LockWatches, 'includeNodes'>;
+}
+
+/**
+ * Watches policies and namespaces. Emits `change` if the policies in the store have changed, and `update` after any watch event, even a
+ * status update. Both events are debounced.
+ */
+export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
+  readonly store: PolicyStore;
+  /** The policy objects from the watches, keyed by `describePolicy`. */
+  readonly watched = new Map<string, WatchedPolicy>();
+  readonly #options: Options;
+  readonly #watches: (Watch<LockPolicyObject> | Watch<Namespace>)[];
+  #emittedVersion = 0;
+  #isDebouncing = false;
+  /** For the rate limit on `change` events: when all policy changes so far would have been emitted at the sustained rate. */
+  #caughtUpAt = 0;
+  readonly #stopping = new AbortController();
+  readonly #rereading: Loop;
+
+  constructor(options: Options) {
+    super();
+    const { config, client, clock, logger, metrics, sleep } = options;
+    const forPolicies = { clock, logger, sleep, backoff, compareEveryMs: comparePoliciesMs };
+    this.store = new PolicyStore(config.namespace, config.enforcement, config.inspectRenewals);
+    this.#options = options;
+    this.#watches = [lockPolicyKindDefinition, clusterLockPolicyKindDefinition].map(({ kind }) => {
+      const watch = new Watch(client, policyResources[kind], this.#policySink(kind), forPolicies);
+      metrics.watch.stale.follow(() => Number(watch.hasMissed), { kind });
+      return watch;
+    });
+    const labelled = { ...namespaces, metadataOnly: true };
+    const forNamespaces = { ...forPolicies, compareEveryMs: compareNamespacesMs };
+    this.#watches.push(new Watch(client, labelled, this.#namespaceSink(), forNamespaces));
+    this.#rereading = new Loop({
+      check: (signal) => this.#reread(signal),
+      onError: (error, retryInMs) =>
+        logger.warn({ reason: messageOf(error), retryInMs }, 'lock policy not read'),
+      sleep,
+    });
+  }
+
+  start(): void {
+    for (const watch of this.#watches) watch.start();
+    this.#rereading.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await Promise.all([...this.#watches, this.#rereading].map((each) => each.stop()));
+  }
+
+  /** Counts a rejected write for the status of the policy that caused it. `policy` is the name in the admission decision. */
+  countRejection(policy: string): void {
+    const watched = this.watched.get(policy);
+    if (watched !== undefined) watched.unwrittenRejections += 1;
+  }
+
+  #policySink(kind: PolicyRef['kind']): WatchEventHandler<LockPolicyObject> {
+    const { logger, clock, failures } = this.#options;
+    const put = (object: WatchedObject<LockPolicyObject>): void =>
+      this.#put({ kind, namespace: object.namespace, name: object.name }, object);
+    const remove = ({ namespace, name }: ObjectDeletedUnseen): void => {
+      const ref = { kind, namespace, name };
+      this.store.delete(ref);
+      this.#forget(ref);
+      logger.info({ policy: describePolicy(ref) }, 'lock policy deleted');
+    };
+    let missingSince: number | null = null;
+    return {
+      ...this.#sink(kind, put, remove),
+      connected: () => {
+        missingSince = null;
+        failures.connected('PolicyWatch', kind);
+      },
+      disconnected: (error, retryInMs) => {
+        if (error.kind !== 'not-found') {
+          missingSince = null;
+          this.#interrupted(kind, error, retryInMs);
+          return;
+        }
+        failures.worked('PolicyWatch', kind);
+        if (missingSince === null) this.#synced(kind);
+        missingSince ??= clock.monotonicMs();
+        if (clock.monotonicMs() - missingSince < startingMs) return;
+        const deleted = this.store.deleteAll(kind);
+        for (const ref of deleted) this.#forget(ref);
+        if (deleted.length > 0) logger.warn({ kind }, 'lock policies are gone with their CRD');
+      },
+    };
+  }
+
+  #namespaceSink(): WatchEventHandler<Namespace> {
+    const put = ({ name, object }: WatchedObject<Namespace>): void => {
+      this.store.putNamespace(name, labelsOf(object));
+      this.#emitSoon();
+    };
+    const remove = ({ name }: ObjectDeletedUnseen): void => {
+      this.store.deleteNamespace(name);
+      this.#options.memories.namespaceDeleted(name);
+      this.#emitSoon();
+    };
+    return this.#sink('Namespace', put, remove);
+  }
+
+  #sink<T>(
+    kind: string,
+    put: (object: WatchedObject<T>) => void,
+    remove: (object: ObjectDeletedUnseen) => void,
+  ): WatchEventHandler<T> {
+    return {
+      listed: (objects) => objects.forEach(put),
+      synced: () => this.#synced(kind),
+      added: put,
+      modified: put,
+      deleted: remove,
+      deletedUnseen: remove,
+      connected: () => this.#options.failures.connected('PolicyWatch', kind),
+      disconnected: (error, retryInMs) => this.#interrupted(kind, error, retryInMs),
+    };
+  }
+
+  #put(ref: PolicyRef, whole: WatchedObject<LockPolicyObject>): void {
+    const policy = describePolicy(ref);
+    const known = this.watched.get(policy);
+    const latest = withoutContent(whole);
+    const isReplaced = known !== undefined && known.latest.uid !== latest.uid;
+    // A policy that was deleted and recreated must not fall back on the last valid spec of its predecessor.
+    if (isReplaced) this.store.delete(ref);
+    if (known === undefined || isReplaced) this.watched.set(policy, { latest, unwrittenRejections: 0 });
+    else known.latest = latest;
+    this.#emitSoon();
+    // An update that keeps the policy's generation changes only metadata or status, so the policy is not parsed again. The exception is an
+    // invalid policy whose status holds a newer last valid spec than this replica knows.
+    const stored = this.store.get(ref);
+    const hasNews =
+      stored?.generation !== generationOf(latest.object) ||
+      (stored.faults.length > 0 && lastValidGenerationOf(latest.object) > (stored.inForce?.generation ?? 0));
+    if (hasNews) this.#store(ref, whole);
+  }
+
+  #store(ref: PolicyRef, { object }: WatchedObject<LockPolicyObject>): void {
+    const { logger } = this.#options;
+    const { ok, generation, faults, overLimit } = this.store.put(unvalidatedPolicyFromApiObject(ref, object));
+    const fields = { policy: describePolicy(ref), generation };
+    if (ok) logger.info(fields, 'lock policy in force');
+    else if (overLimit !== undefined)
+      logger.warn({ ...fields, reason: overLimit }, 'lock policy over the limit');
+    else {
+      const clauses = faults.map(({ field, why }) => `${field}: ${why}`);
+      logger.warn({ ...fields, faults: clauses }, 'lock policy invalid, its last good state stays in force');
+    }
+  }
+
+  /**
+   * Fetches the policies that were ignored because their namespace exceeded its policy limits, and that fit again. Their specs were not
+   * kept in memory.
+   */
+  async #reread(signal: AbortSignal): Promise<number> {
+    for (const stored of [...this.store.policies].filter(mustReloadPolicyBackWithinQuota)) {
+      const { ref } = stored;
+      const collection = { ...policyResources.LockPolicy, namespace: ref.namespace };
+      const take = (found: WatchedObject<LockPolicyObject>): void => {
+        // If the policy's UID or generation has changed meanwhile, the fetched copy is ignored, and the watch delivers the new one.
+        const isSame =
+          this.watched.get(describePolicy(ref))?.latest.uid === found.uid &&
+          generationOf(found.object) === stored.generation;
+        if (isSame && mustReloadPolicyBackWithinQuota(stored)) this.#store(ref, found);
+        this.#emitSoon();
+      };
+      const resource = { ...collection, fieldSelector: `metadata.name=${ref.name}` };
+      await listPages(this.#options.client, resource, (page) => page.forEach(take), signal);
+    }
+    return Infinity;
+  }
+
+  #forget(ref: PolicyRef): void {
+    this.watched.delete(describePolicy(ref));
+    this.#emitSoon();
+  }
+
+  #synced(kind: string): void {
+    // The watch on node Leases starts before the policies count as listed, so that readiness also waits for its first list.
+    if (isNamespaceNamedByLeasePolicy(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
+    this.#options.sync.listed(kind);
+    this.#emitSoon();
+  }
+
+  #interrupted(kind: string, error: KubeError, retryInMs: number): void {
+    this.#options.failures.failed('PolicyWatch', error, kind);
+    this.#options.logger.warn({ kind, reason: error.message, retryInMs }, 'watch on policies interrupted');
+  }
+
+  #emitSoon(): void {
+    if (this.#isDebouncing) return;
+    this.#isDebouncing = true;
+    const { clock, sleep } = this.#options;
+    const { signal } = this.#stopping;
+    const isHurried = this.#caughtUpAt - clock.monotonicMs() > burstMs;
+    void sleep(isHurried ? sustainedMs : debounceMs, signal).then(() => {
+      this.#isDebouncing = false;
+      if (!signal.aborted) this.#emit();
+    });
+  }
+
+  #emit(): void {
+    if (this.store.version !== this.#emittedVersion) {
+      this.#emittedVersion = this.store.version;
+      this.#caughtUpAt = Math.max(this.#caughtUpAt, this.#options.clock.monotonicMs()) + sustainedMs;
+      if (isNamespaceNamedByLeasePolicy(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
+      this.#rereading.wake();
+      this.emit('change');
+    }
+    this.emit('update');
+  }
+}
+
+/**
+ * LIMIT: the maximum size of a policy status that is kept in memory. It exceeds the longest status that lockwarden writes. The conditions
+ * of a larger status are treated as missing, and are written again.
+ */
+const statusLengthMax = 65_536;
+
+function withoutContent(watched: WatchedObject<LockPolicyObject>): WatchedObject<LockPolicyObject> {
+  const { object } = watched;
+  const generation = lastValidGenerationOf(object);
+  const lastValid = object.status?.lastValid === undefined ? {} : { lastValid: { generation, spec: '' } };
+  const status = { ...object.status, ...lastValid };
+  const kept = JSON.stringify(status).length > statusLengthMax ? { ...status, conditions: [] } : status;
+  return { ...watched, object: { metadata: { generation: generationOf(object) }, status: kept } };
+}

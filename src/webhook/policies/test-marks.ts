@@ -1,0 +1,38 @@
+/**
+ * `lockwarden test --cluster` marks its test locks while it runs, so that replicas do not report the thefts that it stages. Each mark is a
+ * label on lockwarden's own Namespace object. Tenants cannot write that object, and whoever can is also able to make the whole cluster
+ * audit-only.
+ */
+import { createHash } from 'node:crypto';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import type { Labels } from '../../policy/selector.ts';
+
+const prefix = 'test.lockwarden.dev/';
+
+/**
+ * The key of the label on lockwarden's Namespace that marks a lock as used by `lockwarden test --cluster`. LIMIT: a label's name has at
+ * most 63 characters, so the key holds 160 bits of a hash of the lock's name. That is enough that a tenant cannot find another name with
+ * the same hash.
+ */
+export function lockUnderTestLabelKey(lock: LockRef): string {
+  return prefix + createHash('sha256').update(describeLock(lock)).digest('hex').slice(0, 40);
+}
+
+/**
+ * The value of the label that marks a lock as under test: the time at which the mark expires, in Unix seconds. The mark must expire,
+ * because a test that is killed cannot remove it.
+ */
+export function lockUnderTestLabelValue(untilMs: number): string {
+  return String(Math.ceil(untilMs / 1_000));
+}
+
+/**
+ * Reads the labels on lockwarden's Namespace that mark locks as under test. Returns each mark's expiry in Unix milliseconds, by label key.
+ * A mark with an unreadable value counts as expired.
+ */
+export function lockUnderTestExpiriesByLabel(labels: Labels): ReadonlyMap<string, number> {
+  const marks = Object.entries(labels).filter(([label]) => label.startsWith(prefix));
+  return new Map(
+    marks.map(([label, value]) => [label, /^\d{1,10}$/.test(value) ? Number(value) * 1_000 : 0]),
+  );
+}

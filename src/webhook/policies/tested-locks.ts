@@ -1,0 +1,37 @@
+/**
+ * Knows the locks on which a policy test (`lockwarden test`) is running. The webhook checks writes to these locks as usual, but reports
+ * them nowhere, because the test stages thefts on purpose.
+ */
+import type { LockRef } from '../../core/lock.ts';
+import type { Labels } from '../../policy/selector.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { lockUnderTestLabelKey, lockUnderTestExpiriesByLabel } from './test-marks.ts';
+import type { PickDependencies } from '../replica/context.ts';
+
+interface Options extends PickDependencies<'nowMs', 'namespace'> {
+  readonly store: Pick<PolicyStore, 'labelsOf'>;
+}
+
+export class LocksUnderPolicyTest {
+  readonly #options: Options;
+  #labels: Labels = {};
+  #marks = lockUnderTestExpiriesByLabel({});
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** When the label that marks a lock as under a policy test expires, in Unix milliseconds. Null if no test is running on it. */
+  untilMs(lock: LockRef): number | null {
+    const { store, config, nowMs } = this.#options;
+    const labels = store.labelsOf(config.namespace);
+    if (labels !== this.#labels) [this.#labels, this.#marks] = [labels, lockUnderTestExpiriesByLabel(labels)];
+    if (this.#marks.size === 0) return null;
+    const untilMs = this.#marks.get(lockUnderTestLabelKey(lock));
+    return untilMs !== undefined && nowMs() < untilMs ? untilMs : null;
+  }
+
+  has(lock: LockRef): boolean {
+    return this.untilMs(lock) !== null;
+  }
+}

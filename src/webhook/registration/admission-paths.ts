@@ -1,0 +1,48 @@
+/** The API paths and names of admission policies and their bindings. */
+import {
+  admissionPolicies,
+  admissionPolicyBindings,
+  mutatingAdmissionPolicies,
+  mutatingAdmissionPolicyBindings,
+} from '../../kube-client/resources.ts';
+import { collectionPath, objectPath, type ObjectApiLocation } from '../../kube-client/paths.ts';
+import type { AdmissionPolicy, AdmissionPolicyBinding, KubeObject } from '../../kube-client/objects.ts';
+
+/**
+ * An admission policy or its binding. The only mutating ones are the no-op policies that keep the API server watching Leases (anchors.ts),
+ * and lockwarden reads only those of their fields that validating ones have too.
+ */
+export type AdmissionObject = AdmissionPolicy | AdmissionPolicyBinding;
+
+export function isAdmissionPolicy(object: AdmissionObject): object is AdmissionPolicy {
+  return object.kind?.endsWith('AdmissionPolicy') === true;
+}
+
+export function isBinding(object: AdmissionObject): object is AdmissionPolicyBinding {
+  return !isAdmissionPolicy(object);
+}
+
+export function admissionObjectPlaceOf(object: AdmissionObject): ObjectApiLocation<AdmissionObject> {
+  const [policies, bindings] =
+    object.kind?.startsWith('Mutating') === true
+      ? [mutatingAdmissionPolicies, mutatingAdmissionPolicyBindings]
+      : [admissionPolicies, admissionPolicyBindings];
+  return { name: metadataNameOf(object), ...(isAdmissionPolicy(object) ? policies : bindings) };
+}
+
+export function admissionCollectionPathOf(object: AdmissionObject): string {
+  return collectionPath(admissionObjectPlaceOf(object));
+}
+
+export function metadataNameOf(object: KubeObject): string {
+  return object.metadata?.name ?? '';
+}
+
+export function admissionObjectPathOf(object: AdmissionObject): string {
+  return objectPath(admissionObjectPlaceOf(object));
+}
+
+/** The object's name as `kubectl` takes it: `validatingadmissionpolicy/lockwarden-switch`. */
+export function kindSlashNameOf(object: KubeObject): string {
+  return `${object.kind?.toLowerCase() ?? ''}/${metadataNameOf(object)}`;
+}

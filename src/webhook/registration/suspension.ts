@@ -1,0 +1,55 @@
+/**
+ * Lets the API server find out by itself that an administrator has suspended lockwarden (docs/decisions/0014-suspension.md).
+ *
+ * A suspension is a RoleBinding in lockwarden's namespace. It grants a permission that means nothing else, to a ServiceAccount that does
+ * not exist. The CEL of lockwarden's webhooks and admission policies asks the authorizer for that permission, just before they would reject
+ * a write.
+ */
+import type { AdmissionPolicy } from '../../kube-client/objects.ts';
+import { isAdmissionPolicy, type AdmissionObject } from './admission-paths.ts';
+import { apiGroup } from '../../policy/api.ts';
+import { any, celString } from './cel.ts';
+
+/** The name shared by the RoleBinding that suspends lockwarden, its Role, and the ServiceAccount that it names. */
+export const suspensionRoleBindingName = 'lockwarden-suspended';
+
+export const suspensionRbacRule = {
+  apiGroups: [apiGroup],
+  resources: ['suspensions'],
+  verbs: ['use'],
+} as const;
+
+/**
+ * A CEL test of whether lockwarden is suspended, which asks the authorizer for the permission that only the suspending RoleBinding grants.
+ * The authorizer's reason must name that RoleBinding, or a cluster that allows everything to all ServiceAccounts would always count as
+ * suspended.
+ * SOURCE: the authorizer in CEL: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-authorizer-library
+ */
+export function isLockwardenSuspendedCel(ownNamespace: string): string {
+  const [namespace, name] = [celString(ownNamespace), celString(suspensionRoleBindingName)];
+  const resource = `group(${celString(apiGroup)}).resource(${celString(suspensionRbacRule.resources[0])}).namespace(${namespace})`;
+  const answer = `authorizer.serviceAccount(${namespace}, ${name}).${resource}.check(${celString(suspensionRbacRule.verbs[0])})`;
+  return `[${answer}].exists(d, d.allowed() && d.reason().contains(${name}))`;
+}
+
+/** Makes an admission policy reject nothing while lockwarden is suspended. A binding is returned unchanged. */
+export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNamespace: string): T {
+  if (!isAdmissionPolicy(object)) return object;
+  const { spec = {} }: AdmissionPolicy = object;
+  const validations = (spec.validations ?? []).map((each) => ({
+    ...each,
+    expression: any(each.expression ?? '', 'variables.isSuspended'),
+  }));
+  if (validations.length === 0) return object;
+  // CEL variables are evaluated on demand, so a write that passes anyway costs no call of the authorizer.
+  const isSuspended = { name: 'isSuspended', expression: isLockwardenSuspendedCel(ownNamespace) };
+  return {
+    ...object,
+    spec: { ...spec, variables: [...(spec.variables ?? []), isSuspended], validations },
+  };
+}
+
+/** Whether a stored admission policy or webhook checks for a suspension. Those of earlier lockwarden versions do not. */
+export function hasSuspensionCheck(object: unknown): boolean {
+  return JSON.stringify(object).includes(celString(suspensionRoleBindingName));
+}

@@ -1,0 +1,237 @@
+/** Builds the desired ValidatingWebhookConfiguration. */
+import { collectionPath, objectPath } from '../../kube-client/paths.ts';
+import type {
+  LabelSelector,
+  ResourceRule,
+  Webhook,
+  WebhookConfiguration,
+} from '../../kube-client/objects.ts';
+import { webhookConfigurations } from '../../kube-client/resources.ts';
+import { lockResourcesByApiGroup } from '../../core/kind-names.ts';
+import { lockKindApiInfo, annotationLockKinds, specLockKinds } from '../../core/lock.ts';
+import type { Enforcement } from '../../core/reasons.ts';
+import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../policy/api.ts';
+import { enforcementLabel, defaultEnforcementFromLabels } from '../../policy/built-in.ts';
+import type { NamespacesWithWebhookSettings, NamespacesByWebhookSettings } from '../../policy/classes.ts';
+import { apiVersion, managedByLockwardenLabels, selectNamespaces } from './admission-objects.ts';
+import {
+  canaryLeaseMatchConditions,
+  lockMatchConditions,
+  skipCanaryWhileSuspendedCondition,
+  type LockMatchConditionName,
+  type NonLockObjectRef,
+} from './match-conditions.ts';
+import { hasSuspensionCheck } from './suspension.ts';
+
+export const ownWebhookConfigurationName = 'lockwarden';
+export const webhookConfigurationPlace = { ...webhookConfigurations, name: ownWebhookConfigurationName };
+export const webhookConfigurationsApiPath = collectionPath(webhookConfigurationPlace);
+export const ownWebhookConfigurationApiPath = objectPath(webhookConfigurationPlace);
+export const canaryLeaseWebhookName = 'canary.lockwarden.dev';
+/**
+ * The name of an extra fail-closed webhook, which exists only to make the API server say why a call of lockwarden failed. It is used if the
+ * webhook that lockwarden normally tests with dry runs must fail open.
+ */
+export const callFailureCauseWebhookName = 'canary-cause.lockwarden.dev';
+
+const flagLabel = 'lockwarden.dev/enforcement-flag';
+
+/** The `--enforcement` flag of the replica that wrote a webhook configuration. Earlier versions wrote no label, and mean `Deny`. */
+export function enforcementFlagOf(configuration: WebhookConfiguration | null): Enforcement {
+  const flag = configuration?.metadata?.labels?.[flagLabel] ?? '';
+  return defaultEnforcementFromLabels({ [enforcementLabel]: flag || 'Deny' });
+}
+
+export type WebhookAddress =
+  | { readonly kind: 'url'; readonly url: string }
+  | {
+      readonly kind: 'service';
+      readonly namespace: string;
+      readonly name: string;
+      readonly port: number;
+      readonly path: string;
+    };
+
+export interface WebhookCallSettingsByNamespace extends NamespacesByWebhookSettings {
+  /**
+   * Whether renewals are sent to the webhook in the namespaces that are neither excluded nor have special settings. The failure policy
+   * there is always `Ignore`.
+   */
+  readonly renewals: 'skip' | 'inspect';
+}
+
+export interface WebhookConfigurationOptions {
+  readonly address: WebhookAddress;
+  /** The CAs for lockwarden's serving certificate, as PEM text. */
+  readonly caBundle: string;
+  readonly leases: WebhookCallSettingsByNamespace;
+  /** How the webhook is called for ConfigMap and Endpoints locks. */
+  readonly records: WebhookCallSettingsByNamespace;
+  /** lockwarden's own namespace. From there, the API server sends only the dry runs with which lockwarden tests its webhook. */
+  readonly ownNamespace: string;
+  readonly notLocks: readonly NonLockObjectRef[];
+  /** Whether writes of LockFences are sent to the webhook too, so that it checks them like policies. */
+  readonly reviewsFences?: boolean;
+  /**
+   * Whether the webhook for lockwarden's own dry-run tests fails open. No webhook for Leases then fails closed unless a policy asks for it.
+   */
+  readonly canaryFailsOpen?: boolean;
+  /** The version of lockwarden, for a label on the webhook configuration. */
+  readonly version?: string;
+  /** The replica's `--enforcement` flag, for a label on the webhook configuration that CLI commands read. */
+  readonly enforcement?: Enforcement;
+}
+
+/**
+ * LIMIT: the webhook's timeout. client-go gives a renewal five seconds, so two seconds for a webhook that does not answer leave three for a
+ * second attempt.
+ * SOURCE: the default of ten seconds has cost whole control planes their leaders: https://github.com/kubernetes/kubernetes/issues/90217
+ */
+const timeoutSeconds = 2;
+
+const kindsOf = { leases: specLockKinds, records: annotationLockKinds };
+
+/**
+ * Builds lockwarden's ValidatingWebhookConfiguration. Every field that the API server would default is written out, so that the result can
+ * be compared with the stored object.
+ */
+export function desiredWebhookConfiguration(
+  options: WebhookConfigurationOptions,
+): WebhookConfiguration & { readonly webhooks: readonly Webhook[] } {
+  const { version, enforcement } = options;
+  const labels = {
+    ...managedByLockwardenLabels,
+    ...(version !== undefined && { 'app.kubernetes.io/version': version }),
+    ...(enforcement !== undefined && { [flagLabel]: enforcement }),
+  };
+  const forLocks = [...lockEntries('leases', options), ...lockEntries('records', options)];
+  return {
+    apiVersion,
+    kind: 'ValidatingWebhookConfiguration',
+    metadata: { name: ownWebhookConfigurationName, labels },
+    webhooks: [...forLocks, policiesEntry(options), ...canaryEntries(options)],
+  };
+}
+
+function lockEntries(group: keyof typeof kindsOf, options: WebhookConfigurationOptions): readonly Webhook[] {
+  const entry = (
+    prefix: string,
+    condition: LockMatchConditionName,
+    namespaceSelector: LabelSelector,
+  ): Webhook => ({
+    name: `${prefix}${group}.lockwarden.dev`,
+    ...commonFields(options),
+    rules: lockResourcesByApiGroup(kindsOf[group]).map((each) => ruleFor(each.group, each.resources)),
+    matchConditions: lockMatchConditions(group, condition, options.notLocks, options.ownNamespace),
+    namespaceSelector,
+    failurePolicy: condition === 'fails-closed' ? 'Fail' : 'Ignore',
+  });
+  const { renewals, unguarded, special } = options[group];
+  const listed = new Set([...unguarded, ...special.flatMap(({ namespaces }) => namespaces)]);
+  const others = selectNamespaces('NotIn', [...listed].sort());
+  const entries = [entry('', renewals === 'inspect' ? 'a-lock' : 'not-a-plain-renewal', others)];
+  for (const callClass of special)
+    for (const [prefix, condition] of Object.entries(conditionsOf(callClass)))
+      entries.push(entry(prefix, condition, selectNamespaces('In', callClass.namespaces.toSorted())));
+  return entries;
+}
+
+/**
+ * The match condition of each webhook that serves a group of namespaces with the same call settings, by the prefix of the webhook's name.
+ *
+ * INVARIANT: a fail-closed webhook never receives renewals, or updates of objects whose renewals cannot be recognised: an outage of
+ * lockwarden must not cost a healthy leader its lock. Nor does it receive writes by the control plane's deleting controllers: deleting a
+ * namespace must not wait.
+ */
+function conditionsOf({
+  renewals,
+  failurePolicy,
+}: NamespacesWithWebhookSettings): Readonly<Record<string, LockMatchConditionName>> {
+  if (failurePolicy === 'Ignore') return { 'inspect.': 'a-lock' };
+  return renewals === 'inspect'
+    ? { 'fail-inspect.': 'fails-closed', 'fail-renewals.': 'fails-open-or-a-plain-renewal' }
+    : { 'fail.': 'fails-closed', 'fail-untracked.': 'fails-open' };
+}
+
+/**
+ * The webhook that warns of mistakes in a LockPolicy, ClusterLockPolicy or LockFence when it is written. It fails open, so an outage of
+ * lockwarden blocks no such write.
+ */
+function policiesEntry(options: WebhookConfigurationOptions): Webhook {
+  const plurals = [
+    lockPolicyKindDefinition.plural,
+    clusterLockPolicyKindDefinition.plural,
+    ...(options.reviewsFences === true ? ['lockfences'] : []),
+  ];
+  return {
+    name: 'policies.lockwarden.dev',
+    ...commonFields(options),
+    rules: [{ ...ruleFor(apiGroup, plurals), operations: ['CREATE', 'UPDATE'], scope: '*' }],
+    namespaceSelector: {},
+    failurePolicy: 'Ignore',
+  };
+}
+
+/**
+ * The webhook for the canary Lease, which replicas try to steal to test that the API server calls them. It matches only dry runs on that
+ * Lease. It has the same address and CA bundle as the webhooks for real locks, so the result holds for those too. It fails closed, because
+ * the API server then reports why a call failed.
+ *
+ * Gardener does not hibernate a cluster with a webhook for Leases that fails closed, whatever its selectors. There, this webhook fails
+ * open, and a second one fails closed for dry runs on a ConfigMap.
+ * SOURCE: https://github.com/gardener/gardener/blob/master/pkg/gardenlet/operation/botanist/matchers/matcher.go
+ */
+function canaryEntries(options: WebhookConfigurationOptions): readonly Webhook[] {
+  const entry: Webhook = {
+    name: canaryLeaseWebhookName,
+    ...commonFields(options),
+    rules: [
+      { ...ruleFor(lockKindApiInfo.Lease.group, [lockKindApiInfo.Lease.resource]), operations: ['UPDATE'] },
+    ],
+    matchConditions: canaryLeaseMatchConditions,
+    namespaceSelector: selectNamespaces('In', [options.ownNamespace]),
+    failurePolicy: 'Fail',
+  };
+  const matchConditions = [
+    ...canaryLeaseMatchConditions,
+    skipCanaryWhileSuspendedCondition(options.ownNamespace),
+  ];
+  if (options.canaryFailsOpen !== true) return [{ ...entry, matchConditions }];
+  const configMaps = { ...ruleFor('', ['configmaps']), operations: ['CREATE'] };
+  return [
+    { ...entry, matchConditions, failurePolicy: 'Ignore' },
+    { ...entry, name: callFailureCauseWebhookName, rules: [configMaps] },
+  ];
+}
+
+/**
+ * Whether a stored webhook configuration keeps lockwarden's routine dry-run test from reaching the webhook while lockwarden is suspended.
+ * Configurations of earlier lockwarden versions do not.
+ */
+export function skipsCanaryWhileSuspended(configuration: WebhookConfiguration | null): boolean {
+  const entry = configuration?.webhooks?.find(({ name }) => name === canaryLeaseWebhookName);
+  return hasSuspensionCheck(entry?.matchConditions ?? []);
+}
+
+function commonFields({ address, caBundle }: WebhookConfigurationOptions): Webhook {
+  return {
+    clientConfig: { ...addressOf(address), caBundle: Buffer.from(caBundle).toString('base64') },
+    matchPolicy: 'Equivalent',
+    objectSelector: {},
+    // For real writes, the webhook logs and updates what the replica remembers about the lock. For dry runs it does not.
+    sideEffects: 'NoneOnDryRun',
+    timeoutSeconds,
+    admissionReviewVersions: ['v1'],
+  };
+}
+
+function addressOf(address: WebhookAddress): Webhook['clientConfig'] {
+  if (address.kind === 'url') return { url: address.url };
+  const { namespace, name, port, path } = address;
+  return { service: { namespace, name, port, path } };
+}
+
+function ruleFor(apiGroup: string, resources: readonly string[]): ResourceRule {
+  const operations = ['CREATE', 'UPDATE', 'DELETE'];
+  return { apiGroups: [apiGroup], apiVersions: ['*'], operations, resources, scope: 'Namespaced' };
+}

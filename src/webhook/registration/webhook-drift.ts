@@ -1,0 +1,64 @@
+/**
+ * Finds the fields in which a stored object differs from its desired state, for the webhook configuration and other objects that lockwarden
+ * owns.
+ */
+import type { KubeObject, WebhookConfiguration } from '../../kube-client/objects.ts';
+import { isObject } from '../../core/locks/json.ts';
+
+/** LIMIT: the most differing field paths that are reported. More would overload a log line, and mean that nearly all differ. */
+const pathsMax = 20;
+
+/**
+ * The field paths at which the stored webhook configuration differs from the desired one, at most `pathsMax`; empty if it need not be
+ * written.
+ *
+ * lockwarden owns all of `webhooks`. Additions count as drift too, because an extra webhook or selector could disable the checks. API
+ * server defaults get no special treatment, because `desired` spells them out. In the metadata, only the desired labels are compared, so
+ * other tools may add their own.
+ */
+export function webhookDrift(
+  actual: WebhookConfiguration | null | undefined,
+  desired: WebhookConfiguration,
+): readonly string[] {
+  const paths = differences(actual?.webhooks ?? [], desired.webhooks ?? [], 'webhooks');
+  return [...labelDrift(actual, desired), ...paths].slice(0, pathsMax);
+}
+
+type WithSpec = KubeObject & { readonly spec?: object };
+
+/**
+ * The paths of the `spec` fields and labels in which a stored object differs from the desired one. lockwarden owns the whole `spec`, so
+ * `desired` must spell out all non-empty API server defaults.
+ */
+export function driftedSpecFieldPaths(
+  actual: WithSpec | null | undefined,
+  desired: WithSpec,
+): readonly string[] {
+  const paths = differences(actual?.spec ?? {}, desired.spec ?? {}, 'spec');
+  return [...labelDrift(actual, desired), ...paths].slice(0, pathsMax);
+}
+
+function labelDrift(actual: KubeObject | null | undefined, desired: KubeObject): string[] {
+  return Object.entries(desired.metadata?.labels ?? {})
+    .filter(([key, value]) => (actual?.metadata?.labels?.[key] ?? '') !== value)
+    .map(([key]) => `metadata.labels[${key}]`);
+}
+
+function* differences(actual: unknown, desired: unknown, path: string): Generator<string> {
+  if (Array.isArray(actual) && Array.isArray(desired)) {
+    for (let index = 0; index < Math.max(actual.length, desired.length); index += 1)
+      yield* differences(actual[index], desired[index], `${path}[${index}]`);
+  } else if (isObject(actual) && isObject(desired)) {
+    for (const key of new Set([...Object.keys(desired), ...Object.keys(actual)]))
+      yield* differences(actual[key], desired[key], `${path}.${key}`);
+  } else if (actual !== desired && !(isEmpty(actual) && isEmpty(desired))) yield path;
+}
+
+/**
+ * Whether a value is null, an empty list or an empty object. These count as equal, because the API server omits an empty list, and may
+ * return an empty object that was not sent.
+ */
+function isEmpty(value: unknown): boolean {
+  if (value == null) return true;
+  return Array.isArray(value) ? value.length === 0 : isObject(value) && Object.keys(value).length === 0;
+}

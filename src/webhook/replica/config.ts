@@ -1,0 +1,273 @@
+/** Validates and parses the options of `lockwarden serve`. Its flags and environment variables are declared in src/commands/cli. */
+import { isIP } from 'node:net';
+import { hostname } from 'node:os';
+import {
+  defaultLifetimes,
+  whyLifetimesAreInvalid,
+  type CertificateLifetimes,
+} from '../../certificates/lifetimes.ts';
+import { enforcementActions, type Enforcement } from '../../core/reasons.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { jitterFactor } from '../../election/timing.ts';
+import { usageError, type LockwardenError } from '../../runtime/errors.ts';
+import { parseDurationToMs } from '../../policy/duration.ts';
+import { logLevels, type LogLevel } from '../log/log-level.ts';
+
+/** The timing of the leader election among lockwarden's own replicas. The fields mean the same as in client-go. */
+export interface ElectionConfig {
+  readonly leaseDurationMs: number;
+  readonly renewDeadlineMs: number;
+  readonly retryPeriodMs: number;
+}
+
+/**
+ * The source of the serving certificate. Either lockwarden issues and rotates it, or the user supplies `tls.crt`, `tls.key` and `ca.crt` in
+ * a folder or in a Secret in lockwarden's namespace.
+ */
+export type CertificateSource =
+  | { readonly kind: 'own'; readonly lifetimes: CertificateLifetimes }
+  | { readonly kind: 'secret'; readonly name: string; readonly publishDwellMs: number }
+  | { readonly kind: 'folder'; readonly path: string; readonly publishDwellMs: number };
+
+export interface ServeConfig {
+  /** Path of a kubeconfig, or null for the usual chain ($KUBECONFIG, ~/.kube/config, in-cluster). */
+  readonly kubeconfig: string | null;
+  readonly context: string | null;
+  /** The namespace of lockwarden's Service. lockwarden does not check writes to locks in this namespace. */
+  readonly namespace: string;
+  /** The webhook's port: 1 to 65535, or 0 for any free port. */
+  readonly port: number;
+  readonly healthPort: number;
+  /** The port of the read API, which serves lists of locks and recent rejections. Null disables that API. */
+  readonly readPort: number | null;
+  /** The address to listen on. `::` stands for all addresses, also on a machine without IPv6. */
+  readonly bindAddress: string;
+  /** The file with the CAs that verify the webhook's callers. Null if callers need no client certificate. */
+  readonly clientCaFile: string | null;
+  /** The https URL at which API servers call this process. Null if they call it through lockwarden's Service. */
+  readonly webhookUrl: URL | null;
+  /**
+   * The default response to a violation: Deny, Warn or Audit. A label on lockwarden's namespace overrides this setting. The flag is needed
+   * because Helm cannot label the namespace of its own release.
+   */
+  readonly enforcement: Enforcement;
+  /** Whether API servers also send ordinary renewals to the webhook. If false, a match condition filters them out. */
+  readonly inspectRenewals: boolean;
+  /** Whether the stand-in is enabled, so that the API server itself rejects premature takeovers while lockwarden is down. */
+  readonly standIn: boolean;
+  /** Whether the leading replica writes the stand-in's admission policies. False if users render and apply them themselves. */
+  readonly generatePolicies: boolean;
+  /** Whether the leading replica creates and updates the admission policy of each LockFence object. */
+  readonly fences: boolean;
+  /** Whether the webhook for lockwarden's dry-run self-tests has the failure policy `Ignore` instead of `Fail`. */
+  readonly canaryFailsOpen: boolean;
+  /** The timing of the leader election among lockwarden's replicas. Null if this process runs alone, without an election. */
+  readonly election: ElectionConfig | null;
+  /** The name of this replica's pod, which identifies the replica in the election and in shared ConfigMaps. */
+  readonly replicaName: string;
+  readonly certificates: CertificateSource;
+  /** How long a stopping replica waits for the webhook's callers to disconnect, before it closes their connections. */
+  readonly shutdownGraceMs: number;
+  readonly logLevel: LogLevel;
+}
+
+/** The unparsed flag values of `lockwarden serve`. An omitted flag that has no default is undefined. */
+export interface RawServeFlags {
+  readonly kubeconfig?: string;
+  readonly context?: string;
+  readonly namespace: string;
+  readonly port: string;
+  readonly healthPort: string;
+  readonly readPort?: string;
+  readonly bindAddress: string;
+  readonly webhookUrl?: string;
+  readonly enforcement?: string;
+  readonly inspectRenewals: boolean;
+  readonly standIn?: boolean;
+  readonly generatePolicies?: boolean;
+  readonly fences?: boolean;
+  readonly canaryFailsOpen?: boolean;
+  readonly leaderElect?: boolean;
+  readonly leaderElectLeaseDuration?: string;
+  readonly leaderElectRenewDeadline?: string;
+  readonly leaderElectRetryPeriod?: string;
+  readonly replicaName?: string;
+  readonly caValidity?: string;
+  readonly certificateValidity?: string;
+  readonly publishDwell?: string;
+  readonly retireAfter?: string;
+  readonly tlsSecret?: string;
+  readonly tlsDir?: string;
+  readonly clientCaFile?: string;
+  readonly shutdownGracePeriod?: string;
+  readonly logLevel: string;
+}
+
+export const admissionReviewUrlPath = '/validate';
+
+/** @throws LockwardenError `UsageInvalid`, which names the invalid flag */
+export function parseServeConfig(options: RawServeFlags): ServeConfig {
+  const election = electionOf(options);
+  const graceMs = election === null ? standaloneGraceMs : replicaGraceMs;
+  return {
+    kubeconfig: options.kubeconfig ?? null,
+    context: options.context ?? null,
+    namespace: parseNamespace(options.namespace),
+    port: parsePort('--port', options.port),
+    healthPort: parsePort('--health-port', options.healthPort),
+    readPort: options.readPort === undefined ? null : parsePort('--read-port', options.readPort),
+    bindAddress: addressOf(options.bindAddress),
+    clientCaFile: options.clientCaFile ?? null,
+    webhookUrl: options.webhookUrl === undefined ? null : webhookUrlOf(options.webhookUrl),
+    enforcement: oneOf('--enforcement', options.enforcement ?? 'Deny', enforcementActions),
+    inspectRenewals: options.inspectRenewals,
+    standIn: options.standIn ?? true,
+    generatePolicies: options.generatePolicies ?? true,
+    fences: options.fences ?? false,
+    canaryFailsOpen: options.canaryFailsOpen ?? false,
+    election,
+    replicaName: replicaNameOf(options.replicaName ?? hostname()),
+    certificates: certificatesOf(options),
+    shutdownGraceMs: durationOf('--shutdown-grace-period', options.shutdownGracePeriod, graceMs),
+    logLevel: oneOf('--log-level', options.logLevel, logLevels),
+  };
+}
+
+/**
+ * LIMIT: by default, a stopping replica waits this long for API servers to disconnect. They keep idle connections for 90 s, so any later
+ * call uses a new connection.
+ */
+const replicaGraceMs = 100_000;
+/**
+ * LIMIT: the default shutdown wait of a standalone process (`--webhook-url`). It removes the webhook configuration, and then only calls in flight
+ * remain, which take at most two seconds.
+ */
+const standaloneGraceMs = 2_500;
+
+/**
+ * LIMIT: a replica issues itself an emergency certificate only in the last ninth of the serving certificate's lifetime. That is a third of
+ * the period in which the leader should renew it, which is the last third of the lifetime.
+ */
+const breakGlassPart = 1 / 9;
+
+const leaseFlag = '--leader-elect-lease-duration';
+const renewFlag = '--leader-elect-renew-deadline';
+const retryFlag = '--leader-elect-retry-period';
+
+/** Null if the replicas' leader election is off. That is the default with `--webhook-url`, as such a process usually runs alone. */
+function electionOf(options: RawServeFlags): ElectionConfig | null {
+  if (!(options.leaderElect ?? options.webhookUrl === undefined)) return null;
+  const {
+    leaderElectLeaseDuration: lease,
+    leaderElectRenewDeadline: deadline,
+    leaderElectRetryPeriod: retry,
+  } = options;
+  // LIMIT: the election timings default to those of client-go, which Kubernetes' own components also use.
+  const leaseDurationMs = durationOf(leaseFlag, lease, 15_000);
+  const renewDeadlineMs = durationOf(renewFlag, deadline, 10_000);
+  const retryPeriodMs = durationOf(retryFlag, retry, 2_000);
+
+  // Common mistakes in the election flags are reported here, as usage errors. The elector validates the timings too, but its errors are
+  // reported as bugs in lockwarden.
+  if (leaseDurationMs < 1_000 || leaseDurationMs % 1_000 !== 0)
+    throw invalid(leaseFlag, lease ?? '', 'give whole seconds');
+  // When two timing flags conflict, the error names one that the user has set, because the other may have its default.
+  if (leaseDurationMs <= renewDeadlineMs) {
+    const less = `give less than the lease duration of ${formatTimeSpan(leaseDurationMs)}`;
+    const more = `give more than the renew deadline of ${formatTimeSpan(renewDeadlineMs)}`;
+    throw lease === undefined ? invalid(renewFlag, deadline ?? '', less) : invalid(leaseFlag, lease, more);
+  }
+  if (retryPeriodMs < 1) throw invalid(retryFlag, retry ?? '', 'give at least 1ms');
+  if (renewDeadlineMs <= jitterFactor * retryPeriodMs) {
+    const less = `give less than the renew deadline of ${formatTimeSpan(renewDeadlineMs)}, divided by ${jitterFactor}`;
+    const more = `give more than ${jitterFactor} times the retry period of ${formatTimeSpan(retryPeriodMs)}`;
+    throw deadline === undefined ? invalid(retryFlag, retry ?? '', less) : invalid(renewFlag, deadline, more);
+  }
+  return { leaseDurationMs, renewDeadlineMs, retryPeriodMs };
+}
+
+function certificatesOf(options: RawServeFlags): CertificateSource {
+  const { tlsSecret, tlsDir } = options;
+  if (tlsSecret !== undefined && tlsDir !== undefined)
+    throw invalid('--tls-dir', tlsDir, 'give either --tls-dir or --tls-secret');
+  const publishDwellMs = durationOf('--publish-dwell', options.publishDwell, defaultLifetimes.publishDwellMs);
+  if (tlsSecret !== undefined) return { kind: 'secret', name: secretNameOf(tlsSecret), publishDwellMs };
+  if (tlsDir !== undefined) return { kind: 'folder', path: tlsDir, publishDwellMs };
+  const leafValidityMs = durationOf(
+    '--certificate-validity',
+    options.certificateValidity,
+    defaultLifetimes.leafValidityMs,
+  );
+  const lifetimes: CertificateLifetimes = {
+    ...defaultLifetimes,
+    caValidityMs: durationOf('--ca-validity', options.caValidity, defaultLifetimes.caValidityMs),
+    leafValidityMs,
+    breakGlassMs: Math.min(defaultLifetimes.breakGlassMs, leafValidityMs * breakGlassPart),
+    publishDwellMs,
+    retireAfterMs: durationOf('--retire-after', options.retireAfter, defaultLifetimes.retireAfterMs),
+  };
+  const problem = whyLifetimesAreInvalid(lifetimes);
+  if (problem !== null) throw usageError(`these lifetimes cannot work: ${problem}`);
+  return { kind: 'own', lifetimes };
+}
+
+function durationOf(flag: string, value: string | undefined, defaultMs: number): number {
+  if (value === undefined) return defaultMs;
+  const ms = parseDurationToMs(value);
+  if (ms !== null) return ms;
+  throw invalid(flag, value, 'give a duration such as 500ms, 30s, 10m or 720h');
+}
+
+/** SOURCE: the Kubernetes rules for pod names and ConfigMap keys. A replica's name is also used as such a key. */
+function replicaNameOf(value: string): string {
+  if (/^[a-zA-Z0-9][-.a-zA-Z0-9]{0,252}$/.test(value)) return value;
+  throw invalid('--replica-name', value, 'give letters, digits, dots and dashes, as in the name of a pod');
+}
+
+function secretNameOf(value: string): string {
+  if (/^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/.test(value)) return value;
+  throw invalid('--tls-secret', value, 'give the name of a Secret in lockwarden’s namespace');
+}
+
+export function parsePort(flag: string, value: string): number {
+  const port = /^\d{1,5}$/.test(value) ? Number(value) : NaN;
+  if (port >= 0 && port <= 65_535) return port;
+  throw invalid(flag, value, 'give a port from 0 (any free one) to 65535');
+}
+
+/** SOURCE: https://www.rfc-editor.org/rfc/rfc1123 (a namespace's name must be a DNS label) */
+export function parseNamespace(value: string): string {
+  if (/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(value)) return value;
+  throw invalid('--namespace', value, 'give the name of a namespace');
+}
+
+function addressOf(value: string): string {
+  if (isIP(value) !== 0) return value;
+  throw invalid('--bind-address', value, 'give an IP address of this machine, such as 127.0.0.1');
+}
+
+function webhookUrlOf(value: string): URL {
+  const url = URL.canParse(value) ? new URL(value) : null;
+  if (url?.protocol !== 'https:' || url.username !== '' || url.search !== '' || url.hash !== '') {
+    throw invalid(
+      '--webhook-url',
+      value,
+      'give a URL such as https://127.0.0.1:9443, without user, query or fragment',
+    );
+  }
+  if (url.pathname === '/') url.pathname = admissionReviewUrlPath;
+  if (url.pathname !== admissionReviewUrlPath) {
+    throw invalid('--webhook-url', value, `leave out the path, which is always ${admissionReviewUrlPath}`);
+  }
+  return url;
+}
+
+function oneOf<Choice extends string>(flag: string, value: string, choices: readonly Choice[]): Choice {
+  const choice = choices.find((each) => each === value);
+  if (choice !== undefined) return choice;
+  throw invalid(flag, value, `give one of ${choices.join(', ')}`);
+}
+
+function invalid(flag: string, value: string, advice: string): LockwardenError {
+  return usageError(`${flag} does not take \`${value}\`: ${advice}`);
+}

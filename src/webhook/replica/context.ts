@@ -1,0 +1,104 @@
+/**
+ * The dependencies that all components of a replica share, such as the API client, clock and logger. Each component declares the ones that
+ * it uses with `PickDependencies`. No shared dependency depends on a component.
+ */
+import { getHeapStatistics } from 'node:v8';
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { EventRecorder } from '../../kube-client/event-recorder.ts';
+import { timerSleep, type Sleep } from '../../runtime/ports.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { ServeConfig } from './config.ts';
+import type { Suspension } from '../judge/suspension.ts';
+import type { Metrics } from '../metrics/metrics.ts';
+import { isNodeLease } from '../../policy/built-in.ts';
+import type { Log } from '../log/logger.ts';
+import { LockMemories, lockCountThatFitsInHeap } from '../judge/lock-memories.ts';
+import { Readiness } from '../https/readiness.ts';
+import { TaskFailureTracker } from './failures.ts';
+import { InitialSync } from './initial-sync.ts';
+import { ApiServerTimeEstimator } from './server-time.ts';
+import type { TrackedLock } from '../../features/diagnosis/incidents/tracked-lock.ts';
+
+export interface ReplicaDependencies {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly logger: Log;
+  readonly metrics: Metrics;
+  readonly config: ServeConfig;
+  /** Whether this process runs alone, without an election. It then always leads, and unregisters the webhook when it stops. */
+  readonly isStandalone: boolean;
+  /** Filled in at startup: the cluster's identity, this process's user name, and the webhook's port. Null means not known. */
+  readonly identity: { cluster: string | null; username: string | null; port: number };
+  readonly ownNamespace: string;
+  /** An estimate of the API server's time, in Unix milliseconds. */
+  readonly nowMs: () => number;
+  /** Whether an administrator has disabled lockwarden: with `lockwarden suspend`, or by deleting the webhook configuration. */
+  readonly controls: {
+    suspension: Suspension | null;
+    isTurnedOff: boolean;
+    /** When a probe of the webhook last showed that lockwarden is not suspended, on the monotonic clock. */
+    unsuspendedAt: number;
+  };
+  readonly readiness: Readiness;
+  readonly failures: TaskFailureTracker;
+  readonly sync: InitialSync;
+  readonly memories: LockMemories<TrackedLock>;
+  readonly serverTime: ApiServerTimeEstimator;
+  readonly sleep: Sleep;
+}
+
+type Part = Exclude<keyof ReplicaDependencies, 'config'>;
+/**
+ * Picks what a component needs from the replica's shared dependencies: the fields named in `Parts`, and the `config` fields named in
+ * `Settings`.
+ */
+export type PickDependencies<Parts extends Part, Settings extends keyof ServeConfig = never> = Pick<
+  ReplicaDependencies,
+  Parts
+> &
+  ([Settings] extends [never] ? unknown : { readonly config: Pick<ServeConfig, Settings> });
+
+export type CommonDependencyKeys = 'client' | 'clock' | 'logger' | 'sleep';
+export type KubernetesEventSink = Pick<EventRecorder, 'record'>;
+type Environment = PickDependencies<'client' | 'clock' | 'logger' | 'metrics'>;
+
+export function createReplicaDependencies(
+  config: ServeConfig,
+  environment: Environment,
+  sleep = timerSleep,
+): ReplicaDependencies {
+  const isStandalone = config.election === null;
+  // With several replicas, readiness does not wait for the webhook configuration: a replica must be ready behind the Service before API
+  // servers start to call it.
+  const readiness = new Readiness(
+    isStandalone ? ['certificate', 'caches', 'webhook', 'serving'] : ['certificate', 'caches', 'serving'],
+  );
+  environment.metrics.ready.follow(() => Number(readiness.ready));
+  const locksMax = lockCountThatFitsInHeap(heapBytesMax());
+  const memories = new LockMemories<TrackedLock>({ isNodeLease, locksMax });
+  const serverTime = new ApiServerTimeEstimator(environment.client, memories, environment.clock);
+  return {
+    ...environment,
+    config,
+    isStandalone,
+    identity: { cluster: null, username: null, port: config.port },
+    ownNamespace: config.namespace,
+    nowMs: () => serverTime.estimateMs,
+    controls: { suspension: null, isTurnedOff: false, unsuspendedAt: -Infinity },
+    readiness,
+    failures: new TaskFailureTracker(config, environment),
+    sync: new InitialSync(readiness, sleep),
+    memories,
+    serverTime,
+    sleep,
+  };
+}
+
+/**
+ * Returns the heap size that the process may use: at most half of the container's memory limit. V8 has the same rule, but allows 280 MiB
+ * even if the container has less.
+ */
+export function heapBytesMax(): number {
+  const containerBytes = process.constrainedMemory() || Infinity;
+  return Math.min(getHeapStatistics().heap_size_limit, containerBytes / 2);
+}

@@ -1,0 +1,132 @@
+/**
+ * Tracks which background tasks of this replica are failing, and why, until each works again. CLI commands, status conditions and metrics
+ * show these failures.
+ */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { isPermanentRejection } from '../../kube-client/errors.ts';
+import { withRequestOutcomeListener } from '../../kube-client/observed-client.ts';
+import type { MonotonicClock } from '../../runtime/ports.ts';
+import type { ServeConfig } from './config.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import {
+  failureReasonLengthMax,
+  replicaTaskNames,
+  type ReplicaTaskFailure,
+  type ReplicaTask,
+} from './tasks.ts';
+import type { Metrics } from '../metrics/metrics.ts';
+import { printable } from '../../text/print/text.ts';
+import { classifyOwnObjectRequest, ownObjectRequestOutcomeOf } from './own-objects.ts';
+
+/** LIMIT: a transient error counts as a task failure only after this time. A retry after a lost request succeeds sooner. */
+const lastingMs = 4_000;
+/**
+ * LIMIT: a reopened watch counts as working only after this time without an error. An API server that cannot serve a watch may accept it,
+ * and send the error as the first event.
+ */
+const firstEventMs = 2_000;
+/**
+ * LIMIT: how long to remember a background task's failure that another replica has reported in its response to a webhook probe. This time
+ * covers ten rounds of probes. Each reaches a random replica, so all ten miss one of two replicas only once in a thousand times.
+ */
+const overheardMs = 30_000;
+
+type Config = Pick<ServeConfig, 'namespace' | 'replicaName' | 'standIn'>;
+
+interface Entry {
+  readonly since: number;
+  endsAt: number;
+  /** The task failure to report. Null while the error is so recent that it may be transient. */
+  readonly failure: ReplicaTaskFailure | null;
+}
+
+export class TaskFailureTracker {
+  readonly #config: Config;
+  readonly #clock: MonotonicClock;
+  readonly #entries = new Map<string, Entry>();
+  readonly #overheard = new Map<string, { endsAt: number; failures: readonly ReplicaTaskFailure[] }>();
+  #onChange = (): void => undefined;
+
+  constructor(config: Config, { clock, metrics }: { clock: MonotonicClock; metrics: Metrics }) {
+    this.#config = config;
+    this.#clock = clock;
+    for (const task of replicaTaskNames)
+      metrics.failing.follow(() => Number(this.current.some((each) => each.task === task)), { task });
+  }
+
+  /** The failing background tasks of this replica. Each appears at most once, in the order of `replicaTaskNames`. */
+  get current(): readonly ReplicaTaskFailure[] {
+    const now = this.#clock.monotonicMs();
+    const all = [...this.#entries.values()].map(({ failure, endsAt }) => (now < endsAt ? failure : null));
+    return replicaTaskNames.flatMap((task) => all.find((each) => each?.task === task) ?? []);
+  }
+
+  /**
+   * Returns the task failures that replicas have recently reported in their responses to webhook probes. The replicas named in `reporting`
+   * are left out, because they publish better reports themselves.
+   */
+  overheardExcept(reporting: readonly string[]): readonly ReplicaTaskFailure[] {
+    const now = this.#clock.monotonicMs();
+    for (const [replica, { endsAt }] of this.#overheard)
+      if (now >= endsAt || reporting.includes(replica)) this.#overheard.delete(replica);
+    return [...this.#overheard.values()].flatMap(({ failures }) => failures);
+  }
+
+  /** Records the task failures that a replica has listed in its response to a webhook probe. All belong to that replica. */
+  overhear(failures: readonly ReplicaTaskFailure[]): void {
+    const endsAt = this.#clock.monotonicMs() + overheardMs;
+    if (failures[0] !== undefined) this.#overheard.set(failures[0].replica, { endsAt, failures });
+  }
+
+  /**
+   * Wraps an API client so that each request for one of lockwarden's own objects counts as a success or failure of the task that needs the
+   * object, whichever component sends the request.
+   */
+  observe(client: KubeClient): KubeClient {
+    return withRequestOutcomeListener(client, (request, error) => {
+      const access = classifyOwnObjectRequest(request, this.#config.namespace);
+      if (access === null || (access.task === 'StandIn' && !this.#config.standIn)) return;
+      const outcome = ownObjectRequestOutcomeOf(request, error);
+      if (outcome === 'worked') this.worked(access.task, access.part);
+      if (outcome === 'failed') this.failed(access.task, error, access.part, access.lastsMs);
+    });
+  }
+
+  onChange(listener: () => void): void {
+    this.#onChange = listener;
+  }
+
+  /**
+   * Records an error of a background task. A rejection by the API server is reported at once, and any other error only if it persists.
+   *
+   * @param part names one of several things that the task needs, so that success with another does not hide this failure
+   * @param lastsMs the time after which the failure is forgotten, unless it is repeated
+   */
+  failed(task: ReplicaTask, error: unknown, part = '', lastsMs = Infinity): void {
+    const key = `${task} ${part}`;
+    const now = this.#clock.monotonicMs();
+    if (now >= (this.#entries.get(key)?.endsAt ?? now)) this.#entries.delete(key);
+    const { since = now, failure: before = null } = this.#entries.get(key) ?? {};
+    const counts = before !== null || isPermanentRejection(error) || now - since >= lastingMs;
+    const failure = {
+      replica: this.#config.replicaName,
+      task,
+      reason: printable(messageOf(error), failureReasonLengthMax),
+    };
+    this.#entries.set(key, { since, endsAt: now + lastsMs, failure: counts ? failure : null });
+    if (counts && before === null) this.#onChange();
+  }
+
+  /** Records that a task's watch has opened. The task's failure ends shortly afterwards, unless the watch breaks again at once. */
+  connected(task: ReplicaTask, part = ''): void {
+    const entry = this.#entries.get(`${task} ${part}`);
+    if (entry?.endsAt === Infinity) entry.endsAt = this.#clock.monotonicMs() + firstEventMs;
+  }
+
+  worked(task: ReplicaTask, part = ''): void {
+    const key = `${task} ${part}`;
+    const before = this.#entries.get(key)?.failure ?? null;
+    this.#entries.delete(key);
+    if (before !== null) this.#onChange();
+  }
+}

@@ -1,0 +1,67 @@
+/**
+ * Keeps a replica unready until its watches have delivered their first lists.
+ *
+ * The lists of policies are required, or the webhook would check locks that a policy exempts. The lists of locks are awaited for only ten
+ * seconds. Without them, the webhook dates a lock's last renewal by the managedFields timestamps in the admission request alone.
+ */
+import type { Sleep } from '../../runtime/ports.ts';
+import { lockKinds } from '../../core/lock.ts';
+import type { Readiness } from '../https/readiness.ts';
+
+/**
+ * LIMIT: readiness waits at most this long for the first lists of locks, which usually take a second or two. If lockwarden may not list one
+ * kind of lock, the other kinds must still be protected.
+ */
+const optionalTimeoutMs = 10_000;
+
+export class InitialSync {
+  readonly #readiness: Readiness;
+  readonly #sleep: Sleep;
+  readonly #required = new Set(['LockPolicy', 'ClusterLockPolicy', 'Namespace']);
+  readonly #optional = new Set([...lockKinds, 'SharedFacts']);
+  readonly #done = Promise.withResolvers<undefined>();
+  readonly done = this.#done.promise;
+  #waitsForOptional = true;
+
+  constructor(readiness: Readiness, sleep: Sleep) {
+    this.#readiness = readiness;
+    this.#sleep = sleep;
+  }
+
+  /** Whether all the first lists that readiness waits for have arrived. INVARIANT: once true, it stays true. */
+  get isDone(): boolean {
+    return this.#required.size === 0 && (this.#optional.size === 0 || !this.#waitsForOptional);
+  }
+
+  start(): void {
+    void this.#sleep(optionalTimeoutMs, new AbortController().signal).then(() => {
+      this.#waitsForOptional = false;
+      this.#report();
+    });
+  }
+
+  /** Makes readiness also wait for the first list of the named resource, without a timeout. Call this before `start`. */
+  addRequired(name: string): void {
+    this.#required.add(name);
+  }
+
+  addOptional(name: string): void {
+    if (this.isDone) this.#waitsForOptional = false;
+    this.#optional.add(name);
+    this.#report();
+  }
+
+  /** Stops readiness from waiting for a resource, because its first list has arrived, or the resource does not exist. */
+  listed(name: string): void {
+    this.#required.delete(name);
+    this.#optional.delete(name);
+    this.#report();
+  }
+
+  #report(): void {
+    const missing = [...this.#optional, ...this.#required].join(', ');
+    const why = this.isDone ? `going on without ${missing}` : `waiting for ${missing}`;
+    this.#readiness.set('caches', this.isDone, missing === '' ? 'ok' : why);
+    if (this.isDone) this.#done.resolve(undefined);
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Takes part in the leader election among lockwarden's replicas for as long as the replica runs. Losing the election's Lease only stops the
+ * leader's background tasks: followers answer admission requests too.
+ */
+import { randomUUID } from 'node:crypto';
+import { Backoff } from '../../runtime/backoff.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
+import type { Lease } from '../../kube-client/objects.ts';
+import { leases } from '../../kube-client/resources.ts';
+import type { ElectionConfig } from './config.ts';
+import { Elector, leaseLock, type Term } from '../../election/elector.ts';
+import type { LeaderTask } from '../../election/leader-task.ts';
+import { lockWithWatchCachedReads } from '../../election/watched-lock.ts';
+import { ownElectionLeaseName } from './names.ts';
+import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
+
+/** LIMIT: a replica that has lost the leadership rejoins after client-go's default retry period, so without extra delay. */
+const rejoinMs = 2_000;
+
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'isStandalone' | 'metrics' | 'readiness',
+  'election' | 'namespace' | 'replicaName'
+> {
+  /** A separate API client for the replicas' election, so that other traffic cannot starve its renewals. It is closed at the end. */
+  readonly electionClient: KubeClient;
+  readonly events: KubernetesEventSink;
+}
+
+export class Leadership {
+  readonly #options: Options;
+  readonly #resigning = new AbortController();
+  #tasks: readonly LeaderTask[] = [];
+  #elector: Elector | null = null;
+  #running = Promise.resolve();
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  get leads(): boolean {
+    return this.#elector?.isLeader ?? this.#options.isStandalone;
+  }
+
+  /** Joins the election, and runs `tasks` whenever this replica leads. A process without an election leads from the start. */
+  start(tasks: readonly LeaderTask[]): void {
+    const { election } = this.#options.config;
+    const { signal } = this.#resigning;
+    this.#tasks = tasks;
+    this.#running = election === null ? this.#lead(standaloneTerm(signal)) : this.#campaign(election, signal);
+  }
+
+  wakeTasks(): void {
+    for (const task of this.#tasks) task.wake();
+  }
+
+  /** Stops the leader's tasks and releases the election's Lease, so that another replica can take over at once. */
+  resign(): Promise<void> {
+    this.#resigning.abort();
+    return this.#running;
+  }
+
+  async #lead(term: Term): Promise<void> {
+    await Promise.all(this.#tasks.map((task) => task.run(term)));
+  }
+
+  async #campaign(election: ElectionConfig, signal: AbortSignal): Promise<void> {
+    const { config, logger, sleep } = this.#options;
+    const identity = `${config.replicaName}_${randomUUID()}`;
+    const backoff = new Backoff({ baseMs: rejoinMs });
+    const place = { ...leases, namespace: config.namespace, name: ownElectionLeaseName };
+    const observed = new SingleObjectWatch(place, {
+      ...this.#options,
+      what: `lease/${ownElectionLeaseName}`,
+      onChange: () => undefined,
+    });
+    observed.start();
+    while (!signal.aborted) {
+      try {
+        this.#elector = this.#createElector(election, identity, observed);
+        // The pause before rejoining the election is reset only after an ordinary loss of the Lease. A replica whose leader tasks keep
+        // failing waits longer each time, so that another replica gets the Lease.
+        if ((await this.#elector.run(signal)) === 'lost') backoff.reset();
+      } catch (error) {
+        logger.error({ err: error }, 'election failed');
+      }
+      await sleep(backoff.nextMs(), signal);
+    }
+    this.#options.electionClient.close();
+    await observed.stop();
+  }
+
+  #createElector(election: ElectionConfig, identity: string, observed: SingleObjectWatch<Lease>): Elector {
+    const { config, metrics, readiness, clock, sleep, logger, events, electionClient: api } = this.#options;
+    const lease = { namespace: config.namespace, name: ownElectionLeaseName };
+    const forgetLeader = (): void => readiness.setDetail('election', false, 'the leader is not known');
+    return new Elector({
+      ...election,
+      lock: lockWithWatchCachedReads(leaseLock({ ...lease, api, identity }), () => observed.object),
+      onStartedLeading: (term) => {
+        // `/readyz` stops naming this replica as the leader as soon as the leadership term ends. `onStoppedLeading` would be too late: it
+        // waits for the leader's tasks, whose requests may hang for longer than the lease.
+        term.signal.addEventListener('abort', forgetLeader);
+        readiness.setDetail('election', true, 'this replica leads');
+        return this.#lead(term);
+      },
+      onStoppedLeading: forgetLeader,
+      onNewLeader: (leader) => {
+        // This replica's own identity is ignored here, because the election's Lease may still name it after it has lost the leadership.
+        if (leader !== identity)
+          readiness.setDetail('election', leader !== null, `${leader ?? 'nobody'} leads`);
+      },
+      onError: (error) => logger.error({ err: error }, 'election callback failed'),
+      metrics: {
+        leaderOn: (name) => metrics.election.leader.set({ name }, 1),
+        leaderOff: (name) => metrics.election.leader.set({ name }, 0),
+        slowpathExercised: (name) => metrics.election.slowpath.inc({ name }),
+      },
+      recordEvent: ({ type, reason, message, regarding: { apiVersion, kind, uid } }) => {
+        const regarding = { apiVersion, kind, ...lease, uid };
+        events.record({ regarding, type, reason, action: 'Elect', note: message });
+      },
+      clock,
+      sleep,
+      log: logger,
+    });
+  }
+}
+
+function standaloneTerm(signal: AbortSignal): Term {
+  return {
+    signal,
+    fence: 0,
+    token: '0',
+    guard: () => signal.throwIfAborted(),
+    remainingMs: () => (signal.aborted ? 0 : Infinity),
+  };
+}

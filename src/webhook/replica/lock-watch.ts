@@ -1,0 +1,187 @@
+/**
+ * Watches all locks in the cluster, and feeds them into the replica's in-memory lock state (`LockMemories`). There is one watch for each
+ * kind of lock, and one for node Leases if a policy names them.
+ *
+ * ConfigMaps and Endpoints are watched as metadata only, so their data never reaches this process. Those without the leader annotation are
+ * dropped while they are parsed.
+ */
+import { lockResources, type LockObject } from '../../kube-client/lock-resources.ts';
+import type { Logger } from '../../runtime/ports.ts';
+import type { WatchedObject, WatchedResource } from '../../kube-client/resource.ts';
+import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
+import { describeLock, lockKinds, type LockKind, type LockRef, type LockState } from '../../core/lock.ts';
+import { isForeignLockInOwnNamespace, lockInOwnNamespaceAdvice } from '../../core/neighbours.ts';
+import { parseVersion } from '../../core/resource-version.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import { mayBeDurationlessLock } from '../../core/locks/durationless.ts';
+import { readLock } from '../../core/locks/registry.ts';
+import { nodeLeaseNamespace } from '../../policy/built-in.ts';
+import type { CommonDependencyKeys, PickDependencies } from './context.ts';
+
+/** The name of a lock watch in logs and metrics: the kind of lock, or `NodeLease` for the separate watch on node Leases. */
+type WatchName = LockKind | 'NodeLease';
+
+const resources: Readonly<Record<WatchName, WatchedResource<LockObject>>> = {
+  ...lockResources,
+  Lease: { ...lockResources.Lease, fieldSelector: `metadata.namespace!=${nodeLeaseNamespace}` },
+  NodeLease: { ...lockResources.Lease, namespace: nodeLeaseNamespace },
+};
+
+/** LIMIT: the log warns of only this many unprotected locks in lockwarden's own namespace. `lockwarden locks` shows all. */
+const neighboursMax = 10;
+
+const limitAdvice =
+  'the quietest locks are forgotten, and checked only with the times in their managedFields: a higher memory limit makes room for more (docs/performance.md)';
+
+/** Receives a watch event about a lock. If `isDeleted` is true, `state` is the lock's last state before the deletion. */
+export type LockEventListener = (
+  lock: LockRef,
+  before: ObservedStoredLock | null,
+  state: LockState,
+  isDeleted: boolean,
+) => void;
+
+type Options = PickDependencies<
+  CommonDependencyKeys | 'failures' | 'memories' | 'metrics' | 'readiness' | 'sync',
+  'namespace'
+>;
+
+export class LockWatches {
+  readonly #options: Options;
+  readonly #watches = new Map<WatchName, Watch<LockObject>>();
+  /** The error message of each lock watch that is disconnected, for `/readyz`. */
+  readonly #problems = new Map<WatchName, string>();
+  readonly #neighbours = new Set<string>();
+  #onEvent: LockEventListener = () => undefined;
+  #hasWarnedOfLimit = false;
+  #isStopped = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** Registers a listener that gets each watch event before the replica's lock state is updated. It gets no items of a list. */
+  onEvent(listener: LockEventListener): void {
+    this.#onEvent = listener;
+  }
+
+  start(): void {
+    for (const kind of lockKinds) {
+      this.#startWatch(kind);
+      this.#options.metrics.locks.tracked.follow(() => this.tracked(kind), { kind });
+    }
+  }
+
+  /** Starts watching node Leases. The watch runs until shutdown, because a policy that names them may come and go. */
+  includeNodes(): void {
+    if (this.#watches.has('NodeLease') || this.#isStopped) return;
+    this.#options.sync.addOptional('NodeLease');
+    this.#startWatch('NodeLease');
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all([...this.#watches.values()].map((watch) => watch.stop()));
+  }
+
+  tracked(name: WatchName): number {
+    const nodes = name === 'Lease' ? this.tracked('NodeLease') : 0;
+    return (this.#watches.get(name)?.status().tracked ?? 0) + nodes;
+  }
+
+  #startWatch(name: WatchName): void {
+    const { client, clock, sleep, metrics } = this.#options;
+    const logger = withKind(this.#options.logger, name);
+    const watch = new Watch(client, resources[name], this.#sink(name, logger), { clock, sleep, logger });
+    metrics.watch.lastEvent.follow(() => watch.status().lastEventAt, { kind: name });
+    this.#watches.set(name, watch);
+    watch.start();
+  }
+
+  #sink(watchName: WatchName, logger: Logger): WatchEventHandler<LockObject> {
+    const { memories, metrics, sync, clock, failures } = this.#options;
+    const kind = watchName === 'NodeLease' ? 'Lease' : watchName;
+    const store = ({ namespace, name, object }: WatchedObject<LockObject>, isEvent: boolean): void => {
+      const lock = { kind, namespace, name };
+      const before = memories.memoryOf(lock).stored;
+      const state = readLock(kind, object, before?.state);
+      if (isEvent) this.#onEvent(lock, before, state, false);
+      memories.stored(lock, state, clock.monotonicMs(), isEvent);
+      if (kind === 'Lease' && lockRecordOf(state)?.holder === null) this.#noteProgram(lock, object);
+      this.#warnOfNeighbour(lock);
+      this.#warnOfLimit();
+    };
+    let wasConnected = false;
+    return {
+      restored: (version) => memories.restored(watchName, parseVersion(version) ?? 0),
+      listed: (objects) => objects.forEach((object) => store(object, false)),
+      synced: () => {
+        memories.listed(watchName);
+        sync.listed(watchName);
+      },
+      added: (object) => store(object, true),
+      modified: (object) => store(object, true),
+      deleted: ({ namespace, name, object }) => {
+        const [lock, state] = [{ kind, namespace, name }, readLock(kind, object)];
+        this.#onEvent(lock, memories.memoryOf(lock).stored, state, true);
+        memories.deleted(lock, state, clock.monotonicMs());
+      },
+      deletedUnseen: ({ namespace, name }) =>
+        memories.deleted({ kind, namespace, name }, null, clock.monotonicMs()),
+      connected: () => {
+        memories.watched(watchName, true);
+        failures.connected(`${kind}Watch`, watchName);
+        metrics.watch.connected.set({ kind: watchName }, 1);
+        if (wasConnected) metrics.watch.restarts.inc({ kind: watchName });
+        wasConnected = true;
+        if (this.#problems.delete(watchName)) this.#reportProblems();
+      },
+      disconnected: (error, retryInMs) => {
+        // The watched lock state is stale only after a timeout. A watch whose connection was merely closed was current a moment ago.
+        if (error.kind === 'timeout') memories.watched(watchName, false);
+        metrics.watch.connected.set({ kind: watchName }, 0);
+        failures.failed(`${kind}Watch`, error, watchName);
+        logger.warn({ reason: error.message, retryInMs }, 'watch on locks interrupted');
+        if (!wasConnected) return;
+        this.#problems.set(watchName, error.message);
+        this.#reportProblems();
+      },
+    };
+  }
+
+  #noteProgram(lock: LockRef, object: LockObject): void {
+    const tracked = this.#options.memories.entryOf(lock)?.notes;
+    if (tracked != null) tracked.isLeaseless = mayBeDurationlessLock(lock.kind, object);
+  }
+
+  #warnOfNeighbour(lock: LockRef): void {
+    const { config, logger } = this.#options;
+    if (!isForeignLockInOwnNamespace(lock, config.namespace) || this.#neighbours.size >= neighboursMax)
+      return;
+    const name = describeLock(lock);
+    if (this.#neighbours.has(name)) return;
+    this.#neighbours.add(name);
+    logger.warn({ lock: name, reason: lockInOwnNamespaceAdvice }, 'lock in lockwarden’s namespace');
+  }
+
+  #warnOfLimit(): void {
+    const { memories, logger } = this.#options;
+    if (!memories.isFull || this.#hasWarnedOfLimit) return;
+    this.#hasWarnedOfLimit = true;
+    logger.warn({ locks: memories.size, reason: limitAdvice }, 'too many locks to remember');
+  }
+
+  #reportProblems(): void {
+    const problems = [...this.#problems].map(([name, why]) => `${name} not connected: ${why}`);
+    this.#options.readiness.setDetail('watch', problems.length === 0, problems.join('; ') || 'ok');
+  }
+}
+
+function withKind(logger: Logger, lockKind: WatchName): Logger {
+  return {
+    info: (fields, message) => logger.info({ ...fields, lockKind }, message),
+    warn: (fields, message) => logger.warn({ ...fields, lockKind }, message),
+    error: (fields, message) => logger.error({ ...fields, lockKind }, message),
+  };
+}

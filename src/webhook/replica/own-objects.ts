@@ -1,0 +1,103 @@
+/**
+ * Maps a replica's API requests for lockwarden's own objects to the background tasks that make them, and decides from each response whether
+ * the task works or fails. The code does no I/O.
+ */
+import type { KubeRequest } from '../../kube-client/client.ts';
+import { isPermanentRejection, type KubeError } from '../../kube-client/errors.ts';
+import { ownWebhookConfigurationName } from '../registration/webhook-configuration.ts';
+import { canaryLeaseName } from '../../core/canary.ts';
+import type { ReplicaTask } from './tasks.ts';
+import { lockoutsConfigMapName } from '../../features/lockouts/lockout.ts';
+import { textAt } from '../../core/locks/json.ts';
+import { heartbeatRenewTimeInRejection } from '../heartbeat/frozen-view.ts';
+import { heartbeatLeaseName, standInAdmissionPolicyNames } from '../../features/stand-in/policies.ts';
+import { webhookBypassesConfigMapName } from '../../features/bypasses/bypasses.ts';
+import { ownElectionLeaseName } from './names.ts';
+import { replicasConfigMapName } from './presence.ts';
+import { summaryConfigMapName } from '../../features/summary/summary.ts';
+
+/**
+ * LIMIT: a task's failure stops being reported if it does not recur within this time, because another replica may have taken over the work.
+ * Urgent writes time out after ten seconds, and are retried within five. Other requests are retried within a minute.
+ */
+const [urgentMs, patientMs] = [20_000, 70_000];
+
+/**
+ * Maps each of lockwarden's own objects, by `resource/name` or by resource alone, to the background task that maintains it. The ConfigMaps
+ * `lockwarden-facts-NN` and fences are not listed: the writer of those ConfigMaps reports its own failures, and fences report theirs in
+ * status conditions.
+ */
+const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
+  ['secrets', ['Certificates', urgentMs]],
+  [`validatingwebhookconfigurations/${ownWebhookConfigurationName}`, ['WebhookConfiguration', urgentMs]],
+  [`leases/${ownElectionLeaseName}`, ['Election', urgentMs]],
+  [`leases/${heartbeatLeaseName}`, ['Heartbeat', urgentMs]],
+  [`leases/${canaryLeaseName}`, ['Canary', urgentMs]],
+  [`configmaps/${replicasConfigMapName}`, ['ReplicaReports', urgentMs]],
+  [`configmaps/${webhookBypassesConfigMapName}`, ['BypassReports', urgentMs]],
+  [`configmaps/${lockoutsConfigMapName}`, ['LockoutReports', patientMs]],
+  [`configmaps/${summaryConfigMapName}`, ['Summary', patientMs]],
+  ...['validatingadmissionpolicies', 'validatingadmissionpolicybindings'].flatMap((resource) =>
+    Object.values(standInAdmissionPolicyNames).map(
+      (name) => [`${resource}/${name}`, ['StandIn', patientMs]] as const,
+    ),
+  ),
+]);
+
+export interface OwnObjectRequest {
+  readonly task: ReplicaTask;
+  /**
+   * The object and the kind of request, such as `leases/lockwarden write`. Failures are tracked separately for each, so that a read that
+   * works does not hide a write that fails.
+   */
+  readonly part: string;
+  readonly lastsMs: number;
+}
+
+/** Finds the background task that an API request belongs to. Null unless the request is about one of lockwarden's own objects. */
+export function classifyOwnObjectRequest(
+  { method, path, query = {}, body }: KubeRequest,
+  ownNamespace: string,
+): OwnObjectRequest | null {
+  const steps = path.split('/').slice(path.startsWith('/api/') ? 3 : 4);
+  const isNamespaced = steps[0] === 'namespaces';
+  if (isNamespaced && steps[1] !== ownNamespace) return null;
+  const [resource = '', named] = isNamespaced ? steps.slice(2) : steps;
+  const selected = query['fieldSelector']?.replace('metadata.name=', '');
+  const object = `${resource}/${named ?? selected ?? textAt(body, 'metadata', 'name')}`;
+  const [task, lastsMs = 0] = objects.get(object) ?? objects.get(resource) ?? [];
+  if (task === undefined) return null;
+  if (method !== 'GET') return { task, part: `${object} ${'dryRun' in query ? 'try' : 'write'}`, lastsMs };
+  const verb = 'watch' in query ? 'watch' : named === undefined ? 'list' : 'get';
+  return { task, part: `${object} ${verb}`, lastsMs: patientMs };
+}
+
+const byOwnWebhook = /^[^"]*webhook "[^"]*\.lockwarden\.dev"/u;
+
+/** Whether an API error message says that an admission policy, or a webhook other than lockwarden's, has blocked the request. */
+export function isRejectedByOtherAdmission(message: string): boolean {
+  return /denied (?:the )?request|failed calling webhook/u.test(message) && !byOwnWebhook.test(message);
+}
+
+/**
+ * Whether the response to an API request shows that the background task which sent it works or fails. `error` is null after a success. The
+ * result is null if the error shows neither, as with a conflict.
+ */
+export function ownObjectRequestOutcomeOf(
+  { method, path, query = {} }: KubeRequest,
+  error: KubeError | null,
+): 'worked' | 'failed' | null {
+  // A rejection by lockwarden's own webhook, or a failed call of it, does not count as a failure of the task. The dry runs that test the
+  // webhook report those separately.
+  if (error === null || byOwnWebhook.test(error.message)) return 'worked';
+  // The stand-in's rejection of a dry run is no failure if it quotes a renew time. That is how a replica asks which renew time the stand-in
+  // sees on the Lease that keeps it inactive (the heartbeat Lease).
+  if (heartbeatRenewTimeInRejection(error.message) !== null) return 'worked';
+  if (error.kind === 'not-found' && method !== 'POST') return method === 'GET' ? 'worked' : null;
+  // Replicas deliberately lack the permission to create webhook configurations and admission policies, so that an administrator can turn
+  // lockwarden off by deleting those. A forbidden creation is therefore no failure.
+  if (error.missing?.verb === 'create' && !path.includes('/namespaces/')) return null;
+  if (isPermanentRejection(error) || isRejectedByOtherAdmission(error.message)) return 'failed';
+  const isWrite = method !== 'GET' && !('dryRun' in query);
+  return isWrite && ['server-error', 'timeout', 'throttled'].includes(error.kind) ? 'failed' : null;
+}

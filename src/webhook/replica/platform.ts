@@ -1,0 +1,72 @@
+/**
+ * What a replica needs from the machine besides a clock and a log: API clients, listeners, timers and certificate issuing. The simulation
+ * in the tests supplies its own implementations.
+ */
+import type { Registry } from 'prom-client';
+import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
+import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
+import { timerSleep, type Sleep } from '../../runtime/ports.ts';
+import { webCryptoIssuer, type CertificateIssuer } from '../../certificates/issuer.ts';
+import type { ServeConfig } from './config.ts';
+import { createAdmissionApp, type AdmissionAppOptions } from '../https/app.ts';
+import { ClientCaFile, createClientAuthFailureLogger } from '../https/client-ca.ts';
+import { createHealthServer, type HealthServer } from '../https/health.ts';
+import { HttpsListener } from '../https/https.ts';
+import { connectionLimits } from '../https/limits.ts';
+import type { Readiness } from '../https/readiness.ts';
+
+export type WebhookListener = Pick<HttpsListener, 'listen' | 'reload' | 'withhold' | 'drain'>;
+
+export interface Platform {
+  /** Creates a client for the API server, with connections of its own. */
+  readonly createClient: () => KubeClient;
+  readonly createWebhookListener: (app: AdmissionAppOptions, readiness: Readiness) => WebhookListener;
+  readonly createHealthServer: (readiness: Readiness, registry: Registry) => HealthServer;
+  readonly sleep: Sleep;
+  readonly issuer: CertificateIssuer;
+}
+
+/** Uses real sockets, timers and WebCrypto. @throws LockwardenError when the kubeconfig or the client CA file cannot be used */
+export function createNodeJsPlatform(
+  config: Pick<ServeConfig, 'kubeconfig' | 'context' | 'clientCaFile'>,
+): Platform {
+  const clientCa = config.clientCaFile === null ? undefined : new ClientCaFile(config.clientCaFile);
+  const [file, context] = [config.kubeconfig ?? undefined, config.context ?? undefined];
+  const kubeconfig = loadKubeconfig({ file, context, isAttended: false });
+  return {
+    createClient: () => createKubeClient(kubeconfig),
+    createWebhookListener: (app, readiness) => createHttpsListener(app, readiness, clientCa),
+    createHealthServer,
+    sleep: timerSleep,
+    issuer: webCryptoIssuer,
+  };
+}
+
+export function createHttpsListener(
+  app: AdmissionAppOptions,
+  readiness: Readiness,
+  clientCa?: ClientCaFile,
+): WebhookListener {
+  const options = {
+    handler: createAdmissionApp(app),
+    limits: connectionLimits,
+    metrics: app.metrics,
+    readiness,
+  };
+  if (clientCa === undefined) return new HttpsListener(options);
+  const listener = new HttpsListener({
+    ...options,
+    clientCaPem: clientCa.pem,
+    onUnauthenticated: createClientAuthFailureLogger(app.log, app.clock),
+  });
+  const following = clientCa.follow((pem) => listener.trustClients(pem), app.log, timerSleep);
+  return {
+    listen: (port, host) => {
+      following.start();
+      return listener.listen(port, host);
+    },
+    reload: (certificate) => listener.reload(certificate),
+    withhold: () => listener.withhold(),
+    drain: (times) => listener.drain(times).finally(() => following.stop()),
+  };
+}

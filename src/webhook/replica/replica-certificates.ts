@@ -1,0 +1,249 @@
+/**
+ * Manages the webhook's serving certificate, and reports its state to readiness, the metrics and the other replicas. On the leading
+ * replica, it also rotates the CA.
+ */
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import type { WebhookConfiguration } from '../../kube-client/objects.ts';
+import { CaBundleRepair } from '../../certificates/ca-bundle-repair.ts';
+import { CertificateRotator } from '../../certificates/certificate-rotator.ts';
+import { isCaInEveryBundle } from '../../certificates/bundle.ts';
+import { pemOf, type LeafCertificate } from '../../certificates/certificate.ts';
+import type { LeafTrustStatus } from '../../certificates/choose-leaf.ts';
+import type { CertificateIssuer } from '../../certificates/issuer.ts';
+import { lifetimesForExternalCertificate } from '../../certificates/lifetimes.ts';
+import {
+  certificateSourceFromFolder,
+  certificateSourceFromSecret,
+} from '../../certificates/external-source.ts';
+import { StartupCaPropagationWait } from '../../certificates/first-trust.ts';
+import {
+  caFingerprintsNeededByReplica,
+  authoritiesNeededByCertificateSource,
+} from '../../certificates/needs.ts';
+import { TrustStateObserver, type ObservedTrustState } from '../../certificates/observed-bundle.ts';
+import type { CertificateSourceContent, ServingCertificateSource } from '../../certificates/source.ts';
+import type { RotationPlan } from '../../certificates/plan.ts';
+import { caSecretName, CaSecretStore } from '../../certificates/secret-store.ts';
+import {
+  ServingCertificateReloader,
+  type ReloadableTlsServer,
+} from '../../certificates/serving-certificate.ts';
+import { describeCertificate, firstToExpireInChain } from '../../certificates/verify.ts';
+import type { LeaderTask } from '../../election/leader-task.ts';
+import type { Term } from '../../election/term.ts';
+import { ownVersion } from '../../runtime/version.ts';
+import { webhookTlsServerName, webhookCertificateHostnames } from './address.ts';
+import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
+import type { Leadership } from './leadership.ts';
+import { certRotationPlanToReport, type ReplicaState, type ReportedCertRotationPlan } from './presence.ts';
+import type { ReplicaRoster } from './roster.ts';
+
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'failures' | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'serverTime',
+  'certificates' | 'namespace' | 'webhookUrl'
+> {
+  readonly servers: readonly ReloadableTlsServer[];
+  readonly leadership: Pick<Leadership, 'leads' | 'wakeTasks'>;
+  readonly roster: Pick<ReplicaRoster, 'living' | 'unheard' | 'report'>;
+  readonly events: KubernetesEventSink;
+  readonly issuer: CertificateIssuer;
+}
+
+export class ReplicaCertificates implements LeaderTask {
+  readonly serving: ServingCertificateReloader;
+  readonly #options: Options;
+  readonly #version = ownVersion();
+  readonly #view: TrustStateObserver;
+  /** Rotates the CA that lockwarden manages itself. Null if the user supplies the serving certificate. */
+  readonly #rotator: CertificateRotator | null;
+  readonly #source: ServingCertificateSource;
+  readonly #repair: CaBundleRepair;
+  readonly #firstTrust: StartupCaPropagationWait;
+  /** The state of this replica's serving certificate, as reported to the other replicas. Null before the first check. */
+  #state: ReplicaState | null = null;
+  /** The next step of the certificate rotation, which this replica publishes while it leads. Null on a follower. */
+  #plan: ReportedCertRotationPlan | null = null;
+
+  constructor(options: Options) {
+    const { config, metrics, serverTime, clock, sleep, logger, roster, servers, issuer } = options;
+    const source = config.certificates;
+    this.#options = options;
+    this.#repair = new CaBundleRepair(options);
+    this.#firstTrust = new StartupCaPropagationWait(clock);
+    this.#view = new TrustStateObserver({
+      clock,
+      hosts: source.kind === 'own' ? webhookCertificateHostnames(config) : [webhookTlsServerName(config)],
+      lifetimes:
+        source.kind === 'own' ? source.lifetimes : lifetimesForExternalCertificate(source.publishDwellMs),
+      nowMs: () => serverTime.atLeastMs,
+      replicas: () => roster.living(),
+      unheard: () => roster.unheard(),
+    });
+    [this.#source, this.#rotator] = this.#createSource();
+    this.serving = new ServingCertificateReloader({
+      source: this.#source,
+      view: this.#view,
+      servers,
+      issuer,
+      sleep,
+      isStandalone: options.isStandalone,
+      onChecked: (...result) => this.#checked(...result),
+      onReload: () => metrics.certificates.reloads.inc(),
+      onFailure: () => metrics.certificates.failures.inc(),
+      logger,
+    });
+  }
+
+  get isServing(): boolean {
+    return this.serving.served !== null;
+  }
+
+  start(): void {
+    this.#source.start();
+    this.serving.start();
+  }
+
+  async stop(): Promise<void> {
+    await this.serving.stop();
+    await Promise.all([this.#repair.stop(), this.#rotator?.stop(), this.#source.stop()]);
+  }
+
+  async run(term: Term): Promise<void> {
+    await this.#rotator?.run(term);
+    this.#planned(null);
+  }
+
+  wake(): void {
+    this.#rotator?.wake();
+  }
+
+  /**
+   * Reads the Secret with lockwarden's CA directly, because the watch on it may be behind. A Forbidden error is ignored: the CAs that are
+   * already in the `caBundle` then stay there anyway.
+   * @throws KubeError
+   */
+  async refresh(): Promise<void> {
+    if (this.#source instanceof CaSecretStore)
+      await this.#source.refresh().catch(nullOnErrorKind('forbidden'));
+  }
+
+  observe(configuration: WebhookConfiguration | null): void {
+    this.#view.observe(configuration);
+    // Only a process with a leader election stays unready until API servers have loaded the CA. A standalone process (`--webhook-url`) is
+    // called at its own URL, whether it is ready or not.
+    if (!this.#options.isStandalone) this.#firstTrust.observe(configuration);
+    this.#changed();
+  }
+
+  #createSource(): readonly [ServingCertificateSource, CertificateRotator | null] {
+    const { config, isStandalone, identity, client, metrics, clock, sleep, logger } = this.#options;
+    const { namespace, certificates: source } = config;
+    const common = { client, namespace, clock, sleep, logger, onChange: () => this.#changed() };
+    const external = { ...common, onRejected: () => metrics.certificates.failures.inc() };
+    if (source.kind === 'folder') return [certificateSourceFromFolder(source.path, external), null];
+    if (source.kind === 'secret') return [certificateSourceFromSecret(source.name, external), null];
+    const store = new CaSecretStore({ ...common, isStandalone, identity });
+    const rotator = new CertificateRotator({
+      store,
+      issuer: this.#options.issuer,
+      sleep,
+      view: this.#view,
+      onPlan: (plan) => this.#planned(plan),
+      onStep: (step, why) => this.#recordStep(step, why),
+      onFailure: () => metrics.certificates.failures.inc(),
+      logger,
+    });
+    return [store, rotator];
+  }
+
+  #changed(): void {
+    this.serving.wake();
+    this.#options.leadership.wakeTasks();
+  }
+
+  #checked(
+    served: LeafCertificate | null,
+    { problem, works }: LeafTrustStatus,
+    offer: CertificateSourceContent,
+    facts: ObservedTrustState,
+  ): void {
+    const { failures, leadership, readiness, metrics } = this.#options;
+    const { expiry } = metrics.certificates;
+    const isEarly = this.#firstTrust.isAwaited(served !== null, facts.nowMs);
+    const why = problem ?? (isEarly ? 'API servers are given time to load its CA' : 'ok');
+    // The replica is ready if the `caBundle` of at least one webhook in the configuration trusts its certificate. One webhook with a wrong
+    // CA must not stop the calls to the other webhooks.
+    readiness.set('certificate', served !== null && works && !isEarly, why);
+    // A problem with the certificate's source is reported as a failing task only if the user supplies the certificate, because a person
+    // must fix it. The leader repairs lockwarden's own Secret.
+    if (this.#rotator !== null || offer.problem === undefined) failures.worked('CertificateSource');
+    else failures.failed('CertificateSource', offer.problem);
+    const last = served && firstToExpireInChain(served, [...new Set(facts.bundles)].join('\n'), facts.nowMs);
+    if (last !== null) expiry.set({ certificate: 'leaf' }, last.notAfterMs / 1000);
+    const authorityEndsMs = offer.issuer?.certificate.notAfterMs ?? null;
+    if (authorityEndsMs !== null) expiry.set({ certificate: 'authority' }, authorityEndsMs / 1000);
+    this.#state = {
+      servesLeaf: served?.certificate.fingerprint ?? null,
+      leafNotAfterMs: last?.notAfterMs ?? null,
+      endsWith: last
+        ? { what: describeCertificate(last, served.certificate), notBeforeMs: last.notBeforeMs }
+        : undefined,
+      needs: caFingerprintsNeededByReplica(offer, served, facts),
+      hesitates: problem,
+      version: this.#version,
+    };
+    this.#report();
+    // The leader does not patch the `caBundle` separately, because it writes the whole webhook configuration anyway.
+    if (leadership.leads) this.#repair.check(null);
+    else this.#follow(served, problem, offer, facts);
+  }
+
+  /**
+   * Lets a follower add the CA that it needs to the `caBundle`, or issue its own certificate, if no leader does so. During a rollout, the
+   * leader may use a different source of certificates than this replica.
+   */
+  #follow(
+    served: LeafCertificate | null,
+    problem: string | null,
+    offer: CertificateSourceContent,
+    facts: ObservedTrustState,
+  ): void {
+    const required = pemOf(authoritiesNeededByCertificateSource(offer, facts.nowMs));
+    const isWaiting = problem !== null || served?.certificate.pem !== offer.leaf?.certificate.pem;
+    this.#repair.check(isWaiting && !isCaInEveryBundle(facts.bundles, required) ? required : null);
+    if (served !== null) return;
+    const replicas = this.#options.roster.living();
+    // If a replica has a user-supplied certificate, and no replica has published a plan for rotating lockwarden's own CA, the leader does
+    // not manage that CA. This follower then takes the rotation steps itself.
+    if (replicas.some(({ brought }) => brought) && !replicas.some(({ plan }) => plan))
+      this.#rotator?.stepAsFollower();
+  }
+
+  #planned(plan: RotationPlan | null): void {
+    const { isStandalone, metrics, serverTime } = this.#options;
+    metrics.certificates.nextStep.set((plan?.next.atMs ?? 0) / 1000);
+    // A standalone process (`--webhook-url`) does not publish its plan for the certificate rotation. Nobody else reads it, and publishing
+    // would only wake the process itself.
+    if (isStandalone) return;
+    this.#plan = plan && certRotationPlanToReport(this.#plan, plan, serverTime.atLeastMs ?? 0);
+    this.#report();
+  }
+
+  #report(): void {
+    if (this.#state === null) return;
+    this.#options.roster.report({ ...this.#state, plan: this.#plan ?? undefined });
+  }
+
+  #recordStep(step: string, why: string): void {
+    const { config, isStandalone, metrics } = this.#options;
+    metrics.certificates.steps.inc({ step });
+    if (isStandalone) return;
+    this.#options.events.record({
+      regarding: { apiVersion: 'v1', kind: 'Secret', namespace: config.namespace, name: caSecretName },
+      type: step === 'replaceBroken' ? 'Warning' : 'Normal',
+      reason: 'CertificateRotation',
+      action: `${step.charAt(0).toUpperCase()}${step.slice(1)}`,
+      note: `${step}: ${why}`,
+    });
+  }
+}

@@ -1,0 +1,208 @@
+/** Publishes this replica's state in a ConfigMap that lists all replicas (the roster), and watches the others' states there. */
+import type { ConfigMap } from '../../kube-client/objects.ts';
+import { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
+import { configMaps } from '../../kube-client/resources.ts';
+import { abortAfter, untilAborted } from '../../runtime/ports.ts';
+import type { ReplicaTaskFailure } from './tasks.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { CertificateSource } from './config.ts';
+import type { PickDependencies } from './context.ts';
+import { ConfigMapPublisher, type ConfigMapPublisherOptions } from './publisher.ts';
+import type { Leadership } from './leadership.ts';
+import {
+  nextLastReplicaReportAndOutage,
+  replicaLivenessReferenceTimeMs,
+  recentlyReportingReplicas,
+  replicasConfigMapLabels,
+  replicasConfigMapName,
+  readReplicaReports,
+  type LastReplicaReportAndOutage,
+  type ReplicaReport,
+  type ReplicaState,
+} from './presence.ts';
+
+/** LIMIT: five replicas that each rewrite their key in the ConfigMap this often make one small write a second. */
+const intervalMs = 5_000;
+/**
+ * LIMIT: a replica that has stopped reporting stays listed for this long. So an administrator can see it until Kubernetes evicts the pods
+ * of an unreachable node.
+ */
+const forgottenMs = 5 * 60_000;
+/** LIMIT: the timeout for removing a stopping replica from the ConfigMap of replicas. The whole shutdown has only a few seconds. */
+const removeTimeoutMs = 1_000;
+
+type Options = ConfigMapPublisherOptions &
+  PickDependencies<'clock' | 'failures' | 'isStandalone' | 'serverTime', 'certificates'> & {
+    readonly leadership: Pick<Leadership, 'wakeTasks' | 'leads'>;
+  };
+
+/** The list of lockwarden's replicas and their states. A standalone process (`--webhook-url`) lists only itself, in memory. */
+export class ReplicaRoster extends ConfigMapPublisher<Options> {
+  readonly #name: string;
+  readonly #observed: SingleObjectWatch<ConfigMap>;
+  #state: ReplicaState | null = null;
+  #parsed: { readonly object: ConfigMap | null; readonly replicas: readonly ReplicaReport[] } | null = null;
+  /**
+   * The replicas that the ConfigMap listed before somebody deleted it, and that have not reappeared. A replica that is cut off from the API
+   * server cannot list itself again, but may still be running.
+   */
+  #lost: readonly ReplicaReport[] = [];
+  #reports: LastReplicaReportAndOutage | null = null;
+  /** The latest periodic write of this replica's key in the ConfigMap of replicas. A shutdown waits for that write. */
+  #reporting: Promise<unknown> = Promise.resolve();
+  #isLeaving = false;
+
+  constructor(options: Options) {
+    super(options, {
+      name: replicasConfigMapName,
+      labels: replicasConfigMapLabels,
+      check: (signal) => (this.#reporting = this.#publish(signal)),
+      onError: (error) => {
+        if (!this.hasFailed)
+          options.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'presence not told');
+      },
+      outdatedIn: (list) =>
+        options.leadership.leads
+          ? readReplicaReports(list).flatMap((it) => (this.#isForgotten(it) ? it.name : []))
+          : [],
+      retryMs: intervalMs,
+    });
+    this.#name = options.config.replicaName;
+    this.#observed = new SingleObjectWatch(
+      { ...configMaps, namespace: options.config.namespace, name: replicasConfigMapName },
+      { ...options, what: `configmap/${replicasConfigMapName}`, onChange: () => this.#changed() },
+    );
+    options.failures.onChange(() => this.wake());
+  }
+
+  override start(): void {
+    if (this.options.isStandalone) return;
+    super.start();
+    this.#observed.start();
+  }
+
+  /**
+   * Stops publishing this replica's state, and removes it from the ConfigMap that lists all replicas, so that the leader's certificate
+   * rotation does not wait for this replica.
+   */
+  override async stop(): Promise<void> {
+    if (this.options.isStandalone) return;
+    await Promise.all([super.stop(), this.#observed.stop()]);
+    await this.write(null, abortAfter(removeTimeoutMs, this.options.sleep)).catch(() => undefined);
+  }
+
+  /** Sets the state that this replica publishes to the others. A change is written at once. */
+  report(state: ReplicaState): void {
+    if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
+    this.#state = state;
+    if (this.options.isStandalone) this.options.leadership.wakeTasks();
+    else this.wake();
+  }
+
+  /** The states that all replicas have published in their shared ConfigMap, cached because they are read more often than they change. */
+  get #replicas(): readonly ReplicaReport[] {
+    const { object } = this.#observed;
+    if (this.#parsed?.object !== object) {
+      const replicas = readReplicaReports(object);
+      const lost = object === null ? [...this.#lost, ...(this.#parsed?.replicas ?? [])] : this.#lost;
+      this.#lost = lost.filter(({ name }) => !replicas.some((each) => each.name === name));
+      this.#parsed = { object, replicas };
+    }
+    return this.#parsed.replicas;
+  }
+
+  living(): readonly ReplicaReport[] {
+    if (!this.options.isStandalone)
+      return recentlyReportingReplicas(
+        this.#replicas,
+        replicaLivenessReferenceTimeMs(this.#reports, this.#nowMs),
+      );
+    return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
+  }
+
+  failures(): readonly ReplicaTaskFailure[] {
+    const others = this.living().filter(({ name }) => name !== this.#name);
+    return [...this.#failuresToReport(), ...others.flatMap(({ failures }) => failures ?? [])];
+  }
+
+  /**
+   * Returns the task failures that this replica publishes in the ConfigMap of replicas. Besides its own, these are the failures of replicas
+   * that cannot write that ConfigMap, and have reported them in responses to webhook probes instead.
+   */
+  #failuresToReport(): readonly ReplicaTaskFailure[] {
+    const punctual = this.living().filter(({ saidAtMs }) => this.#nowMs - saidAtMs < 1.5 * intervalMs);
+    const reporting = [this.#name, ...punctual.map(({ name }) => name)];
+    return [...this.options.failures.current, ...this.options.failures.overheardExcept(reporting)];
+  }
+
+  /** Returns the replicas that have stopped reporting without announcing a shutdown, for `forgottenMs` after their last report. */
+  unheard(): readonly ReplicaReport[] {
+    const names = new Set(this.living().map(({ name }) => name));
+    return [...this.#replicas, ...this.#lost].filter(
+      (each) => !names.has(each.name) && each.leaves !== true && !this.#isForgotten(each),
+    );
+  }
+
+  /**
+   * Announces this replica's shutdown to the other replicas. Resolves to true if no remaining replica serves a TLS certificate, so that
+   * this is the last one. A replica that has a certificate counts even if it is unready for another reason. Never throws.
+   */
+  async leave(signal: AbortSignal): Promise<boolean> {
+    if (this.options.isStandalone) return true;
+    this.#isLeaving = true;
+    // A periodic ConfigMap write in flight must end first, or it could overwrite the announcement of the shutdown.
+    await Promise.race([this.#reporting.catch(() => undefined), untilAborted(signal)]);
+    let list = this.#observed.object;
+    try {
+      // The response to the patch has the list of replicas right after this write. So if several replicas shut down at once, the last
+      // writer sees that all the others are leaving.
+      list = await this.write(this.#line(), signal);
+    } catch (error) {
+      this.options.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
+    }
+    const others = recentlyReportingReplicas(readReplicaReports(list), this.#nowMs).filter(
+      ({ name }) => name !== this.#name,
+    );
+    return others.every(({ leaves, servesLeaf }) => leaves === true || servesLeaf === null);
+  }
+
+  async #publish(signal: AbortSignal): Promise<number> {
+    const line = this.#line();
+    if (line === null) return intervalMs;
+    await this.write(line, signal);
+    this.#reports = nextLastReplicaReportAndOutage(this.#reports, this.#nowMs);
+    return intervalMs;
+  }
+
+  #isForgotten({ saidAtMs }: ReplicaReport): boolean {
+    return this.#nowMs - saidAtMs > forgottenMs;
+  }
+
+  /** A lower bound on the API server's time. While that is unknown the value is 0, so that all listed replicas count as live. */
+  get #nowMs(): number {
+    return this.options.serverTime.atLeastMs ?? 0;
+  }
+
+  #changed(): void {
+    // If this replica's key in the ConfigMap of replicas was deleted, it is written again at once. Otherwise the leader would rotate the
+    // certificates without waiting for this replica.
+    if (!Object.hasOwn(this.#observed.object?.data ?? {}, this.#name)) this.wake();
+    this.options.leadership.wakeTasks();
+  }
+
+  /** The value for this replica's key in the ConfigMap. Null if there is nothing to report yet, or the server's time is unknown. */
+  #line(): object | null {
+    const saidAtMs = this.options.serverTime.atLeastMs;
+    const failures = this.#failuresToReport();
+    // A replica that cannot read its certificate has no certificate state, and must still publish its task failures.
+    const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
+    if (state === null || saidAtMs === null) return null;
+    const brought = describeExternal(this.options.config.certificates);
+    return { ...state, brought, saidAtMs, ...(this.#isLeaving && { leaves: true }) };
+  }
+}
+
+function describeExternal(source: CertificateSource): string | undefined {
+  if (source.kind === 'own') return undefined;
+  return source.kind === 'secret' ? `secret/${source.name}` : `the folder ${source.path}`;
+}

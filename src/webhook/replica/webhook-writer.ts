@@ -1,0 +1,283 @@
+/**
+ * Watches lockwarden's ValidatingWebhookConfiguration on every replica. The leading replica also writes the configuration, which it builds
+ * from the policies and the CA bundle.
+ */
+import { get } from '../../kube-client/requests.ts';
+import type { WebhookConfiguration } from '../../kube-client/objects.ts';
+import { splitBundle } from '../../certificates/bundle.ts';
+import { annotationLockKinds, specLockKinds } from '../../core/lock.ts';
+import { NotLeading, type Term } from '../../election/term.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { defaultRequestTimeoutMs } from '../../kube-client/client.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import { ObjectReconciler, type ObjectReconcileResult } from '../../kube-client/object-reconciler.ts';
+import { Loop } from '../../runtime/loop.ts';
+import { untilAborted } from '../../runtime/ports.ts';
+import {
+  ownWebhookConfigurationName,
+  webhookConfigurationPlace,
+  desiredWebhookConfiguration,
+} from '../registration/webhook-configuration.ts';
+import { webhookDrift } from '../registration/webhook-drift.ts';
+import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
+import { webhookAddress } from './address.ts';
+import { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
+import { groupNamespacesByWebhookSettings, nonElectionLeasesWithoutPolicy } from '../../policy/classes.ts';
+import { RateLimitedPolicyComputation } from '../../policy/derived.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { CommonDependencyKeys, PickDependencies } from './context.ts';
+
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'sync',
+  'canaryFailsOpen' | 'enforcement' | 'fences' | 'inspectRenewals' | 'namespace' | 'port' | 'webhookUrl'
+> {
+  readonly store: PolicyStore;
+  readonly certificates: {
+    readonly isServing: boolean;
+    readonly serving: { caBundle(): string | null };
+    observe(configuration: WebhookConfiguration | null): void;
+    refresh(): Promise<void>;
+  };
+}
+
+/** LIMIT: changes to the webhook configuration that depend only on time are noticed this often. Others wake its writer at once. */
+const tickMs = 1_000;
+/** LIMIT: a failing write of the webhook configuration succeeds within this time after its cause is fixed. */
+const retryCapMs = 3_000;
+
+const missingReason = `the ValidatingWebhookConfiguration \`${ownWebhookConfigurationName}\` does not exist: repeat the command that installed lockwarden to have locks protected, or let it create one`;
+
+/**
+ * Computes the part of the webhook configuration that depends on policies: for which locks and writes API servers call the webhook, and
+ * with which failure policy.
+ */
+function callsOf({ store, config: { namespace, inspectRenewals } }: Options) {
+  const renewals = inspectRenewals ? 'inspect' : 'skip';
+  return {
+    leases: { renewals, ...groupNamespacesByWebhookSettings(store, specLockKinds, namespace) },
+    records: { renewals, ...groupNamespacesByWebhookSettings(store, annotationLockKinds, namespace) },
+    notLocks: nonElectionLeasesWithoutPolicy(store),
+  } as const;
+}
+
+type Calls = ReturnType<typeof callsOf>;
+
+export class WebhookConfigurationWriter implements LeaderTask {
+  readonly #options: Options;
+  readonly #calls: RateLimitedPolicyComputation<Calls>;
+  readonly #observed: SingleObjectWatch<WebhookConfiguration>;
+  readonly #registered = Promise.withResolvers<undefined>();
+  /** Resolves when lockwarden's webhook configuration is first known to be stored in the cluster. */
+  readonly registered = this.#registered.promise;
+  #kept: ObjectReconciler<WebhookConfiguration>;
+  /** The loop that reconciles the webhook configuration. Null unless this replica leads. */
+  #loop: Loop | null = null;
+  #running = Promise.resolve();
+  #built: {
+    readonly caBundle: string;
+    readonly calls: Calls;
+    readonly configuration: WebhookConfiguration;
+  } | null = null;
+  /** The `caBundle` that this replica has written last in its current leadership term. Null if it has written none yet. */
+  #published: string | null = null;
+  /** Whether this replica has read the CA's Secret and the webhook configuration directly since it became the leader. */
+  #isFresh = false;
+  #isMissing = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#calls = new RateLimitedPolicyComputation(options.store, options.clock, () => callsOf(options));
+    this.#observed = new SingleObjectWatch(webhookConfigurationPlace, {
+      ...options,
+      what: `validatingwebhookconfiguration/${ownWebhookConfigurationName}`,
+      onChange: () => this.#changed(),
+      onLost: (reason, retryInMs) => {
+        if (this.#loop !== null)
+          options.logger.warn({ reason, retryInMs }, 'watch of the webhook configuration lost');
+      },
+    });
+    this.#kept = new ObjectReconciler({
+      ...this.#options,
+      place: webhookConfigurationPlace,
+      drift: webhookDrift,
+    });
+  }
+
+  start(): void {
+    this.#observed.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#observed.stop();
+  }
+
+  wake(): void {
+    this.#loop?.wake();
+  }
+
+  /** The ValidatingWebhookConfiguration as the watch last delivered it. Null if it does not exist, or has not been read yet. */
+  get configuration(): WebhookConfiguration | null {
+    return this.#observed.object;
+  }
+
+  /** Confirms a deletion of the webhook configuration by a direct read, as the watch may have missed a new one. @throws KubeError */
+  async isDeleted(signal: AbortSignal): Promise<boolean> {
+    if (!this.#observed.known || this.configuration !== null) return false;
+    return (await get(this.#options.client, webhookConfigurationPlace, { signal })) === null;
+  }
+
+  /**
+   * Makes the leader read the webhook configuration again, and restore it if it has drifted. Call this when the configuration may have been
+   * edited, or does not seem to be in effect.
+   */
+  recheck(): void {
+    this.#kept.invalidate();
+    this.wake();
+  }
+
+  async run(term: Term): Promise<void> {
+    this.#kept = new ObjectReconciler({
+      ...this.#options,
+      place: webhookConfigurationPlace,
+      drift: webhookDrift,
+    });
+    this.#published = null;
+    this.#isFresh = this.#options.isStandalone;
+    this.#loop = new Loop({
+      check: () => this.#check(term),
+      onError: (error, retryInMs) => this.#failed(error, retryInMs),
+      backoff: { baseMs: 200, capMs: retryCapMs },
+      sleep: this.#options.sleep,
+    });
+    this.#running = this.#loop.run(term.signal);
+    await this.#running;
+    this.#loop = null;
+    // After losing the leadership, the replica's `/readyz` reports whether the stored webhook configuration has webhooks, and not the last
+    // write error from its time as the leader.
+    if (!this.#options.isStandalone && this.#observed.known) this.#setRegistered(this.#hasEntries);
+  }
+
+  /**
+   * Unregisters the webhook, after this process has stopped leading. It deletes the webhook configuration if this process created it, and
+   * otherwise empties its list of webhooks. A configuration that another lockwarden has written is left unchanged.
+   *
+   * @throws KubeError; `aborted` if `signal` aborts
+   */
+  async remove(signal: AbortSignal): Promise<void> {
+    // The reconciliation loop must end first, or a write in flight could restore the webhook configuration after its removal.
+    await Promise.race([this.#running, untilAborted(signal)]);
+    const ours = [this.#desired, this.#kept.applied].filter((each) => each !== null);
+    if (ours.length === 0) return;
+    const found = { isOurs: false };
+    const isCreatedHere = (stored: WebhookConfiguration): boolean => {
+      // The stored configuration belongs to this process if its address and CA bundle match either the desired or the last applied version.
+      // Both are compared, because a write without a response may or may not have been stored.
+      found.isOurs = ours.some((each) =>
+        webhookDrift(stored, each).every((path) => !path.includes('.clientConfig')),
+      );
+      return found.isOurs && this.#kept.isCreator(stored);
+    };
+    if (!(await this.#kept.remove(isCreatedHere, signal))) {
+      if (!found.isOurs) return;
+      const writeTimeoutMs = (): number => defaultRequestTimeoutMs;
+      await this.#kept.keep({ ...ours[0], webhooks: [] }, { signal, writeTimeoutMs, mayCreate: false });
+    }
+    this.#setRegistered(false);
+    this.#options.logger.info({ configuration: ownWebhookConfigurationName }, 'webhook removed');
+  }
+
+  get #desired(): WebhookConfiguration | null {
+    return this.#built?.configuration ?? null;
+  }
+
+  get #hasEntries(): boolean {
+    return (this.#observed.object?.webhooks ?? []).length > 0;
+  }
+
+  #changed(): void {
+    if (!this.#observed.known) return;
+    this.#options.certificates.observe(this.#observed.object);
+    // A standalone process (`--webhook-url`) counts the webhook as registered only after its own write, because the stored configuration may be left
+    // over from a dead process.
+    if (!this.#options.isStandalone) this.#setRegistered(this.#hasEntries);
+    this.recheck();
+  }
+
+  async #check(term: Term): Promise<number> {
+    const { sync, certificates } = this.#options;
+    // A new leader first reads the CA's Secret and the webhook configuration directly. If it was cut off from the API server, its watches
+    // may be behind, and it would drop newer CAs from the `caBundle`.
+    if (!this.#isFresh) await Promise.all([certificates.refresh(), this.#observed.refresh()]);
+    this.#isFresh = true;
+    const caBundle = certificates.serving.caBundle();
+    if (caBundle === null || !sync.isDone) return tickMs;
+    // The webhook is first registered only once this replica serves a certificate. An existing registration is updated without waiting for
+    // that, because API servers are already calling the webhook.
+    if (!certificates.isServing && !this.#hasEntries) return tickMs;
+    const desired = this.#configurationFor(caBundle, this.#calls.read().value);
+    const result = await this.#kept.keep(desired, { ...leaderOnlyWriteOptions(term), mayCreate: true });
+    this.#report(result, caBundle);
+    return result.kind === 'contested' ? result.waitMs : tickMs;
+  }
+
+  /**
+   * Builds the desired webhook configuration, and caches it. The leader reconciles every second, and in a large cluster the configuration
+   * takes milliseconds to build and to compare.
+   */
+  #configurationFor(caBundle: string, calls: Calls): WebhookConfiguration {
+    if (this.#built?.caBundle === caBundle && this.#built.calls === calls) return this.#built.configuration;
+    const { config, identity } = this.#options;
+    const configuration = desiredWebhookConfiguration({
+      address: webhookAddress(config, identity.port),
+      caBundle,
+      ownNamespace: config.namespace,
+      enforcement: config.enforcement,
+      ...calls,
+      reviewsFences: config.fences,
+      canaryFailsOpen: config.canaryFailsOpen,
+    });
+    this.#built = { caBundle, calls, configuration };
+    return configuration;
+  }
+
+  #report(result: ObjectReconcileResult, caBundle: string): void {
+    const { logger } = this.#options;
+    const configuration = ownWebhookConfigurationName;
+    if (result.kind === 'missing') {
+      const reason = `${missingReason} (${result.rejection?.message ?? ''})`;
+      if (!this.#isMissing) logger.error({ reason }, 'webhook configuration missing');
+      this.#isMissing = true;
+      this.#setRegistered(false, reason);
+      return;
+    }
+    this.#isMissing = false;
+    this.#setRegistered(result.kind === 'kept');
+    if (result.kind === 'contested') return;
+    const { changed, wasEdited } = result;
+    if (wasEdited) logger.warn({ configuration, changed }, 'webhook configuration put back');
+    if (this.#published === null) logger.info({ configuration, written: changed }, 'webhook registered');
+    else if (this.#published !== caBundle)
+      logger.info({ authorities: splitBundle(caBundle).length }, 'trust published');
+    this.#published = caBundle;
+  }
+
+  #failed(error: unknown, retryInMs: number): void {
+    const { logger, metrics } = this.#options;
+    const reason = messageOf(error);
+    const defect = error instanceof KubeError || error instanceof NotLeading ? {} : { err: error };
+    const fields = { reason, ...defect, retryInMs };
+    const isRepair = JSON.stringify(this.#desired) === JSON.stringify(this.#kept.applied);
+    if (isRepair) logger.error(fields, 'webhook configuration not put back');
+    else logger.warn(fields, 'webhook not registered');
+    this.#setRegistered(false, reason);
+    metrics.certificates.failures.inc();
+  }
+
+  #setRegistered(isRegistered: boolean, reason = 'not registered'): void {
+    const { isStandalone, readiness } = this.#options;
+    const why = isRegistered ? 'ok' : reason;
+    if (isStandalone) readiness.set('webhook', isRegistered, why);
+    else readiness.setDetail('webhook', isRegistered, why);
+    if (isRegistered) this.#registered.resolve(undefined);
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * Notices that an administrator has turned lockwarden off by deleting its webhook configuration. Otherwise the failing webhook probes would
+ * look like an outage, and would activate the stand-in.
+ */
+import { Loop } from '../runtime/loop.ts';
+import { messageOf } from '../runtime/errors.ts';
+import type { HeartbeatLeaseRenewer } from './heartbeat/heartbeat.ts';
+import type { PickDependencies } from './replica/context.ts';
+import type { WebhookConfigurationWriter } from './replica/webhook-writer.ts';
+
+interface Options extends PickDependencies<'clock' | 'controls' | 'logger' | 'serverTime' | 'sleep'> {
+  readonly webhookWriter: Pick<WebhookConfigurationWriter, 'isDeleted'>;
+  readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'proven'> | null;
+  readonly onChange: () => void;
+}
+
+/**
+ * LIMIT: the interval between checks for a deleted webhook configuration. The stand-in stays inactive for at least seven seconds after the
+ * deletion, and two checks must fit into that time.
+ */
+const intervalMs = 1_500;
+
+export class WebhookConfigDeletionDetector extends Loop {
+  readonly #options: Options;
+  #wasDeleted = false;
+
+  constructor(options: Options) {
+    const { logger, sleep } = options;
+    super({
+      check: (signal) => this.#check(signal),
+      onError: (error) => logger.warn({ reason: messageOf(error) }, 'webhook configuration not read'),
+      retryMs: intervalMs,
+      sleep,
+    });
+    this.#options = options;
+  }
+
+  async #check(signal: AbortSignal): Promise<number> {
+    const { controls, clock, serverTime, logger, webhookWriter, heartbeat, onChange } = this.#options;
+    const [sentAt, serverAt] = [clock.monotonicMs(), serverTime.atLeastMs];
+    const isDeleted = await webhookWriter.isDeleted(signal);
+    // lockwarden counts as turned off only if the webhook configuration is missing in two checks in a row. A process that has the
+    // permission to create the configuration restores it at once.
+    const isOff = isDeleted && this.#wasDeleted;
+    this.#wasDeleted = isDeleted;
+    if (isOff && serverAt !== null) heartbeat?.proven({ sentAt, serverAt });
+    if (isOff === controls.isTurnedOff) return intervalMs;
+    controls.isTurnedOff = isOff;
+    if (isOff) logger.warn({ reason: 'its webhook configuration does not exist' }, 'lockwarden turned off');
+    else logger.info({}, 'lockwarden turned on');
+    onChange();
+    return intervalMs;
+  }
+}

@@ -1,0 +1,92 @@
+/** Creates the webhook's HTTPS listener, and connects it to the logic that decides whether to allow a write to a lock. */
+import { lockExists } from '../kube-client/lock-exists.ts';
+import { LockUpdateWaiter } from './judge/update-waiter.ts';
+import { createAdmissionRequestHandler, type DecisionListener } from './judge/handler.ts';
+import { Judge } from './judge/judge.ts';
+import type { LockRef } from '../core/lock.ts';
+import { HolderProcessChecker } from '../kube-client/holder-processes.ts';
+import { suspendedSettings } from './judge/suspension.ts';
+import type { Log } from './log/logger.ts';
+import { requestLimits } from './https/limits.ts';
+import type { AdmissionDecisionReporter } from './log/decision-reporter.ts';
+import type { PolicyStore } from '../policy/store.ts';
+import { replicaFailuresAsWarnings } from './replica/stored-failures.ts';
+import type { CommonDependencyKeys, PickDependencies } from './replica/context.ts';
+import { LockFactsConfigMapReader } from './facts/published-facts.ts';
+import type { PolicyMistakeChecker } from '../features/lint/policy-checks.ts';
+import type { LocksUnderPolicyTest } from './policies/tested-locks.ts';
+import { createHttpsListener, type WebhookListener } from './replica/platform.ts';
+
+type Options = PickDependencies<
+  CommonDependencyKeys | 'controls' | 'failures' | 'identity' | 'memories' | 'metrics' | 'readiness',
+  'namespace'
+>;
+
+/** Creates the webhook's HTTPS listener, which has no serving certificate until its `reload` method is first called. */
+export function createWebhookServer(
+  options: Options,
+  store: PolicyStore,
+  reporter: Pick<AdmissionDecisionReporter, 'report'>,
+  createListener = createHttpsListener,
+  checks?: PolicyMistakeChecker,
+  tested?: LocksUnderPolicyTest,
+): WebhookListener {
+  const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = options;
+  const settingsFor = (lock: LockRef) => {
+    // A lock that `lockwarden test` is using is checked as if the cluster's default enforcement were `Deny`, so that the test shows what
+    // the policies will do once they are enforced.
+    const effective = tested?.has(lock) === true ? store.resolveEnforcing(lock) : store.effectiveFor(lock);
+    const settings = effective?.settings ?? null;
+    return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;
+  };
+  const processes = new HolderProcessChecker(client, undefined, options.sleep);
+  const published = new LockFactsConfigMapReader(options);
+  const judge = new Judge({
+    memories,
+    monotonicNow: () => clock.monotonicMs(),
+    settingsFor,
+    waits: new LockUpdateWaiter({
+      memories,
+      clock,
+      sleep: options.sleep,
+      exists: (lock) => lockExists(client, lock),
+    }),
+    ownNamespace: config.namespace,
+    testedUntilMs: (lock) => tested?.untilMs(lock) ?? null,
+    // lockwarden's own user may release another holder's lock only if the lock's policy asks for the early release of dead holders. The
+    // user name alone is not enough: a person who runs lockwarden outside the cluster may share it.
+    isReleaser: ({ lock, requester }) =>
+      requester.username === identity.username &&
+      store.effectiveFor(lock)?.deadHolder.action.startsWith('Release') === true,
+    processOf: (question, deadlineMs) => processes.lookUp(question, deadlineMs),
+    publishedFacts: (lock, deadlineMs) => published.read(lock, deadlineMs),
+    metrics,
+  });
+  const app = {
+    judge: createAdmissionRequestHandler(judge, reportAfterAnswer(reporter, log), checks?.reviewer, () =>
+      replicaFailuresAsWarnings(options.failures.current),
+    ),
+    settingsFor,
+    ownNamespace: config.namespace,
+    limits: requestLimits,
+    clock,
+    log,
+    metrics: metrics.webhook,
+  };
+  return createListener(app, readiness);
+}
+
+/**
+ * Defers the report of an admission decision until the next tick, when the response has been written. A longer delay would keep the request
+ * in memory, and under load many requests would survive the garbage collector's young generation.
+ */
+function reportAfterAnswer(reporter: Pick<AdmissionDecisionReporter, 'report'>, log: Log): DecisionListener {
+  return (write, decision, reviewUid) =>
+    process.nextTick(() => {
+      try {
+        reporter.report(write, decision, reviewUid);
+      } catch (error) {
+        log.error({ err: error }, 'a decision could not be told of');
+      }
+    });
+}

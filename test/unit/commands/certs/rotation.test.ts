@@ -1,0 +1,61 @@
+import { describe, expect, it } from 'vitest';
+import { caBundleOfSecretState, type CaSecretState } from '../../../../src/certificates/authority-state.ts';
+import { installationCertsInfoOf } from '../../../../src/commands/certs/facts.ts';
+import { RotationTracker } from '../../../../src/commands/certs/rotation.ts';
+import { step } from '../../certificates/support/rotation.ts';
+import {
+  configurationOf,
+  installation,
+  leafOf,
+  nowMs,
+  prepared,
+  replicasOf,
+  secretOf,
+  state,
+  switched,
+} from '../../inspect/support/certificates.ts';
+
+describe('a rotation that was asked for', () => {
+  const request = { what: 'authority', token: 'T' } as const;
+  const facts = (held: CaSecretState, bundles: readonly string[], serves: readonly string[]) =>
+    installationCertsInfoOf(
+      installation({
+        secret: secretOf(held, 'authority:T'),
+        configuration: configurationOf(...bundles),
+        replicas: replicasOf(
+          Object.fromEntries(serves.map((servesLeaf, i) => ['ab'[i] ?? '', { servesLeaf }])),
+        ),
+      }),
+    );
+
+  it('reports each step', async () => {
+    const old = leafOf(state);
+    const wide = caBundleOfSecretState(prepared, nowMs);
+    const confirmed = await step(switched, 'confirm', nowMs);
+    const polls = [
+      facts(state, [caBundleOfSecretState(state, nowMs)], [old, old]),
+      facts(prepared, [caBundleOfSecretState(state, nowMs)], [old, old]),
+      facts(prepared, [wide], [old, old]),
+      facts(switched, [wide], [leafOf(switched), old]),
+      facts(confirmed, [wide], [leafOf(confirmed), leafOf(confirmed)]),
+    ];
+    const tracker = new RotationTracker(request);
+    const progress = polls.map((each) => {
+      const { done, waitsFor } = tracker.update(each);
+      return [done.map((line) => line.split(':')[0]).join(' '), waitsFor === null ? 'confirmed' : 'waiting'];
+    });
+    expect(progress).toEqual([
+      ['', 'waiting'],
+      ['prepared', 'waiting'],
+      ['prepared published', 'waiting'],
+      ['prepared published switched', 'waiting'],
+      ['prepared published switched confirmed', 'confirmed'],
+    ]);
+    expect(new RotationTracker(request).update(polls[3]!).waitsFor).toMatch(/b/);
+  });
+
+  it('is replaced by a later request, and says so', () => {
+    const later = installationCertsInfoOf(installation({ secret: secretOf(state, 'leaf:another') }));
+    expect(() => new RotationTracker(request).update(later)).toThrow('another request replaced');
+  });
+});

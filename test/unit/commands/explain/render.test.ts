@@ -1,0 +1,79 @@
+import { describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { renderExplanation } from '../../../../src/commands/explain/render.ts';
+import { explained, held, type Situation } from '../../inspect/support/explanations.ts';
+import { local } from '../../policy/policies.ts';
+
+describe('explain', () => {
+  const fences = ['lockfence/team/operator (Deny)'];
+  const command = 'lockwarden release lease/election -n team --reason TEXT';
+  const unreadable = { ...held, reading: { kind: 'unreadable', why: 'it is not JSON' } } as const;
+
+  it.each<[string, Situation]>([
+    ['\nFences: lockfence/team/operator (Deny).\n', { fences }],
+    ['\nFences: lockfence/team/operator (Deny).\n', { fences, namespace: 'kube-system' }],
+    ['While lockwarden is down, the stand-in rejects', {}],
+    ['While lockwarden is down, a policy fails closed', { whileDown: 'Closed' }],
+    ['While lockwarden is down, whoever may', { whileDown: 'Nothing' }],
+    ['Its record cannot be read (it is not JSON)', { state: unreadable }],
+    [
+      'If the holder is dead: lockwarden release lease/election -n team --force --reason TEXT',
+      {
+        state: null,
+        protection: { state: 'Enforcing', gaps: [] },
+        tombstone: { state: held, observation: null, holderPod: null, attribution: 'other' },
+      },
+    ],
+    ['\nFences are not known.\n', { limits: [{ consequence: 'fences are not known', error: null }] }],
+    [`\nIf its holder is dead: ${command}\n`, {}],
+    [`\nIts holder’s process has ended, so free it: ${command}\n`, { holderProcess: 'ended' }],
+  ])('says %j', (text, situation) =>
+    expect(renderExplanation(explained([], situation), 'table')).toContain(text),
+  );
+
+  it.each<[RegExp | string, Situation]>([
+    ['Fences', {}],
+    ['If its holder died now', { holderProcess: 'ended' }],
+    [/Nobody holds it|anybody may acquire/, { state: unreadable }],
+    ['While lockwarden is down', { whileDown: 'Unknown' }],
+    [command, { afterMs: 20_000 }],
+  ])('omits %s', (text, situation) =>
+    expect(renderExplanation(explained([], situation), 'table')).not.toMatch(text),
+  );
+
+  it('says what would happen if the holder died now', () => {
+    const policy = local('team', 'fast', { deadHolder: { action: 'Record' } });
+    const [waits, records] = [[], [policy]].map((policies) =>
+      renderExplanation(explained(policies), 'table'),
+    );
+    expect(waits).toContain('If its holder died now, its lease expires: no policy releases it early.');
+    expect(records).toContain('the log says when the lock could have been released');
+  });
+});
+
+describe('renderExplanation', () => {
+  it('names the rules that one policy has changed together', () =>
+    expect(renderExplanation(explained([local('team', 'p', { enforcement: 'Audit' })]), 'table')).toMatch(
+      /FROM\nPrematureTakeover and \d+ other rules +Audit +lockpolicy\/team\/p\n\n/,
+    ));
+
+  const explanation = explained([local('team', 'p', { message: 'ask the storage team' })]);
+
+  it('draws a table under sentences', () => {
+    const text = renderExplanation(explanation, 'table');
+    const [, , first, second] = text.split('\n');
+    expect(first).toBe('It is held by `a`.');
+    expect(second).toBe('A takeover now would be rejected:');
+    expect(text).toMatch(
+      /\n {2}lease\/team\/election: another identity takes the lock .*; ask the storage team; \[lockwarden U15/,
+    );
+    expect(text).toMatch(/\nSETTING {2,}VALUE {2,}FROM\n/);
+    expect(text).toMatch(/\nmessage {2,}ask the storage team {2,}lockpolicy\/team\/p\n/);
+    expect(text.split('\n').every((line) => line === line.trimEnd())).toBe(true);
+  });
+
+  it('prints the same as JSON and as YAML', () => {
+    expect(JSON.parse(renderExplanation(explanation, 'json'))).toEqual(explanation);
+    expect(parse(renderExplanation(explanation, 'yaml'))).toEqual(explanation);
+  });
+});

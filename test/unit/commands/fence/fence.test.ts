@@ -1,0 +1,105 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { admissionCollectionPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
+import {
+  leaseWatchAnchorPolicyName,
+  leaseWatchAnchorObjects,
+  fenceCommandAnchorPolicyName,
+} from '../../../../src/webhook/registration/anchors.ts';
+import { runFenceCommand } from '../../../../src/commands/fence/fence.ts';
+import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
+import { fence as operator, manifestWith } from '../../features/fences/support/fence.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
+import { testIo } from '../support/io.ts';
+
+const file = (lock: string): string => `apiVersion: v1
+kind: ConfigMap
+metadata: { name: other }
+---
+apiVersion: lockwarden.dev/v1alpha1
+kind: LockFence
+metadata: { name: operator, namespace: team }
+spec:
+  lock: ${lock}
+  candidates: { serviceAccount: operator }
+  writes: [{ resources: [configmaps] }]
+`;
+
+async function run(standardInput: string, output = 'yaml'): Promise<string> {
+  const io = testIo({ input: standardInput });
+  expect(await runFenceCommand({ files: ['-'], output }, io)).toBe(0);
+  return io.text;
+}
+
+describe('lockwarden fence', () => {
+  it('prints the objects for kubectl, the anchor first', async () => {
+    const expected = [
+      ...leaseWatchAnchorObjects('Validating', fenceCommandAnchorPolicyName),
+      ...fencePolicyAndBindings(operator),
+    ];
+    const documents = parseAllDocuments(await run(file('operator')));
+    expect(documents.map((document) => document.toJS() as unknown)).toEqual(expected);
+    expect(JSON.parse(await run(file('operator'), 'json'))).toMatchObject({ kind: 'List', items: expected });
+  });
+
+  it('says on standard error what only a replica can do', async () => {
+    const io = testIo({ input: file('operator') });
+    await runFenceCommand({ files: ['-'], output: 'yaml' }, io);
+    expect(io.errors).toMatch(/has expired.*still rejects deletions.*`lockwarden release`/);
+  });
+
+  it('finds fences in a List, such as kubectl prints', async () => {
+    const list = { apiVersion: 'v1', kind: 'List', items: [manifestWith()] };
+    expect(await run(JSON.stringify(list))).toBe(await run(file('operator')));
+  });
+
+  it('says where a mistake is', async () => {
+    await expect(run(file('No_Lock'))).rejects.toThrow(/^<standard input>:9: `spec\.lock`: /);
+    await expect(run('kind: ConfigMap\n')).rejects.toThrow('there is no LockFence');
+    await expect(run('a: [')).rejects.toThrow(/^<standard input>:\d+: /);
+  });
+});
+
+describe('the anchor', () => {
+  let cluster: Cluster;
+  const { kubeconfig } = clusterPerTest((started) => (cluster = started));
+  afterEach(() => vi.unstubAllEnvs());
+
+  function install(name: string, objects = 2): void {
+    for (const object of leaseWatchAnchorObjects('Validating', name).slice(0, objects))
+      cluster.lists.set(admissionCollectionPathOf(object), [object]);
+  }
+
+  async function isPrinted(isPiped: boolean, flags: object = { kubeconfig }): Promise<boolean> {
+    const io = testIo({ input: file('operator') });
+    expect(await runFenceCommand({ files: ['-'], output: 'yaml', ...flags }, io, isPiped)).toBe(0);
+    expect(io.text).toContain('lockwarden-fence-team.operator');
+    return io.text.includes(leaseWatchAnchorPolicyName);
+  }
+
+  it.each([leaseWatchAnchorPolicyName, fenceCommandAnchorPolicyName])(
+    'is left out of a pipe if the cluster has %s',
+    async (name) => {
+      install(name);
+      expect(await isPrinted(true)).toBe(false);
+    },
+  );
+
+  it('is printed into a pipe if the cluster has none, or only its policy', async () => {
+    expect(await isPrinted(true)).toBe(true);
+    install(leaseWatchAnchorPolicyName, 1);
+    expect(await isPrinted(true)).toBe(true);
+  });
+
+  it('is printed into a file, whatever the cluster has', async () => {
+    install(leaseWatchAnchorPolicyName);
+    expect(await isPrinted(false)).toBe(true);
+  });
+
+  it('is printed without a cluster, unless the user has named one', async () => {
+    const missing = `${kubeconfig}.missing`;
+    vi.stubEnv('KUBECONFIG', missing);
+    expect(await isPrinted(true, {})).toBe(true);
+    await expect(isPrinted(true, { kubeconfig: missing })).rejects.toThrow('does not exist');
+  });
+});

@@ -1,0 +1,110 @@
+/** `status` and `locks` tell add-ons in kube-system from the control plane, and lead to a policy for them. */
+import { expect, it } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { runLocksCommand, type LocksCommandOptions } from '../../../../src/commands/locks/locks.ts';
+import { runStatusCommand } from '../../../../src/commands/status/status.ts';
+import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
+import { textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { kubeSystemWebhookWarning } from '../../../../src/policy/add-ons.ts';
+import { apiVersion } from '../../../../src/policy/api.ts';
+import { podObject } from '../../features/diagnosis/objects.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
+import { install, metadataOf, ownNamespace } from '../../inspect/support/installed.ts';
+import { resultOf } from '../support/io.ts';
+
+const leftOut = [
+  'kube-scheduler',
+  'aws-cloud-controller-manager',
+  'apiserver-abc',
+  'k3s-etcd',
+  'istio-leader',
+];
+const policies = `/apis/${apiVersion}/clusterlockpolicies`;
+
+let cluster: Cluster;
+const { kubeconfig } = clusterPerTest((started) => {
+  cluster = started;
+  install(cluster);
+  store(['issuer', 'scaler']);
+  cluster.lists.set('/api/v1/namespaces/certs/pods', [podObject('issuer-0', { namespace: 'certs' })]);
+});
+
+function store(addOns: readonly string[]): void {
+  cluster.leases(
+    'kube-system',
+    Object.fromEntries([...leftOut, ...addOns].map((name) => [name, { holder: `${name}-0` }])),
+  );
+}
+
+function listed(options: Partial<LocksCommandOptions>) {
+  const usual = {
+    namespace: 'kube-system',
+    allNamespaces: false,
+    watch: false,
+    output: 'table',
+    sortBy: 'name',
+  } as const;
+  return resultOf((io) =>
+    runLocksCommand({ kubeconfig, lockwardenNamespace: ownNamespace, ...usual, ...options }, io),
+  );
+}
+
+async function data() {
+  return JSON.parse((await listed({ output: 'json' })).text) as {
+    locks: LockRow[];
+    addOns?: { policy: string };
+  };
+}
+
+/** Resolves to the names of the locks that are checked afterwards. */
+async function applyAdvice(): Promise<readonly string[]> {
+  for (const document of parseAllDocuments((await data()).addOns?.policy ?? '')) {
+    const policy = document.toJS() as JsonObject;
+    const name = textAt(policy, 'metadata', 'name');
+    const others = cluster.lists.get(policies).filter((each) => textAt(each, 'metadata', 'name') !== name);
+    cluster.lists.set(policies, [...others, { ...policy, metadata: metadataOf(name) }]);
+  }
+  return (await data()).locks.filter(({ guarded }) => guarded).map(({ name }) => name);
+}
+
+it('status names them, and still ends with 0', async () => {
+  const options = {
+    namespace: ownNamespace,
+    output: 'table',
+    wait: false,
+    enforcing: true,
+    timeout: '1m',
+  } as const;
+  const { text, exitCode } = await resultOf((io) => runStatusCommand({ kubeconfig, ...options }, io));
+  expect(text).toMatch(/^Protected: .* It does not protect \d other locks?\.\n/);
+  expect(text).toMatch(/2 of add-ons excluded .*: issuer, scaler\n +6 excluded on purpose/);
+  expect(text).toMatch(/lockwarden locks -n kube-system\n$/);
+  expect(exitCode).toBe(0);
+});
+
+it('locks -A lists them, folds the control plane, and finds no problem', async () => {
+  const { text, exitCode } = await listed({ allNamespaces: true, failOn: 'any' });
+  expect(text).toMatch(/^kube-system +lease\/issuer +certs\/issuer-0 .* not protected/m);
+  expect(text).toContain('lists them): 5 in kube-system');
+  expect(text).toContain('Next: `lockwarden locks -n kube-system`');
+  expect(exitCode).toBe(0);
+});
+
+it('warns of providers before the policy, and marks the locks without a pod', async () => {
+  const [before = ''] = (await listed({})).text.split('apiVersion:');
+  expect(before).toContain(kubeSystemWebhookWarning);
+  expect(before.match(/No pod was found for \w+/g)).toEqual(['No pod was found for scaler']);
+});
+
+it('advises a policy that covers only them, once, and keeps it when more add-ons come', async () => {
+  expect(await applyAdvice()).toEqual(['issuer', 'scaler']);
+  expect((await data()).addOns).toBeUndefined();
+  const all = ['issuer', 'scaler', ...Array.from({ length: 70 }, (_, index) => `vip-${100 + index}`)];
+  store(all);
+  expect(await applyAdvice()).toEqual(all);
+});
+
+it('advises no policy if lockwarden itself is in kube-system, where none would work', async () => {
+  const { text } = await listed({ lockwardenNamespace: 'kube-system', output: 'json' });
+  expect(JSON.parse(text)).not.toHaveProperty('addOns');
+});

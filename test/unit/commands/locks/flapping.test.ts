@@ -1,0 +1,37 @@
+/** What `locks` makes of the Event that replicas record on a lock that flaps. */
+import { expect, it } from 'vitest';
+import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
+import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
+import { monotonicMs } from '../../../../src/core/time.ts';
+import { t0 } from '../../inspect/support/leases.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
+import { install, metadataOf, ownNamespace } from '../../inspect/support/installed.ts';
+import { resultOf } from '../support/io.ts';
+
+let cluster: Cluster;
+const { kubeconfig } = clusterPerTest((started) => {
+  cluster = started;
+  install(cluster);
+  cluster.leases('team', { orders: {} });
+});
+
+const clock = { monotonicMs: () => monotonicMs(0), wallMs: () => t0 };
+const listing = { output: 'table', sortBy: 'name', allNamespaces: false, watch: false } as const;
+
+it.each([
+  [9, 3],
+  [11, 0],
+])('an Event that is %d minutes old gives the exit code %d', async (minutes, expected) => {
+  const event = {
+    metadata: { ...metadataOf('orders.1'), namespace: 'team' },
+    reason: 'LockFlapping',
+    message: 'it changed\u001B hands',
+    involvedObject: { kind: 'Lease', namespace: 'team', name: 'orders' },
+    eventTime: formatMicroTime(t0 - minutes * 60_000),
+  };
+  cluster.lists.set('/api/v1/namespaces/team/events', [event]);
+  const options = { ...listing, kubeconfig, lockwardenNamespace: ownNamespace, failOn: 'flapping' };
+  const { exitCode, text } = await resultOf((io) => runLocksCommand(options, io), { clock });
+  expect([exitCode, text.includes('flapping: it changed')]).toEqual([expected, expected === 3]);
+  expect(text).not.toContain('\u001B hands');
+});

@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { runReviewCommand } from '../../../../src/commands/review/review.ts';
+import { runReviewTimelineCommand } from '../../../../src/commands/review/timeline.ts';
+import { changeLine, rejectionLine } from '../../inspect/support/log-lines.ts';
+import { fakeIo, sources } from './support/commands.ts';
+
+const names = { name: 'n'.repeat(200), holder: 'h'.repeat(90), pod: 'p'.repeat(70) };
+const lines = [
+  changeLine('03:00:00', null, names.holder, { name: names.name }),
+  rejectionLine('03:01:00', names),
+];
+
+it.each([
+  ['table', false],
+  ['wide', false],
+  ['wide', true],
+  ['timeline', false],
+] as const)('shortens no name in a pipe: %s, following: %s', async (output, follow) => {
+  const { io, written } = fakeIo(lines);
+  const piped = { ...io, stdout: { ...io.stdout, columns: undefined } };
+  if (output === 'timeline')
+    await runReviewTimelineCommand(
+      { ...sources, lock: names.name, namespace: 'team', output: 'text' },
+      piped,
+    );
+  else await runReviewCommand({ ...sources, output, follow, limit: '9' }, piped);
+  for (const name of Object.values(names)) expect(written.out).toContain(name);
+  expect(written.out).not.toMatch(/[nhp](?:…|\.\.\.|\?)/);
+});

@@ -1,0 +1,113 @@
+import { describe, expect, it } from 'vitest';
+import { ruleSpecificationTextsById } from '../../../../src/commands/review/clauses.ts';
+import type { RejectionExplanation } from '../../../../src/commands/review/story.ts';
+import { runReviewShowCommand, type ReviewShowOptions } from '../../../../src/commands/review/show.ts';
+import { read } from '../../../project/style/tree.ts';
+import { fakeIo, sources } from './support/commands.ts';
+import { at, changeLine, rejectionLine } from '../../inspect/support/log-lines.ts';
+
+const rejection = (fields = {}): string => rejectionLine('03:12:03', fields);
+const night = [
+  changeLine('02:40:00', 'x', 'a-0'),
+  rejection({ evidence: 'stamped' }),
+  rejection({ count: 41, firstSeen: at('03:12:04'), lastSeen: at('03:13:03') }),
+  rejectionLine('03:14:00', { reason: 'ForeignRelease' }),
+  changeLine('03:20:00', 'a-0', null),
+];
+
+async function show(lines: readonly string[], options: Partial<ReviewShowOptions>): Promise<string> {
+  const { io, written } = fakeIo(lines);
+  expect(
+    await runReviewShowCommand({ ...sources, uid: 'review-03:12', output: 'text', ...options }, io),
+  ).toBe(0);
+  return written.out;
+}
+
+async function chaptersOf(...log: readonly string[]): Promise<Record<string, string>> {
+  const { chapters } = JSON.parse(await show(log, { output: 'json' })) as RejectionExplanation;
+  return Object.fromEntries(chapters.map((each) => [each.title, each.sentences.join(' ')]));
+}
+
+describe('lockwarden review show', () => {
+  it('explains a rejection on one screen', async () => {
+    const text = await show(night, {});
+    expect(text).toMatch(/^2026-03-01T03:12:03Z {2}lease\/orders in team: rejected, PrematureTakeover\n/);
+    expect(text).toContain('Held by    `a-0` had held it since');
+    expect(text).toContain('lockwarden explain lease/orders -n team\n');
+    expect(text.slice(0, text.indexOf('\n# ')).split('\n').length).toBeLessThan(30);
+  });
+
+  it('names the writer, the holder, the evidence, the rule, the repeats and a remedy', async () => {
+    const chapters = await chaptersOf(...night);
+    expect(chapters).toMatchObject({
+      Who: 'The write came from the pod `b-0` (uid pod-b) as serviceaccount team/candidate. The replica `replica-0` checked it.',
+      Tried:
+        'It tried to take the lock over, with `b-0` as its holder. It was rejected: the API server stored nothing.',
+      'Held by':
+        '`a-0` had held it since 2026-03-01T02:40:00Z, for 32m 3s, taken by the pod `a-0`. 7m 57s later, at 2026-03-01T03:20:00Z, the lock became free.',
+      Evidence:
+        'The API server’s stamp tells of the last renewal: 2 s to 2.1 s before the write, of a lease of 15 s. 12.9 s to 13 s of the lease remained; a candidate had to wait that long.',
+      Policy: 'No policy covered the lock: the built-in defaults held.',
+    });
+    expect(chapters['Rule']).toContain(
+      'docs/semantics.md, U15: “live → another holder: rejected (`PrematureTakeover`)”',
+    );
+    expect(chapters['How often']).toMatch(/42 times in the same way.*ForeignRelease/);
+    expect(chapters['If wrong']).toContain('rules: [{ reason: PrematureTakeover, enforcement: Warn }]');
+  });
+
+  it('gives the reason of a `lockwarden release`, whether it came later or was the write itself', async () => {
+    const release = { requester: 'jane', releaseReason: 'it hung' };
+    expect(
+      (await chaptersOf(rejection(), changeLine('03:13:03', 'a-0', null, release)))['Held by'],
+    ).toContain(
+      '1m later, at 2026-03-01T03:13:03Z, the lock became free: jane freed it by hand (`it hung`).',
+    );
+    const change = changeLine('03:12:03', 'a-0', null, { ...release, reviewUid: 'review-03:12:03' });
+    const chapters = await chaptersOf(rejection({ msg: 'lock write warned about' }), change);
+    expect(chapters['Tried']).toContain('It was `lockwarden release`, for this reason: `it hung`.');
+  });
+
+  it('does not guess what is missing from the logs', async () =>
+    expect(await chaptersOf(rejection())).toMatchObject({
+      'Held by':
+        '`a-0` held it; since when these logs do not tell. These logs tell of no change of holder after it.',
+      'How often': 'Once. These logs tell of no other violation on this lock.',
+    }));
+
+  it.each(['FromTheFuture', 'constructor', '__proto__'])('accepts the unknown word %s', async (word) => {
+    const chapters = await chaptersOf(
+      rejection({ reason: word, rule: word, transition: word, evidence: word }),
+    );
+    expect(chapters['Tried']).toMatch(/^It tried to UPDATE the lock,/);
+    expect(chapters['Evidence']).toBe('No promise with a time stood in the way.');
+    expect(chapters['Rule']).toContain(`${word}: not known to this version. The client was told`);
+    expect(chapters['If wrong']).toMatch(/^To let such writes through/);
+  });
+
+  it.each([
+    ['$(date)', "'$(date)'"],
+    ["a'b", "'a'\\''b'"],
+    ['-rf', "'-rf'"],
+  ])('quotes %s in the commands that it suggests', async (namespace, quoted) =>
+    expect(await show([rejection({ namespace })], {})).toContain(`explain lease/orders -n ${quoted}\n`),
+  );
+
+  it.each([
+    [{ uid: 'rev' }, 'too short'],
+    [{ uid: 'review' }, 'several uids start with `review`'],
+    [{ uid: 'abcd' }, 'the logs have no rejection `abcd`'],
+    [{ since: '1h' }, 'the logs have no rejection'],
+    [{ namespace: 'other' }, 'the logs have no rejection'],
+  ])('fails with %o', (options, message) => expect(show(night, options)).rejects.toThrow(message));
+
+  it.each(Object.entries(ruleSpecificationTextsById))(
+    'quotes %s as docs/semantics.md words it',
+    (clause, text) => {
+      const page = read('docs/semantics.md').replaceAll(/\s+/g, ' ');
+      const tableRow = `**${clause}** | ${text.replace(': ', ' | ')}`;
+      expect(text.length).toBeGreaterThan(10);
+      expect(page.includes(text) || page.includes(tableRow), text).toBe(true);
+    },
+  );
+});

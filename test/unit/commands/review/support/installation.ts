@@ -1,0 +1,215 @@
+/** A cluster with pods of lockwarden, their logs and a summary. Times are in minutes before now. */
+import { onTestFinished } from 'vitest';
+import { objectPath } from '../../../../../src/kube-client/paths.ts';
+import { systemClock } from '../../../../../src/runtime/clock.ts';
+import { runReviewCommand, type ReviewCommandOptions } from '../../../../../src/commands/review/review.ts';
+import { runReviewShowCommand, type ReviewShowOptions } from '../../../../../src/commands/review/show.ts';
+import type { ReviewCommandIo } from '../../../../../src/commands/cli/review-io.ts';
+import { fencePolicyNamePrefix } from '../../../../../src/features/fences/objects.ts';
+import { messageOf } from '../../../../../src/runtime/errors.ts';
+import { apiVersion } from '../../../../../src/policy/api.ts';
+import type { RejectionRecord } from '../../../../../src/webhook/log/record-schema.ts';
+import {
+  violationLogMessageByEnforcement,
+  processStartLogMessage,
+} from '../../../../../src/webhook/log/record.ts';
+import {
+  emptyReplicaActivitySummary,
+  summaryConfigMapDataKey,
+  summaryConfigMapRef,
+  type ReplicaProcessRun,
+  type ReplicaActivitySummary,
+} from '../../../../../src/features/summary/summary.ts';
+import { kubeconfigText } from '../../../kube-client/support/fake-api-server.ts';
+import { t0 } from '../../../inspect/support/leases.ts';
+import { record } from '../../../webhook/log/support/records.ts';
+import { Cluster } from '../../../inspect/support/cluster.ts';
+import { fakeIo, sources, tempFile } from './commands.ts';
+
+export const podsPath = '/api/v1/namespaces/lockwarden-system/pods';
+export const week = 7 * 1_440;
+export const ago = (minutes: number): number => t0 - minutes * 60_000;
+const time = (minutes: number): string => new Date(ago(minutes)).toISOString();
+
+export function startLine(minutes: number): object {
+  return { level: 'info', time: time(minutes), msg: processStartLogMessage };
+}
+
+export function violation(minutes: number, more: Partial<RejectionRecord> = {}): RejectionRecord {
+  const times = { firstSeen: time(minutes), lastSeen: time(minutes) };
+  return record({ instance: 'a', enforcement: 'Audit', reviewUid: `8f14e45f-${minutes}`, ...times, ...more });
+}
+
+export function violationLine(...args: Parameters<typeof violation>): object {
+  const fields = violation(...args);
+  return {
+    level: 'info',
+    time: fields.lastSeen,
+    ...fields,
+    msg: violationLogMessageByEnforcement[fields.enforcement],
+  };
+}
+
+/** A row of the summary, with one write at each of the times. */
+export function row(
+  minutes: readonly number[],
+  more: Partial<RejectionRecord> = {},
+): ReplicaActivitySummary['violations'][number] {
+  return {
+    record: violation(minutes[0] ?? 0, more),
+    tally: minutes.map((each) => [ago(each), ago(each), 1]),
+  };
+}
+
+export function run(
+  replica: string,
+  from: number,
+  saved: number,
+  more: Partial<ReplicaProcessRun> = {},
+): ReplicaProcessRun {
+  const times = { fromMs: ago(from), savedMs: ago(saved), aliveMs: ago(saved) };
+  const state = { hasEnded: false, isWatching: true, isLogging: true };
+  return { id: `${replica}@${from}`, replica, batch: 1, ...times, ...state, ...more };
+}
+
+export interface Pod {
+  readonly started: number;
+  /** By default, only the first line of the process. */
+  readonly log?: readonly object[];
+  readonly previous?: readonly object[];
+}
+
+export interface Installation {
+  readonly pods?: Readonly<Record<string, Pod>>;
+  readonly summary?: Partial<ReplicaActivitySummary> | 'damaged';
+  /** Policies by their `namespace/name`, or by their name alone. */
+  readonly policies?: Readonly<Record<string, object>>;
+  readonly isEnforcing?: boolean;
+  readonly hasFence?: boolean;
+  readonly forbidden?: readonly string[];
+}
+
+/** Audit-only for over a week. The pod `old` was replaced by `a` an hour ago. */
+export function afterRollout(
+  summary: Partial<ReplicaActivitySummary> = {},
+  log: readonly object[] = [],
+): Installation {
+  return {
+    pods: { a: { started: 61, log: [startLine(61), ...log] } },
+    summary: {
+      watched: [{ fromMs: ago(week + 60), toMs: ago(2) }],
+      runs: [run('old', week + 60, 60, { hasEnded: true }), run('a', 61, 2)],
+      changes: [{ namespace: 'team', tally: [[ago(3_000), ago(100), 14]] }],
+      ...summary,
+    },
+  };
+}
+
+interface Result {
+  readonly out: string;
+  readonly err: string;
+  readonly code: number;
+}
+
+interface Commands {
+  readonly kubeconfig: string;
+  readonly review: (options?: Partial<ReviewCommandOptions>) => Promise<Result>;
+  readonly show: (uid: string, options?: Partial<ReviewShowOptions>) => Promise<Result>;
+}
+
+export async function install(installation: Installation): Promise<Commands> {
+  const { pods = {}, summary, forbidden = [] } = installation;
+  const cluster = await Cluster.start();
+  onTestFinished(() => cluster.server.close());
+  for (const path of forbidden) cluster.forbidden.add(path);
+  servePods(cluster, pods);
+  servePolicies(cluster, installation);
+  if (installation.hasFence === true)
+    cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', [
+      { metadata: { name: 'fence' }, spec: { policyName: `${fencePolicyNamePrefix}team.orders` } },
+    ]);
+  const text = summary === 'damaged' ? '{' : JSON.stringify({ ...emptyReplicaActivitySummary(), ...summary });
+  if (summary !== undefined)
+    cluster.objects.set(objectPath(summaryConfigMapRef('lockwarden-system')), {
+      data: { [summaryConfigMapDataKey]: text },
+    });
+
+  const common = { ...sources, cluster: true, kubeconfig: tempFile(kubeconfigText(cluster.server.url)) };
+  return {
+    kubeconfig: common.kubeconfig,
+    review: (options = {}) =>
+      resultOf((io) =>
+        runReviewCommand(
+          { ...common, output: 'table', follow: false, limit: '200', since: '7d', ...options },
+          io,
+        ),
+      ),
+    show: (uid, options = {}) =>
+      resultOf((io) => runReviewShowCommand({ ...common, uid, output: 'text', ...options }, io)),
+  };
+}
+
+export const clockAtT0 = { ...systemClock(), wallMs: (): number => t0 };
+
+/** A failure is printed and ends with 1, as in the program. */
+async function resultOf(command: (io: ReviewCommandIo) => Promise<number>) {
+  const { io, written } = fakeIo();
+  const code = await command({ ...io, clock: clockAtT0 }).catch((error: unknown) => {
+    written.err += `lockwarden: ${messageOf(error)}\n`;
+    return 1;
+  });
+  return { ...written, code };
+}
+
+function servePods(cluster: Cluster, pods: Readonly<Record<string, Pod>>): void {
+  const labels = { 'app.kubernetes.io/name': 'lockwarden', 'app.kubernetes.io/component': 'webhook' };
+  const items = Object.entries(pods).map(([name, { started, previous }]) => {
+    const status = {
+      restartCount: Number(previous !== undefined),
+      state: { running: { startedAt: time(started) } },
+    };
+    return {
+      metadata: { name, uid: name, labels },
+      spec: { containers: [{ name: 'lockwarden' }] },
+      status: { containerStatuses: [{ name: 'lockwarden', ...status }] },
+    };
+  });
+  cluster.lists.set(podsPath, items);
+  const { intercept } = cluster;
+  cluster.intercept = (asked) => {
+    const { pathname, searchParams } = asked.url;
+    const pod = pods[/\/pods\/([^/]+)\/log$/.exec(pathname)?.[1] ?? ''];
+    if (pod === undefined || cluster.forbidden.has(pathname)) return intercept(asked);
+    const all = (searchParams.has('previous') ? pod.previous : pod.log) ?? [startLine(pod.started)];
+    const sinceMs = t0 - 1_000 * Number(searchParams.get('sinceSeconds') ?? Infinity);
+    const lines = all.filter((line) => Date.parse((line as { time: string }).time) >= sinceMs);
+    const stream = asked.stream();
+    stream.send(lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
+    if (!searchParams.has('follow')) stream.end();
+    return true;
+  };
+}
+
+function servePolicies(cluster: Cluster, { policies = {}, isEnforcing = false }: Installation): void {
+  const labels = isEnforcing ? {} : { 'lockwarden.dev/enforcement': 'Audit' };
+  cluster.objects.set('/api/v1/namespaces/lockwarden-system', { metadata: { labels, resourceVersion: '1' } });
+  const namespaces = ['team', 'kube-system'].map((name) => ({ metadata: { name, resourceVersion: '1' } }));
+  cluster.lists.set('/api/v1/namespaces', [
+    ...namespaces,
+    { metadata: { name: 'lockwarden-system', labels, resourceVersion: '1' } },
+  ]);
+  const items = Object.entries(policies).map(([path, spec]) => {
+    const [name, namespace] = path.split('/').toReversed();
+    return {
+      metadata: { name, namespace, generation: 1, resourceVersion: '1', creationTimestamp: time(60) },
+      spec,
+    };
+  });
+  const isLocal = ({ metadata }: (typeof items)[number]): boolean => metadata.namespace !== undefined;
+  cluster.lists.set(
+    `/apis/${apiVersion}/clusterlockpolicies`,
+    items.filter((item) => !isLocal(item)),
+  );
+  for (const scope of ['', '/namespaces/team'])
+    cluster.lists.set(`/apis/${apiVersion}${scope}/lockpolicies`, items.filter(isLocal));
+}

@@ -1,0 +1,26 @@
+import { dirname } from 'node:path';
+import { expect, it } from 'vitest';
+import { buildGoProgramIfNotCached } from '../../../../../src/commands/start/sandbox/go-program.ts';
+import { Machine } from './machine.ts';
+
+it('a Go program is built once for each version of its sources, and only the build needs Go', async () => {
+  const machine = new Machine();
+  const withoutGo = { env: { ...machine.env, PATH: machine.home } };
+  const moduleDir = dirname(machine.write('module/go.mod', 'module example\n'));
+  machine.write('module/elector/main.go', 'package main\n');
+  const program = { name: 'elector', moduleDir, packagePath: './elector' };
+  await expect(buildGoProgramIfNotCached(program, withoutGo)).rejects.toMatchObject({
+    code: 'ToolMissing',
+    message: 'Go was not found (spawn go ENOENT); install Go >= 1.26',
+  });
+
+  const first = await buildGoProgramIfNotCached(program, machine);
+  machine.write('module/README', 'not a source\n');
+  expect(await buildGoProgramIfNotCached(program, machine)).toBe(first);
+  expect(await buildGoProgramIfNotCached(program, withoutGo)).toBe(first);
+  expect(machine.builds).toBe(1);
+
+  machine.write('module/elector/main.go', 'package main\nfunc main() {}\n');
+  expect(await buildGoProgramIfNotCached(program, machine)).not.toBe(first);
+  expect(machine.builds).toBe(2);
+});

@@ -1,0 +1,476 @@
+/** `lockwarden status` as it is called, against an API server that answers what each test says. */
+import { describe, expect, it } from 'vitest';
+import { objectPath } from '../../../../src/kube-client/paths.ts';
+import { textAt } from '../../../../src/core/locks/json.ts';
+import { admissionObjectPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
+import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
+import { clusterRoleBindingApiLocation } from '../../../../src/inspect/cluster/own-namespace.ts';
+import { suspensionRoleBindingPlace } from '../../../../src/webhook/judge/suspension.ts';
+import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
+import {
+  withFrozenLeaseViewsAnnotation,
+  type CachedHeartbeatRenewTime,
+} from '../../../../src/webhook/heartbeat/frozen-view.ts';
+import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
+import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { runStatusCommand, type StatusOptions } from '../../../../src/commands/status/status.ts';
+import type { ClusterStatus } from '../../../../src/commands/status/report.ts';
+import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import {
+  withApiServerReport,
+  type ApiServerHealthReport,
+} from '../../../../src/webhook/heartbeat/server-report.ts';
+import { ManualTime } from '../../kube-client/support/manual-time.ts';
+import { t0 } from '../../inspect/support/leases.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
+import { resultOf, type Result } from '../support/io.ts';
+
+const own = '/api/v1/namespaces/lockwarden-system';
+const leases = '/apis/coordination.k8s.io/v1';
+const heartbeat = `${leases}/namespaces/lockwarden-system/leases/lockwarden-guard`;
+const configuration = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
+const clusterPolicies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
+
+const wrongPolicy = { metadata: { name: 'wrong', resourceVersion: '1' }, spec: { tolerance: 'soon' } };
+
+let cluster: Cluster;
+let objects: Cluster['objects'];
+
+const { kubeconfig } = clusterPerTest((started) => {
+  cluster = started;
+  objects = cluster.objects.set(own, {}).set(heartbeat, proof(2));
+  objects.set(configuration, {
+    webhooks: [
+      { name: 'leases', clientConfig: { url: 'https://localhost' }, rules: [{ resources: ['leases'] }] },
+    ],
+  });
+});
+
+/** The heartbeat, renewed so many seconds ago. */
+function proof(agoSeconds: number, holderIdentity = 'replica-a'): JsonObject {
+  const renewTime = new Date(t0 - agoSeconds * 1_000).toISOString().replace('Z', '000Z');
+  return { spec: { holderIdentity, leaseDurationSeconds: 10, renewTime, leaseTransitions: 0 } };
+}
+
+function installStandIn(
+  frozenViews: readonly CachedHeartbeatRenewTime[] = [],
+  managedFields: readonly JsonObject[] = [],
+): void {
+  const ownNamespace = 'lockwarden-system';
+  const scope = standInScopeFromPolicies(new PolicyStore(ownNamespace), ownNamespace);
+  for (const object of standInObjects({ scope, ownNamespace, username: 'lockwarden', frozenViews }))
+    objects.set(admissionObjectPathOf(object), {
+      ...object,
+      metadata: { ...object.metadata, managedFields },
+    });
+}
+
+/** `meanwhile` runs whenever the command waits. */
+function run(options: Partial<StatusOptions> = {}, meanwhile?: () => void): Promise<Result> {
+  const time = new ManualTime();
+  const defaults = { kubeconfig, namespace: 'lockwarden-system', wait: false, timeout: '5s' };
+  return resultOf((io) => runStatusCommand({ ...defaults, output: 'table', ...options }, io), {
+    clock: { monotonicMs: () => time.monotonicMs(), wallMs: () => t0 },
+    sleep: (ms) => {
+      time.advance(ms);
+      meanwhile?.();
+      return Promise.resolve();
+    },
+  });
+}
+
+async function data(): Promise<ClusterStatus> {
+  return JSON.parse((await run({ output: 'json' })).text) as ClusterStatus;
+}
+
+describe('a task that fails at a replica', () => {
+  const roster = `${own}/configmaps/lockwarden-replicas`;
+  function report(task: string, agoMs = 0, reason = 'exceeded quota\u001b[2J'): void {
+    const failures = [{ replica: 'b', task, reason }];
+    objects.set(roster, {
+      data: { a: JSON.stringify({ saidAtMs: t0 }), b: JSON.stringify({ saidAtMs: t0 - agoMs, failures }) },
+    });
+  }
+
+  it.each([
+    ['FactWrites', 1, 'Partly protected: a replica cannot write shared facts'],
+    ['PolicyWatch', 1, 'Protection is not known: a replica cannot watch policies'],
+    ['PolicyStatus', 0, 'Protected'],
+    ['OfALaterRelease', 0, 'Protected'],
+  ])('is shown with its reason: %s', async (task, code, headline) => {
+    report(task);
+    const { exitCode, text } = await run();
+    expect([exitCode, text.slice(0, headline.length)]).toEqual([code, headline]);
+    expect(text).toMatch(/Failing +b cannot [^:]+: exceeded\s+quota\\u\{1b\}/);
+    expect(text).toContain('Remove the cause');
+    expect((await data()).protected).toBe(code === 0);
+  });
+
+  it('heads the report if it is the worst of several', async () => {
+    const failures = ['PodLookups', 'PolicyWatch'].map((task) => ({ replica: 'b', task, reason: 'no' }));
+    objects.set(roster, { data: { b: JSON.stringify({ saidAtMs: t0, failures }) } });
+    expect((await run()).text).toMatch(/^Protection is not known: a replica cannot watch policies/);
+  });
+
+  it('is not suspected of a replica that announced its shutdown, but could not remove its line', async () => {
+    const line = (more: object) => JSON.stringify({ saidAtMs: t0, ...more });
+    objects.set(roster, { data: { a: line({}), b: line({ saidAtMs: t0 - 120_000, leaves: true }) } });
+    expect(await data()).toMatchObject({ replicas: [{ name: 'a' }] });
+    expect(await data()).not.toHaveProperty('silentReplicas');
+  });
+
+  it('gives way to a note if that replica has stopped reporting', async () => {
+    report('PolicyStatus');
+    expect(await data()).not.toHaveProperty('silentReplicas');
+    report('PolicyStatus', 20_000);
+    expect(await data()).toMatchObject({ replicas: [{ name: 'a' }], silentReplicas: ['b'], failures: [] });
+    expect((await run()).text).toContain('b (silent: it hangs, is cut off, or has died)');
+  });
+
+  it.each(['PodLookups', 'PolicyWatch', 'Heartbeat'])('is named by explain too: %s', async (task) => {
+    if (task === 'Heartbeat') objects.set(heartbeat, proof(60));
+    report(task);
+    objects.set('/api/v1/namespaces/team', {});
+    const options = { lock: 'lease/orders', kubeconfig, lockwardenNamespace: 'lockwarden-system' };
+    const { text } = await resultOf((io) => runExplainCommand({ ...options, output: 'table' }, io));
+    expect(text.replaceAll(/\s+/g, ' ')).toMatch(/a replica cannot [^:]+: exceeded quota/);
+    expect(text).not.toContain('every theft is rejected');
+    expect(text).not.toContain('ask as a user');
+  });
+
+  it.each([1, 60])(
+    'calls for a new installation if its namespace is being deleted (proof %i s old)',
+    async (age) => {
+      objects.set(heartbeat, proof(age)).set(own, { status: { phase: 'Terminating' } });
+      report(
+        'FactWrites',
+        0,
+        'unable to create new content in namespace lockwarden-system because it is being terminated',
+      );
+      const text = (await run()).text.replaceAll(/\s+/g, ' ');
+      expect(text).toMatch(/lockwarden-system is being deleted.*repeat the command that installed/);
+      expect(text).not.toMatch(/recovers by itself|does not answer/);
+    },
+  );
+
+  it.each([false, true])(
+    'follows from a ClusterRoleBinding for another namespace, unless pods may be read: %s',
+    async (allowed) => {
+      const clientConfig = { service: { namespace: 'lockwarden-system' } };
+      objects.set(configuration, {
+        webhooks: [{ name: 'leases', clientConfig, rules: [{ resources: ['leases'] }] }],
+      });
+      objects.set(objectPath(clusterRoleBindingApiLocation), {
+        subjects: [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: 'second' }],
+      });
+      cluster.onWrite = (asked) => asked.reply(201, { status: { allowed } });
+      expect((await data()).why).toEqual(allowed ? null : expect.stringContaining('second installation'));
+    },
+  );
+
+  it('is the headline if it keeps lockwarden from starting', async () => {
+    objects.set(configuration, {});
+    report('Certificates');
+    expect((await run()).text).toMatch(
+      /^Not protected: a replica cannot keep the Secret[^]*exceeded\s+quota/,
+    );
+    expect((await run({ wait: true })).errors).toContain('exceeded quota');
+  });
+
+  it('is not taken for an outage if it only stops the heartbeat', async () => {
+    objects.set(heartbeat, proof(60));
+    expect((await run()).text).toMatch(/cause\s+is\s+not\s+known[^]*kubectl -n lockwarden-system logs/);
+    report('Heartbeat');
+    expect((await run()).text).toMatch(/^Protection is not known: a replica cannot renew the heartbeat/);
+  });
+
+  it.each([
+    ['exceeded quota: standard', 1],
+    ['ValidatingAdmissionPolicy `owner` denied request', 1],
+    ['User "quota" cannot patch resource "configmaps" in API group ""', 0],
+  ])('is looked for in a dry run if no replica can report: %s', async (message, count) => {
+    objects.set(configuration, {});
+    const dryRuns: unknown[] = [];
+    cluster.onWrite = (asked) => {
+      dryRuns.push(asked.url.searchParams.get('dryRun'));
+      asked.reply(403, { message });
+    };
+    expect((await data()).failures).toHaveLength(count);
+    expect(dryRuns).toEqual(['All']);
+  });
+
+  it('may be the reason why the heartbeat is missing', async () => {
+    objects.delete(heartbeat);
+    cluster.onWrite = (asked) => asked.reply(403, { message: 'the namespace is being terminated' });
+    expect((await run()).text).toMatch(/replicas\s+cannot\s+create\s+it[^]*being\s+terminated/);
+  });
+
+  it('does not count once the replica is gone', async () => {
+    report('PodLookups', 60_000);
+    expect(await data()).toMatchObject({ protected: true, failures: [] });
+  });
+
+  it('is not ruled out without the canary or a recent report', async () => {
+    objects.set(roster, { data: { a: JSON.stringify({ saidAtMs: t0 - 60_000 }) } });
+    expect((await data()).why).toContain('none has written `configmap/lockwarden-replicas` lately');
+    cluster.forbidden.add(roster);
+    expect((await data()).why).toContain('whether the replicas work is not known');
+  });
+});
+
+describe('a second installation', () => {
+  function bindTo(...namespaces: readonly string[]): void {
+    objects.set(configuration, {
+      webhooks: webhooksForPolicies(new PolicyStore('lockwarden-system'), 'lockwarden-system'),
+    });
+    objects.set(objectPath(clusterRoleBindingApiLocation), {
+      subjects: namespaces.map((namespace) => ({ kind: 'ServiceAccount', namespace })),
+    });
+    cluster.onWrite = (asked) => asked.reply(201, { status: { allowed: false } });
+  }
+
+  it.each(['lockwarden-system', 'second'])(
+    'is named with the way out, when asked about %s',
+    async (namespace) => {
+      bindTo('second');
+      const { text } = await run({ namespace });
+      expect(text).toContain('two installations: lockwarden-system has the webhook, and second has taken');
+      expect(text).toContain('kubectl -n second delete deployment lockwarden');
+      expect(text).not.toContain('without -n');
+    },
+  );
+
+  it('is the one to keep if the namespace of the first is gone', async () => {
+    bindTo('second');
+    objects.delete(own);
+    expect((await run({ namespace: 'second' })).text).toContain(
+      'the command that installed lockwarden in second.',
+    );
+  });
+
+  it('is not concluded from one more subject of the binding', async () => {
+    bindTo('second', 'lockwarden-system');
+    expect(await data()).not.toHaveProperty('installations');
+  });
+});
+
+describe('a write that bypassed lockwarden', () => {
+  function reportBypass(agoMs: number): void {
+    const bypass = { lock: 'lease/team/orders', change: 'takeover', holder: 'a', newHolder: 'b\u001b[2J' };
+    const entry = { atMs: t0, notAllowed: [], found: [{ ...bypass, atMs: t0 - agoMs }] };
+    objects.set(`${own}/configmaps/lockwarden-bypasses`, { data: { a: JSON.stringify(entry), b: '{' } });
+  }
+
+  it('outweighs the canary for ten minutes', async () => {
+    reportBypass(20_000);
+    const { exitCode, text } = await run({ enforcing: true });
+    expect(exitCode).toBe(1);
+    expect(text).toMatch(/^Partly protected: a write to lease\/team\/orders bypassed lockwarden at /);
+    expect(text).not.toContain('\u001b');
+    expect(await data()).toMatchObject({ protected: false, bypasses: [{ lock: 'lease/team/orders' }] });
+  });
+
+  it('is shown for an hour', async () => {
+    reportBypass(3_000_000);
+    expect(await data()).toMatchObject({ protected: true, bypasses: [{ lock: 'lease/team/orders' }] });
+    reportBypass(4_000_000);
+    expect((await data()).bypasses).toEqual([]);
+  });
+});
+
+describe('lockwarden status', () => {
+  it('ends with 0 if an API server has just asked lockwarden', async () => {
+    const { exitCode, text } = await run();
+    expect(exitCode).toBe(0);
+    expect(text).toMatch(/^Protected: .*^Webhook +an API server called it 2s ago$/ms);
+  });
+
+  it.each<[string, () => void, RegExp]>([
+    [
+      'its namespace is missing',
+      () => [own, heartbeat].forEach((path) => objects.delete(path)),
+      /namespace `lockwarden-system` does not exist/,
+    ],
+    [
+      'it is not registered',
+      () => objects.delete(configuration),
+      /configuration `lockwarden` does not exist/,
+    ],
+    ['its registration is empty', () => objects.set(configuration, { webhooks: [] }), /has no entries yet/],
+    ['there is no proof', () => objects.delete(heartbeat), /`lease\/lockwarden-guard` does not exist/],
+    ['the proof is old', () => objects.set(heartbeat, proof(11)), /has asked lockwarden for 11s/],
+    [
+      'calls fail on and off',
+      () => {
+        const lease = proof(5, '');
+        const until = new Date(Date.parse(textAt(lease, 'spec', 'renewTime')) + 30_000).toISOString();
+        return objects.set(heartbeat, {
+          ...lease,
+          metadata: { annotations: { 'lockwarden.dev/awake-until': until } },
+        });
+      },
+      /calls have failed on and off/,
+    ],
+    ['it was stopped', () => objects.set(heartbeat, proof(5, '')), /the last replica was stopped 5s ago/],
+    ['the proof may not be read', () => cluster.forbidden.add(heartbeat), /the last proof cannot be read: /],
+  ])('ends with 1 if %s', async (_, change, why) => {
+    change();
+    const { exitCode, text } = await run();
+    expect(exitCode).toBe(1);
+    expect(text).toMatch(/^(Not protected|Protection is not known)/);
+    expect(text.replaceAll(/\s+/g, ' ')).toMatch(why);
+  });
+
+  it('names invalid policies and locks with problems, which leave the cluster protected', async () => {
+    cluster.lists.set(clusterPolicies, [wrongPolicy]);
+    cluster.leases('team', { orders: { renewedAgoMs: 3_600_000 } });
+    const { protected: isProtected, invalidPolicies, locks } = await data();
+    expect(isProtected).toBe(true);
+    expect(invalidPolicies).toMatchObject([{ policy: 'clusterlockpolicy/wrong' }]);
+    expect(locks).toMatchObject({ count: 1, problems: [{ lock: 'lease/team/orders', code: 'expired' }] });
+  });
+
+  it('names a policy that would lock out a holder, before that happens', async () => {
+    const conditions = [{ type: 'LocksOut', status: 'True', message: 'team/shced does not exist' }];
+    cluster.lists.set(clusterPolicies, [{ ...wrongPolicy, spec: {}, status: { conditions } }]);
+    expect((await run()).text).toMatch(
+      /^Policies +clusterlockpolicy\/wrong can lock out: team\/shced does not exist$/m,
+    );
+  });
+
+  it('counts no states for somebody who may not read the suspension', async () => {
+    cluster.forbidden.add(objectPath(suspensionRoleBindingPlace('lockwarden-system')));
+    cluster.leases('team', { orders: {} });
+    expect((await run()).text).toMatch(
+      /^Protection is not known: .*^Locks +\d+, whose protection is not known$/ms,
+    );
+  });
+
+  it('blames no holder if the user may not read which pods hold locks', async () => {
+    cluster.leases('team', { orders: {} });
+    expect((await data()).protection).toMatchObject({ answer: 'partly', isEnforced: true });
+    cluster.forbidden.add(`${own}/configmaps`);
+    expect((await data()).protection).toMatchObject({ answer: 'not known', isEnforced: true });
+  });
+
+  it('shows the rest to somebody who may not list locks', async () => {
+    for (const path of [`${leases}/leases`, '/api/v1/configmaps', '/api/v1/endpoints'])
+      cluster.forbidden.add(path);
+    cluster.lists.set(clusterPolicies, [wrongPolicy]);
+    const { protected: isProtected, limits, invalidPolicies } = await data();
+    expect(isProtected).toBe(true);
+    expect(limits.join()).toMatch(/locks are left out: /);
+    expect(invalidPolicies).toHaveLength(1);
+  });
+
+  it.each([
+    [2, 'Ready'],
+    [11, 'Awake'],
+  ])('uses the last proof for the stand-in: after %i s it is %s', async (agoSeconds, state) => {
+    installStandIn();
+    objects.delete(configuration);
+    objects.set(heartbeat, proof(agoSeconds));
+    expect(await data()).toMatchObject({ protected: false, switch: state });
+  });
+
+  it('does not call a new stand-in ready that it cannot ask', async () => {
+    installStandIn([], [{ time: new Date(t0 - 5_000).toISOString() }]);
+    expect(await data()).toMatchObject({ protected: true, switch: 'Unproven' });
+    const { exitCode, text, errors } = await run({ wait: true });
+    expect(exitCode).toBe(0);
+    expect(errors).toContain('waiting for proof that the stand-in sees the heartbeat');
+    expect(text).toMatch(/^Stand-in +not known yet[^]*ask again/m);
+  });
+
+  it('waits until the cluster is protected', async () => {
+    objects.set(heartbeat, proof(60));
+    const { exitCode, errors } = await run({ wait: true }, () => objects.set(heartbeat, proof(1)));
+    expect(exitCode).toBe(0);
+    expect(errors).toMatch(/^waiting for /);
+  });
+
+  it('says after the wait why the cluster is still not protected', async () => {
+    objects.delete(configuration);
+    const { exitCode, text } = await run({ wait: true });
+    expect(exitCode).toBe(1);
+    expect(text).toMatch(/configuration `lockwarden` does not exist/);
+  });
+});
+
+describe('lockwarden status with several API servers', () => {
+  const well: ApiServerHealthReport = {
+    count: 3,
+    proven: 3,
+    uncalled: [],
+    clockSkewMs: null,
+    isViewStale: false,
+  };
+  const note = (report: Partial<ApiServerHealthReport>, ageMs = 0, lease = proof(2)): unknown =>
+    objects.set(
+      heartbeat,
+      withApiServerReport(lease, { ...well, ...report, by: 'replica-a', atMs: t0 - ageMs }),
+    );
+  const cut = { proven: 2, uncalled: [{ name: '10.0.0.2:6443', cause: 'timeout' as const }] };
+
+  it.each<[Partial<ApiServerHealthReport>, RegExp, number, number]>([
+    [{}, /^Protected: .*^API servers +3 of 3 proven/ms, 0, 0],
+    [{ proven: 2 }, /^Protection is not known: only 2 of 3 API servers are proven/, 0, 1],
+    [{ isViewStale: true }, /^Protection is not known: a replica’s view is stale/, 0, 1],
+    [{ clockSkewMs: { min: 19_000, max: 21_000 } }, /^Not protected: the clocks .*at least 19s/s, 1, 1],
+    [
+      cut,
+      /^Not protected: an API server does not call .*2 of 3 proven.*10\.0\.0\.2:6443.*NetworkPolicy/s,
+      1,
+      1,
+    ],
+  ])('reports %j', async (report, expected, plain, enforcing) => {
+    note(report);
+    const { text, exitCode } = await run();
+    expect(text).toMatch(expected);
+    expect([exitCode, (await run({ enforcing: true })).exitCode]).toEqual([plain, enforcing]);
+    expect((await data()).protected).toBe(enforcing === 0);
+  });
+
+  it('does not take a heartbeat that was released for one server for an outage', async () => {
+    installStandIn();
+    note(cut, 0, proof(30, ''));
+    expect(await data()).toMatchObject({
+      state: 'Running',
+      switch: 'Awake',
+      protection: { answer: 'no', byDefault: 'StandInOnly', remedy: null },
+      apiServers: { count: 3, proven: 2, uncalled: ['10.0.0.2:6443'] },
+    });
+    expect((await run()).text).not.toMatch(/starting or stopping/);
+  });
+
+  it('does not count on a stand-in whose tolerance is as long as the lease, while lockwarden is down', async () => {
+    installStandIn();
+    note({}, 60_000, proof(60));
+    expect((await data()).protection.byDefault).toBe('StandInOnly');
+    note({ clockSkewMs: { min: 19_000, max: 21_000 } }, 60_000, proof(60));
+    expect((await data()).protection.byDefault).toBe('Nothing');
+  });
+
+  it('ignores findings that are out of date', async () => {
+    note(cut, 21_000);
+    expect(await data()).toMatchObject({ protected: true, apiServers: null });
+  });
+});
+
+describe('under a frozen view of Leases', () => {
+  const old = '2020-01-01T00:00:00.000000Z';
+
+  it.each([
+    ['an old heartbeat that the stand-in ignores', [old], [old], 'Frozen'],
+    ['no heartbeat', [null], [], 'Frozen'],
+    ['an old heartbeat that a rendered or earlier stand-in goes by', [old], [], 'Stuck'],
+  ])('with %s, it says what is lost, and exits with 0', async (_, noted, ignored, state) => {
+    installStandIn(ignored);
+    objects.set(heartbeat, withFrozenLeaseViewsAnnotation(proof(2), noted));
+    const { text, exitCode } = await run();
+    expect(exitCode).toBe(0);
+    expect(text).toMatch(/frozen view[^]*fences/);
+    expect(await data()).toMatchObject({ switch: state });
+  });
+});

@@ -1,0 +1,224 @@
+/** `lockwarden ui`: what its pages show, and to whom. */
+import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { request, type IncomingMessage } from 'node:http';
+import { tmpdir } from 'node:os';
+import { setTimeout } from 'node:timers/promises';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { processIoForReviewCommand } from '../../../../src/commands/cli/review-io.ts';
+import { renderLockDetailPage, renderLockListPage } from '../../../../src/commands/ui/page.ts';
+import { periodToDraw, lockTimelineForPeriod } from '../../../../src/commands/ui/period.ts';
+import { serveUi, type RunningUiServer } from '../../../../src/commands/ui/server.ts';
+import { kubeconfigText } from '../../kube-client/support/fake-api-server.ts';
+import { lease, t0 } from '../../inspect/support/leases.ts';
+import { fakeIo } from '../review/support/commands.ts';
+import { changeLine, rejectionLine } from '../../inspect/support/log-lines.ts';
+import { Cluster } from '../../inspect/support/cluster.ts';
+import { violationLogMessageByEnforcement } from '../../../../src/webhook/log/record.ts';
+import { patience } from '../../../support/patience.ts';
+
+const leases = '/apis/coordination.k8s.io/v1/leases';
+const minutesAgo = (minutes: number): string => new Date(t0 - minutes * 60_000).toISOString();
+
+let folder: string;
+let cluster: Cluster;
+let served: RunningUiServer;
+
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'lockwarden-ui-'));
+  cluster = await Cluster.start();
+  cluster.leases('team', {
+    orders: { holder: 'c-0', renewedAgoMs: 1_000 },
+    payments: { holder: '<b>p-0</b>', renewedAgoMs: 600_000 },
+  });
+  const others = Array.from({ length: 998 }, (_, index) =>
+    lease({ kind: 'Lease', namespace: `n${index % 100}`, name: `l${index}` }),
+  );
+  cluster.lists.set(leases, [...cluster.lists.get(leases), ...others]);
+  const rejection = { reviewUid: 'review-1', wouldBeHolder: '<script>alert(1)</script>' };
+  const log = [
+    changeLine('00:00:00', 'a-0', 'c-0', { time: minutesAgo(30) }),
+    rejectionLine('', { ...rejection, time: minutesAgo(20), holder: 'c-0' }),
+    rejectionLine('', { ...rejection, time: minutesAgo(10), reviewUid: 'review-2', name: 'deleted' }),
+    rejectionLine('', {
+      ...rejection,
+      time: minutesAgo(19),
+      reviewUid: 'review-3',
+      msg: violationLogMessageByEnforcement.Audit,
+    }),
+  ];
+  await writeFile(join(folder, 'log'), `${log.join('\n')}\n`);
+  await writeFile(join(folder, 'kubeconfig'), kubeconfigText(cluster.server.url, 'team'));
+  served = await serve();
+  while (!(await get('/?problem=rejected')).body.includes('href="/lease/team/deleted')) await setTimeout(100);
+}, 60_000);
+
+afterAll(async () => {
+  await served.stop();
+  await cluster.server.close();
+  await rm(folder, { recursive: true });
+});
+
+function serve(files = [join(folder, 'log')], io = processIoForReviewCommand()): Promise<RunningUiServer> {
+  const options = { kubeconfig: join(folder, 'kubeconfig'), lockwardenNamespace: 'lockwarden-system' };
+  return serveUi({ ...options, files, port: '0' }, io);
+}
+
+async function get(path: string, { method = 'GET', host = 'localhost' } = {}) {
+  const sent = request(new URL(path, served.url), { method, headers: { host } }).end();
+  const [response] = (await once(sent, 'response')) as [IncomingMessage];
+  return { status: response.statusCode, headers: response.headers, body: await text(response) };
+}
+
+const rows = (body: string): readonly string[] =>
+  [...body.matchAll(/<li><a href="([^"]+)">/g)].map(([, href = '']) => href);
+
+describe('lockwarden ui', () => {
+  it('shows many locks by pages, those with problems first', async () => {
+    const { status, body } = await get('/');
+    expect(status).toBe(200);
+    expect(body).toContain('<h1>1000 locks, 1 problem</h1>');
+    expect(body).toContain('problem=rejected">rejected <b>2</b>');
+    expect(rows(body)).toHaveLength(50);
+    expect(rows(body).slice(0, 3).toSorted()).toEqual([
+      '/lease/team/deleted',
+      '/lease/team/orders',
+      '/lease/team/payments',
+    ]);
+    expect(body).toContain('1 to 50 of 1001');
+    const last = await get('/?page=99');
+    expect(last.body).toContain('1001 to 1001 of 1001');
+    expect(rows(last.body)).toHaveLength(1);
+  });
+
+  it.each([
+    ['lock=team/', ['/lease/team/deleted', '/lease/team/orders', '/lease/team/payments']],
+    ['holder=C-0', ['/lease/team/orders']],
+    ['holder=a-0&problem=rejected', ['/lease/team/deleted', '/lease/team/orders']],
+    ['problem=expired', ['/lease/team/payments']],
+    ['problem=recorded', ['/lease/team/orders']],
+    ['lock=team/&problem=rejected&for=15m', ['/lease/team/deleted']],
+    ['lock=nothing', []],
+  ])('filters by %s', async (query, expected) => {
+    const found = rows((await get(`/?${query}`)).body).map((href) => href.replace(/\?.*/, ''));
+    expect(found.toSorted()).toEqual(expected);
+  });
+
+  it('explains a rejection beside the history of its lock', async () => {
+    const { body } = await get('/lease/team/orders?refusal=review-1');
+    expect(body).toContain('Held by <b>c-0</b>');
+    expect(body).toContain('<h2>PrematureTakeover <small>rejected, ');
+    expect(body).toContain('The write came from the pod <code>b-0</code>');
+    expect(body).toContain('<a href="/lease/team/orders?refusal=review-1#story"><g>');
+    expect(body).toMatch(/a-0<\/text>|a-0<title>/);
+  });
+
+  it('draws a lock as free once its lease has expired', async () => {
+    const { body } = await get('/lease/team/payments');
+    expect(body).toContain('<i class="expired">expired</i>');
+    expect(body).toMatch(/<rect class="free"[^>]*><title>\(nobody\)/);
+  });
+
+  it('says at the top of each page that nothing protects the locks', async () => {
+    for (const path of ['/', '/lease/team/orders'])
+      expect((await get(path)).body).toMatch(
+        /<main>\n<section id="protection".*Not protected.*1000 not protected/,
+      );
+  });
+
+  it('fits the time range to a young lock, and draws nothing before its creation', () => {
+    const createdMs = t0 - 120_000;
+    const now = { holder: 'a-0', sinceMs: null, expiredMs: null };
+    const lock = {
+      lockKind: 'Lease',
+      namespace: 'team',
+      name: 'young',
+      row: null,
+      entries: [],
+      createdMs,
+      now,
+    };
+    const fitted = periodToDraw([lock], 'auto', t0);
+    expect(fitted.toMs - fitted.fromMs).toBe(150_000);
+    const { fromMs, spans } = lockTimelineForPeriod(lock, periodToDraw([lock], '1h', t0));
+    expect(t0 - fromMs).toBeGreaterThan(3_590_000);
+    expect(spans).toMatchObject([{ holder: 'a-0', fromMs: createdMs }]);
+  });
+
+  it('escapes identities and filters', async () => {
+    for (const path of [
+      '/?lock=team/',
+      '/lease/team/orders',
+      '/lease/team/payments',
+      '/?holder="><script>',
+    ]) {
+      const { body } = await get(path);
+      expect(body.match(/<script/g), path).toHaveLength(1);
+      expect(body, path).not.toContain('<b>p-0');
+    }
+  });
+
+  it('escapes the kind of a lock, which may come from a log file', () => {
+    const lock = { lockKind: '<script>', namespace: 'team', name: 'orders', row: null, entries: [] };
+    const now = { holder: null, sinceMs: null, expiredMs: null };
+    const snapshot = {
+      context: 'test',
+      nowMs: t0,
+      locks: [{ ...lock, now }],
+      protection: {
+        verdict: { answer: 'no', sentence: '<script>' } as const,
+        lockedOut: [{ lock: '<script>', message: '<script>', remedy: '' }],
+      },
+      seen: [],
+      caveats: [],
+    };
+    const none = new URLSearchParams();
+    for (const body of [
+      renderLockListPage(snapshot, none),
+      renderLockDetailPage(snapshot, '/%3Cscript%3E/team/orders', none) ?? '',
+    ]) {
+      expect(body).toContain('<small>&lt;script&gt; in team</small>');
+      expect(body.match(/<script/g)).toHaveLength(1);
+    }
+  });
+
+  it('rejects other host names and other origins', async () => {
+    for (const host of ['localhost:8080', '127.0.0.1', '[::1]:1'])
+      expect((await get('/', { host })).status, host).toBe(200);
+    for (const host of ['evil.example', 'localhost.evil.example', '127.0.0.1.nip.io:80'])
+      expect((await get('/style.css', { host })).status, host).toBe(403);
+    const { headers } = await get('/');
+    expect(headers['content-security-policy']).toMatch(/^default-src 'none';(?!.*unsafe)/);
+    expect(headers['cross-origin-resource-policy']).toBe('same-origin');
+    expect(headers).not.toHaveProperty('access-control-allow-origin');
+  });
+
+  it('answers 404 for unknown paths and 405 for writes', async () => {
+    expect((await get('/lease/team/none')).status).toBe(404);
+    expect((await get('/%zz?page=-1&for=x')).status).toBe(404);
+    expect((await get('/', { method: 'POST' })).status).toBe(405);
+  });
+
+  it('retries only the log that cannot be read', async () => {
+    const { io } = fakeIo([]);
+    const [stdin, sleep] = [vi.fn(io.stdin), vi.fn(io.sleep)];
+    const other = await serve(['-', join(folder, 'none')], { ...io, stdin, sleep });
+    onTestFinished(() => other.stop());
+    await expect.poll(() => sleep.mock.calls.length, patience).toBeGreaterThan(1);
+    expect(stdin).toHaveBeenCalledOnce();
+  });
+
+  it('reports a log that cannot be read, and still shows the locks', async () => {
+    const before = served;
+    served = await serve([join(folder, 'none')]);
+    try {
+      await expect.poll(async () => (await get('/')).body, patience).toContain('rejections are not known');
+      expect((await get('/?holder=c-0')).body).toContain('/lease/team/orders');
+    } finally {
+      await served.stop();
+      served = before;
+    }
+  });
+});

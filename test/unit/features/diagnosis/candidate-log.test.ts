@@ -1,0 +1,106 @@
+import { describe, expect, it } from 'vitest';
+import { CandidateLogReader } from '../../../../src/features/diagnosis/logs/candidate-log.ts';
+import { emptyDiagnosisEvidence } from '../../../../src/features/diagnosis/evidence.ts';
+import { lockLossIncidentsInEvidence } from '../../../../src/features/diagnosis/incident.ts';
+
+const nowMs = Date.parse('2026-03-02T00:00:00Z');
+const time = (second: number): string => `2026-03-01T03:00:${String(second).padStart(2, '0')}.000Z`;
+const klog = (second: number, text: string): string =>
+  `E0301 ${time(second).slice(11, 23)}000       1 leaderelection.go:332] ${text}`;
+
+type Lines = readonly (readonly [second: number, text: string])[];
+
+function incidentsOf(lines: Lines, format = klog) {
+  const evidence = emptyDiagnosisEvidence();
+  const log = new CandidateLogReader(evidence, { file: 'a.log', pod: null, nowMs });
+  for (const [second, text] of lines) log.read(format(second, text));
+  log.end();
+  return lockLossIncidentsInEvidence(evidence);
+}
+
+// The wording of client-go up to v0.33. The recordings have that of later versions.
+const acquired = [1, 'successfully acquired lease team/orders'] as const;
+const read = (second: number, error: string) =>
+  [second, `error retrieving resource lock team/orders: ${error}`] as const;
+const gaveUp = [30, 'failed to renew lease team/orders: timed out waiting for the condition'] as const;
+const denied = 'leases.coordination.k8s.io "orders" is forbidden: User "orders" cannot get resource "leases"';
+const rejected = 'Get "https://10.96.0.1:443/apis": dial tcp 10.96.0.1:443: connect: connection refused';
+
+describe('the log of a candidate', () => {
+  it.each<[string, typeof klog]>([
+    ['klog', klog],
+    ['klog’s JSON', (second, msg) => JSON.stringify({ ts: Date.parse(time(second)), msg })],
+    [
+      'zap’s JSON',
+      (second, msg) => JSON.stringify({ level: 'error', ts: Date.parse(time(second)) / 1_000, msg }),
+    ],
+    ['zap’s console format', (second, text) => `${time(second)}\tERROR\t${text}`],
+    [
+      'a container runtime’s JSON',
+      (second, text) => JSON.stringify({ log: klog(second, text), time: time(second) }),
+    ],
+    [
+      'kubectl, from a pod in another zone',
+      (second, text) => `${time(second)} ${klog(second, text).replace(' 03', ' 05')}`,
+    ],
+  ])('is read from %s', (_, format) => {
+    const lines = [acquired, read(22, denied), read(28, denied), gaveUp];
+    const [incident, ...others] = incidentsOf(lines, format);
+    expect([incident, others]).toMatchObject([
+      { lock: 'lease/team/orders', cause: 'Forbidden', time: time(30) },
+      [],
+    ]);
+    expect(incident?.evidence.join(' ')).toContain(denied);
+  });
+
+  it.each([
+    ['ControlPlaneUnavailable', rejected],
+    ['ControlPlaneUnavailable', 'etcdserver: request timed out'],
+    ['Throttled', 'the server has received too many requests and has asked us to try again later'],
+    ['Forbidden', 'Unauthorized'],
+    ['Unknown', 'context deadline exceeded'],
+    ['Unknown', 'client rate limiter Wait returned an error: context deadline exceeded'],
+  ])('gives %s for the error `%s`', (cause, error) => {
+    expect(incidentsOf([acquired, read(22, error), read(29, error), gaveUp])).toMatchObject([{ cause }]);
+  });
+
+  it('blames a webhook, and not the connection error that it quotes', () => {
+    const failed = `Failed to update lock: Internal error occurred: failed calling webhook "a.example.com": ${rejected}`;
+    expect(incidentsOf([acquired, [22, failed], [28, failed], gaveUp])).toMatchObject([
+      { cause: 'BlockedByAdmission', group: 'the webhook a.example.com' },
+    ]);
+  });
+
+  it('blames the outage, and not the denials of an API server that has just started', () => {
+    const lines = [acquired, read(21, rejected), read(26, denied), read(28, denied), gaveUp];
+    expect(incidentsOf(lines)).toMatchObject([{ cause: 'ControlPlaneUnavailable' }]);
+  });
+
+  it('does not blame one failure that the leader outlived', () => {
+    expect(incidentsOf([acquired, read(17, denied), gaveUp])).toMatchObject([{ cause: 'Unknown' }]);
+  });
+
+  it('shows a candidate that never had the permission to stand', () => {
+    const lines: Lines = [
+      [0, 'attempting to acquire leader lease team/orders...'],
+      read(1, denied),
+      read(4, denied),
+    ];
+    expect(incidentsOf(lines)).toMatchObject([{ lock: 'lease/team/orders', cause: 'Forbidden' }]);
+  });
+
+  it.each<[string, Lines]>([
+    ['failures that the leader survived', [acquired, read(20, denied), read(22, denied)]],
+    ['a stop on request', [acquired, [30, 'failed to renew lease team/orders: context canceled']]],
+    [
+      'a follower during an outage',
+      [[0, 'lock is held by a and has not yet expired'], read(20, rejected), read(22, rejected)],
+    ],
+    [
+      'a thief that lockwarden rejects',
+      [20, 22].map((second) =>
+        read(second, 'admission webhook "lockwarden.dev" denied the request: PrematureTakeover'),
+      ),
+    ],
+  ])('has no incident for %s', (_, lines) => expect(incidentsOf(lines)).toEqual([]));
+});

@@ -1,0 +1,411 @@
+import { setImmediate as settle } from 'node:timers/promises';
+import { afterEach, describe, expect, it } from 'vitest';
+import type { KubeClient, KubeRequest } from '../../../../../src/kube-client/client.ts';
+import { KubeError } from '../../../../../src/kube-client/errors.ts';
+import type { EventContent } from '../../../../../src/kube-client/event.ts';
+import type { Decision } from '../../../../../src/core/decision.ts';
+import type { LockRef, LockWrite } from '../../../../../src/core/lock.ts';
+import { listAt, objectAt } from '../../../../../src/core/locks/json.ts';
+import { readLock } from '../../../../../src/core/locks/registry.ts';
+import type { Log } from '../../../../../src/webhook/log/logger.ts';
+import { LockLossInvestigator } from '../../../../../src/features/diagnosis/incidents/recorder.ts';
+import { LockLossReporter } from '../../../../../src/features/diagnosis/incidents/reporter.ts';
+import { ManualTime } from '../../../kube-client/support/manual-time.ts';
+import { leaseObject, nodeLease, podObject, timeAt, type PodState } from '../objects.ts';
+import { t0 } from '../../../inspect/support/leases.ts';
+import { metricOf, testContext } from '../../../webhook/replica/context.ts';
+import { trackerOf } from '../../../../support/renewals.ts';
+
+/** A recorder in a cluster that the test moves on by seconds. */
+class World {
+  readonly requests: string[] = [];
+  readonly lines: { msg: string; cause?: string; lock?: string }[] = [];
+  readonly events: EventContent[] = [];
+  readonly objects = new Map<string, object>();
+  /** The holders that renew every two seconds, by lock. */
+  readonly renewing = new Map<string, string>();
+  /** The second in which a lock was created, where that matters. */
+  readonly created = new Map<string, number>();
+  readonly context;
+  readonly recorder;
+  isAway = false;
+  isOverloaded = false;
+  /** Watch events that have not arrived yet; null while the watch is current. */
+  lagging: (() => void)[] | null = null;
+  second = 0;
+  lease = 15;
+  /** The second of the node's last report; null while it reports. */
+  nodeSilentSince: number | null = null;
+  readonly #time = new ManualTime();
+  #version = 0;
+
+  constructor() {
+    const client = {
+      request: (sent: KubeRequest) => Promise.resolve().then(() => ({ body: this.#answer(sent) })),
+    };
+    const stream = () => Promise.resolve({ chunks: [], close: () => undefined });
+    this.context = testContext({ ...client, stream } as unknown as KubeClient, {}, this.#time);
+    const info = (fields: object, msg: string): void => void this.lines.push({ ...fields, msg });
+    const logger = { info } as unknown as Log;
+    const reporter = new LockLossReporter({
+      ...this.context,
+      logger,
+      events: { record: (event) => void this.events.push(event) },
+      summary: { observed: () => undefined },
+    });
+    const nowMs = (): number => t0 + this.second * 1_000;
+    const renewals = trackerOf(this.context.memories, { nowMs });
+    this.recorder = new LockLossInvestigator({
+      bypasses: { recentOf: () => [], wasReleasedByStranger: () => false },
+      ...this.context,
+      ownNamespace: 'own',
+      renewals,
+      nowMs,
+      reporter,
+    });
+    renewals.onChange((change) => this.recorder.changed(change));
+    this.recorder.start();
+    started.push(this);
+  }
+
+  get causes(): readonly string[] {
+    return this.lines.flatMap(({ cause }) => cause ?? []);
+  }
+
+  /** Lets a pod lead for a while. `name` is `NAME` or `NAMESPACE/NAME`. */
+  async lead(holder = 'a', name = 'orders'): Promise<this> {
+    this.pod(holder, {});
+    this.renewing.set(name, holder);
+    await this.pass(8);
+    return this;
+  }
+
+  pod(name: string, state: PodState, namespace = 'team'): void {
+    this.objects.set(
+      `/api/v1/namespaces/${namespace}/pods/${name}`,
+      podObject(name, { ...state, namespace }),
+    );
+  }
+
+  write(key: string, holder: string, { isLive = true, stampOffset = 0, manager = 'manager' } = {}): void {
+    const [name = '', namespace = 'team'] = key.split('/').toReversed();
+    const lock: LockRef = { kind: 'Lease', namespace, name };
+    const object = leaseObject(lock, {
+      holder,
+      renewed: this.second,
+      lease: this.lease,
+      stampOffset,
+      manager,
+      version: (this.#version += 1),
+    });
+    const created = this.created.get(name);
+    if (created !== undefined)
+      Object.assign(objectAt(object, 'metadata'), { creationTimestamp: timeAt(created) });
+    this.objects.set(`metadata.name=${name}`, { items: [object] });
+    const show = (): void =>
+      this.context.memories.stored(lock, readLock('Lease', object), this.#time.monotonicMs(), isLive);
+    if (this.lagging === null) show();
+    else this.lagging.push(show);
+  }
+
+  /** The replica lets a write to the stored `orders` pass, although it breaks a rule. */
+  admit(reason: string, enforcement: string): void {
+    const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
+    const before = readLock('Lease', listAt(this.objects.get('metadata.name=orders'), 'items')[0]);
+    const decision = { violations: [{ reason, enforcement }] } as unknown as Decision;
+    this.recorder.decided({ lock, before, dryRun: false } as LockWrite, decision);
+  }
+
+  async pass(seconds: number): Promise<void> {
+    for (let left = seconds; left > 0; left -= 1) {
+      this.second += 1;
+      this.#time.advance(1_000);
+      if (this.second % 2 === 0) for (const [name, holder] of this.renewing) this.write(name, holder);
+      await settle();
+    }
+  }
+
+  /** Stops the renewals of `orders` until its lease has expired, and lets `holder` take it. */
+  async failOver(holder = 'b', seconds = 17): Promise<void> {
+    this.renewing.delete('orders');
+    await this.pass(seconds);
+    this.renewing.set('orders', holder);
+    await this.pass(30);
+  }
+
+  #answer({ path, query }: KubeRequest): object {
+    this.requests.push(path);
+    if (this.isAway) throw new KubeError('unreachable', 'connection refused');
+    if (this.isOverloaded) throw new KubeError('throttled', 'too many requests');
+    if (path.includes('kube-node-lease'))
+      return nodeLease(this.nodeSilentSince ?? this.second - (this.second % 10));
+    const found = this.objects.get(query?.['fieldSelector'] ?? path);
+    if (found === undefined) throw new KubeError('not-found', 'not found', { reason: 'NotFound' });
+    return found;
+  }
+}
+
+const started: World[] = [];
+afterEach(() => Promise.all(started.splice(0).map(({ recorder }) => recorder.stop())));
+
+describe('the incident recorder', () => {
+  it('makes no request and reports nothing while leaders renew', async () => {
+    const world = await new World().lead();
+    await world.pass(300);
+    expect([world.requests, world.lines]).toEqual([[], []]);
+  });
+
+  it.each([
+    ['the next revision', 'app-5c9f7b6d48-ddddd', 0, 'LeaderHandedOver', /abandoned.*newer instead/],
+    ['another shard', 'app-7d4b9c8f6d-ccccc', 1, 'LeaderLost', /no leader/],
+  ])(
+    'tells an abandoned lock from an outage if %s holds a newer one',
+    async (_, next, count, reason, note) => {
+      const old = 'app-7d4b9c8f6d-bbbbb';
+      const world = await new World().lead(old);
+      world.created.set('newer', 8);
+      await world.lead(next, 'newer');
+      world.pod(old, { deleted: 15, ended: { at: 17, exitCode: 143 } });
+      world.renewing.delete('orders');
+      await world.pass(60);
+      expect(world.recorder.leaderless).toBe(count);
+      expect(world.events).toMatchObject([{ reason, note: expect.stringMatching(note) as string }]);
+      expect(world.events[0]?.note.includes('deadHolder')).toBe(count > 0);
+    },
+  );
+
+  it('reports a release once, without a request', async () => {
+    const world = await new World().lead();
+    world.write('orders', '');
+    await world.failOver('b', 1);
+    expect([world.causes, world.requests]).toEqual([['Released'], []]);
+    expect(world.events).toMatchObject([{ type: 'Normal', reason: 'LeaderHandedOver' }]);
+  });
+
+  it.each<[string, PodState]>([
+    ['Crashed', { ended: { at: 9, exitCode: 2 } }],
+    ['OutOfMemory', { ended: { at: 9, exitCode: 137, reason: 'OOMKilled' } }],
+    ['PodDeleted', { deleted: 7, ended: { at: 9, exitCode: 143 } }],
+    ['HolderStalled', {}],
+    // The container ended at the renew deadline, so it has not crashed.
+    ['Unknown', { ended: { at: 20, exitCode: 1 } }],
+  ])('writes one line, one Event and one count for %s', async (cause, state) => {
+    const world = await new World().lead();
+    world.pod('a', state);
+    await world.failOver();
+    expect(world.lines).toMatchObject([{ msg: 'lock lost its leader', lock: 'lease/team/orders', cause }]);
+    expect(world.events).toMatchObject([
+      { type: 'Warning', regarding: { name: 'orders', uid: 'uid-orders' } },
+    ]);
+    expect(await metricOf(world.context, `incidents_total{cause="${cause}"}`)).toBe(1);
+  });
+
+  it.each([
+    ['another program', 'thief', 'Warn', 'Other'],
+    ['another pod of its program', 'manager', 'Warn', 'ForeignRelease'],
+  ])('does not call it a handover if %s empties the lock', async (_, manager, enforcement, reason) => {
+    const world = await new World().lead();
+    world.admit(reason, enforcement);
+    world.renewing.clear();
+    await world.pass(1);
+    world.write('orders', '', { manager });
+    await world.failOver('b', 2);
+    expect(world.causes).toEqual(['TakenEarly']);
+  });
+
+  it.each([
+    [['LockDeleted'], 'b'],
+    [[], 'a'],
+  ])('reports %j if a stranger deletes the live lock, and %s creates it', async (causes, holder) => {
+    const world = await new World().lead();
+    world.admit('LiveLockDeleted', 'Audit');
+    world.context.memories.deleted(
+      { kind: 'Lease', namespace: 'team', name: 'orders' },
+      null,
+      world.context.clock.monotonicMs(),
+    );
+    await world.failOver(holder, 2);
+    expect(world.causes).toEqual(causes);
+  });
+
+  it('calls it a handover if the holder has renewed since a foreign release that was not stored', async () => {
+    const world = await new World().lead();
+    world.admit('ForeignRelease', 'Warn');
+    await world.pass(2);
+    world.renewing.clear();
+    world.write('orders', '');
+    await world.failOver('b', 2);
+    expect(world.causes).toEqual(['Released']);
+  });
+
+  it('does not call it a stall if the clock of the node dates a restart before the last renewal', async () => {
+    const world = await new World().lead();
+    world.pod('a', { ended: { at: 6, exitCode: 137 } });
+    await world.failOver();
+    expect(world.causes).toEqual(['Unknown']);
+  });
+
+  it.each([4, 6])(
+    'finds a stall with a lease of %i s in a cluster where nothing else is written',
+    async (lease) => {
+      const world = await Object.assign(new World(), { lease }).lead();
+      await world.failOver('b', lease + 1);
+      expect(world.causes).toEqual(['HolderStalled']);
+    },
+  );
+
+  it('gives the Event of an incident the same name on each replica', async () => {
+    const worlds = [await new World().lead(), await new World().lead()];
+    for (const world of worlds) await world.failOver();
+    const [first, second] = worlds.map(({ events }) => events[0]?.id);
+    expect([first, first?.length]).toEqual([second, 16]);
+  });
+
+  it('waits for the node before it blames a pod that seems to run', async () => {
+    const world = await new World().lead();
+    world.nodeSilentSince = 5;
+    await world.failOver();
+    expect(world.causes).toEqual(['NodeLost']);
+  });
+
+  it('finds the static pods of the control plane', async () => {
+    const world = await new World().lead('node-1_0b7f', 'kube-system/kube-scheduler');
+    world.pod('kube-scheduler-node-1', { ended: { at: 9, exitCode: 137 } }, 'kube-system');
+    world.renewing.clear();
+    await world.pass(45);
+    expect(world.causes).toEqual(['Crashed']);
+  });
+
+  it('does not take the name of a node for that of a pod', async () => {
+    const world = await new World().lead('worker-1', 'kube-system/address');
+    world.renewing.clear();
+    await world.pass(90);
+    expect(world.lines).toHaveLength(1);
+    expect(JSON.stringify([world.lines, world.events])).not.toContain('kube-system/worker-1');
+  });
+
+  it('counts a lock that nobody takes, until somebody does', async () => {
+    const world = await new World().lead();
+    await world.pass(600);
+    world.write('orders', '');
+    world.renewing.clear();
+    await world.pass(30);
+    expect([world.causes, world.recorder.leaderless]).toEqual([['NoCandidate'], 1]);
+    await world.lead('b');
+    expect([world.lines.at(-1)?.msg, world.recorder.leaderless]).toEqual(['lock has a leader again', 0]);
+  });
+
+  it('does not count a lock that was released after a short time, because it may be a mutex', async () => {
+    const world = await new World().lead();
+    world.write('orders', '');
+    world.renewing.clear();
+    await world.pass(30);
+    expect(world.recorder.leaderless).toBe(0);
+  });
+
+  it('blames its own rejections, and not the candidates, for a lock that stays free', async () => {
+    const world = await new World().lead();
+    world.write('orders', '');
+    world.renewing.clear();
+    const seen = new Date(t0 + 10_000).toISOString();
+    const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders', holder: null, wouldBeHolder: 'b' };
+    world.recorder.refused({
+      ...lock,
+      enforcement: 'Deny',
+      reason: 'CandidateNotAllowed',
+      dryRun: false,
+      firstSeen: seen,
+      lastSeen: seen,
+    });
+    await world.pass(30);
+    expect(world.causes).toEqual(['BlockedByAdmission']);
+  });
+
+  it('reports a pause within the lease only if the process was restarted in it', async () => {
+    const [kept, restarted] = [await new World().lead(), await new World().lead()];
+    restarted.pod('a', { ended: { at: 9, exitCode: 2 } });
+    for (const world of [kept, restarted]) await world.failOver('a', 11);
+    expect([kept.causes, restarted.causes]).toEqual([[], ['Crashed']]);
+  });
+
+  it.each([
+    ['lags', false, true],
+    ['is cut off, and replays what it has missed', true, true],
+    ['is cut off, and lists again', true, false],
+  ])('blames no healthy leader if its own watch %s', async (_, isAway, replays) => {
+    const world = await new World().lead();
+    const missed: (() => void)[] = [];
+    Object.assign(world, { lagging: missed, isAway });
+    await world.pass(120);
+    Object.assign(world, { lagging: null, isAway: false });
+    if (replays) for (const show of missed) show();
+    else world.write('orders', 'a', { isLive: false });
+    await world.pass(60);
+    expect([world.lines, world.recorder.leaderless]).toEqual([[], 0]);
+  });
+
+  it('pauses its looks while the API server is overloaded, and reports the losses afterwards', async () => {
+    const world = new World();
+    for (let index = 0; index < 20; index += 1) world.renewing.set(`lock-${index}`, `pod-${index}`);
+    await world.pass(8);
+    world.renewing.clear();
+    world.isOverloaded = true;
+    await world.pass(120);
+    // At most ten rounds of eight, where the rate limit alone would allow 550.
+    expect(world.requests.filter((path) => path.endsWith('/team/leases')).length).toBeLessThanOrEqual(80);
+    expect(world.lines).toEqual([]);
+    world.isOverloaded = false;
+    await world.pass(90);
+    expect(world.recorder.leaderless).toBe(20);
+  });
+
+  it('reads a lock only once a minute if its watch keeps lagging', async () => {
+    const world = await new World().lead();
+    world.lagging = [];
+    await world.pass(60);
+    world.requests.length = 0;
+    await world.pass(120);
+    expect(world.requests.filter((path) => path.endsWith('/team/leases'))).toHaveLength(2);
+  });
+
+  it('blames no healthy leader if the clock of the API server jumps', async () => {
+    const world = await new World().lead();
+    world.write('orders', 'a', { stampOffset: 60 });
+    await world.pass(1);
+    world.write('orders', 'a', { stampOffset: 120 });
+    await world.pass(60);
+    expect(world.lines).toEqual([]);
+  });
+
+  it('cuts identities of any length before it logs them', async () => {
+    const world = await new World().lead('a'.repeat(60_000));
+    await world.failOver('b'.repeat(60_000));
+    expect(world.lines).toHaveLength(1);
+    expect(JSON.stringify([world.lines, world.events]).length).toBeLessThan(8_000);
+  });
+
+  it('ignores a Lease that is never renewed', async () => {
+    const world = new World();
+    world.write('cooldown', 'a');
+    await world.pass(120);
+    expect([world.lines, world.requests]).toEqual([[], []]);
+  });
+
+  it('counts every lock that an outage costs, with a bounded number of requests, lines and Events', async () => {
+    const world = new World();
+    const names = Array.from({ length: 2_000 }, (_, index) => `lock-${index}`);
+    for (const name of names) world.renewing.set(name, `${name}-a`);
+    await world.pass(6);
+    world.renewing.clear();
+    world.isAway = true;
+    await world.pass(40);
+    expect(world.requests.length).toBeLessThanOrEqual(40);
+    world.isAway = false;
+    for (const name of names) world.write(name, `${name}-b`);
+    await world.pass(14);
+    expect(await metricOf(world.context, 'incidents_total{cause="ControlPlaneUnavailable"}')).toBe(2_000);
+    expect(world.requests.length).toBeLessThan(200);
+    expect(world.lines.length).toBeLessThan(1_050);
+    expect(world.events.length).toBeLessThan(110);
+  });
+});

@@ -1,0 +1,83 @@
+import { expect, it } from 'vitest';
+import { lintFences } from '../../../../src/features/fences/lint.ts';
+
+const fence = (
+  name: string,
+  lock: string,
+  rest = '',
+  account = name,
+): string => `apiVersion: lockwarden.dev/v1alpha1
+kind: LockFence
+metadata: { name: ${name}, namespace: team }
+spec:
+  lock: ${lock}
+  candidates: { serviceAccount: ${account} }
+  writes: [{ resources: [configmaps]${rest} }]
+`;
+const find = (...texts: readonly string[]) =>
+  lintFences([{ name: 'fences.yaml', text: texts.join('---\n') }]).findings;
+
+it('finds mistakes, with their places', () =>
+  expect(find(fence('a', 'a'), fence('b', 'b', ', verbs: [get]'))).toMatchObject([
+    { file: 'fences.yaml', line: 15, severity: 'error', rule: 'InvalidFence' },
+  ]));
+
+it('finds fences of one workload that protect the same resources by two locks', () => {
+  expect(find(fence('a', 'one', '', 'operator'), fence('b', 'two', '', 'operator'))).toMatchObject([
+    { line: 5, severity: 'error', rule: 'RivalFences' },
+    { line: 13, severity: 'error', rule: 'RivalFences' },
+  ]);
+  expect(find(fence('a', 'one', '', 'operator'), fence('b', 'one', '', 'operator'))).toEqual([]);
+});
+
+it('finds them also if both select the same labels', () => {
+  const labelled = (name: string, app: string): string =>
+    fence(name, name, `, objects: { app: ${app} }`, 'operator');
+  expect(find(labelled('a', 'shop'), labelled('b', 'shop'))).toHaveLength(2);
+  expect(find(labelled('a', 'shop'), labelled('b', 'mail'))).toEqual([]);
+});
+
+it('warns if many fences cover the same resources, unless they are narrowed', () => {
+  const names = ['a', 'b', 'c', 'd', 'e', 'f'];
+  const findings = find(...names.map((name) => fence(name, name)));
+  expect(findings).toHaveLength(6);
+  expect(findings[0]).toMatchObject({ severity: 'warning', rule: 'CostlyFences' });
+  const widened = [
+    ...names.slice(1).map((name) => fence(name, name)),
+    fence('all', 'all').replace('configmaps', "'*'"),
+  ];
+  expect(find(...widened)).toHaveLength(6);
+  expect(find(...names.map((name) => fence(name, name, `, namespaces: [${name}]`)))).toEqual([]);
+  expect(find(...names.map((name) => fence(name, name, `, apiGroups: [${name}]`)))).toEqual([]);
+});
+
+it('finds what a fence would let pass', () => {
+  const plain = fence('a', 'a');
+  const onNodes =
+    'kind: DaemonSet\nmetadata: { name: a }\nspec: { template: { spec: { hostNetwork: true } } }\n';
+  const found = [
+    [plain.replace('configmaps', 'configmap')],
+    [fence('a', 'a', ', apiGroups: [example.com]').replace('configmaps', 'order')],
+    [fence('a', 'a', ', apiGroups: [apps], objects: { app: a }').replace('configmaps', 'deployments')],
+    [fence('a', 'a', '', 'w'.repeat(60))],
+    [plain, onNodes],
+  ].map((texts) =>
+    find(...texts)
+      .map(({ severity, line, message }) => `${severity} ${line} ${message}`)
+      .join(),
+  );
+  expect(found).toEqual([
+    expect.stringMatching(/^error 7 .*`configmap`, which does not exist$/),
+    expect.stringMatching(/^warning 7 `order` does not look like a plural/),
+    expect.stringMatching(/^warning 7 .*deployments\/scale/),
+    expect.stringMatching(/^warning 6 it rejects nobody if/),
+    expect.stringMatching(/^warning 6 .*hostNetwork/),
+  ]);
+});
+
+it('warns of a fence that is beyond the limits of its namespace', () => {
+  const entries = Array(6).fill('{ resources: [pods], namespaces: [other] }').join();
+  expect(find(fence('a', 'a').replace('{ resources: [configmaps] }', entries))).toMatchObject([
+    { rule: 'OverLimit' },
+  ]);
+});

@@ -1,0 +1,95 @@
+import { describe, expect, it } from 'vitest';
+import { listAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import {
+  metadataNameOf,
+  admissionObjectPathOf,
+} from '../../../../src/webhook/registration/admission-paths.ts';
+import { leaseWatchAnchorObjects } from '../../../../src/webhook/registration/anchors.ts';
+import type { FencedResourceRule, LockFence } from '../../../../src/features/fences/api.ts';
+import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
+import { fence } from './support/fence.ts';
+
+const fenceOf = (...writes: FencedResourceRule[]): LockFence => ({ ...fence, writes });
+const specOf = (object: JsonObject | undefined): JsonObject => objectAt(object, 'spec');
+
+const plain = fenceOf({ resources: ['configmaps'] }, { apiGroups: ['apps'], resources: ['*'] });
+const narrow = fenceOf(
+  { resources: ['configmaps'], namespaces: ['team'] },
+  { resources: ['secrets'], objects: { app: 'operator' } },
+);
+
+it.each([
+  ['a fence', fencePolicyAndBindings(plain)],
+  ['a fence with selectors', fencePolicyAndBindings(narrow)],
+  ['the validating anchor', leaseWatchAnchorObjects('Validating')],
+  ['the mutating anchor', leaseWatchAnchorObjects('Mutating')],
+])('%s is bound to a Lease, and fails open', (_, [policy = {}, ...bindings]) => {
+  const paramKind = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease' };
+  const paramRef = { parameterNotFoundAction: 'Allow' };
+  expect(specOf(policy)).toMatchObject({ failurePolicy: 'Ignore', paramKind });
+  for (const binding of bindings)
+    expect(specOf(binding)).toMatchObject({ policyName: metadataNameOf(policy), paramRef });
+  expect(new Set(bindings.map(metadataNameOf)).size).toBe(bindings.length);
+});
+
+it.each(['Validating', 'Mutating'] as const)('the %s anchor has two objects', (type) => {
+  const start = `/apis/admissionregistration.k8s.io/v1/${type.toLowerCase()}admission`;
+  const paths = [`${start}policies/lockwarden-anchor`, `${start}policybindings/lockwarden-anchor`];
+  expect(leaseWatchAnchorObjects(type).map(admissionObjectPathOf)).toEqual(paths);
+});
+
+describe('a fence', () => {
+  it('protects resources with their subresources, and never Leases and Events', () => {
+    const { resourceRules, excludeResourceRules } = objectAt(
+      specOf(fencePolicyAndBindings(plain)[0]),
+      'matchConstraints',
+    );
+    expect(resourceRules).toMatchObject([
+      { apiGroups: [''], resources: ['configmaps', 'configmaps/*'] },
+      { apiGroups: ['apps'], resources: ['*/*'] },
+    ]);
+    expect(excludeResourceRules).toMatchObject([
+      { apiGroups: ['coordination.k8s.io'], resources: ['leases', 'leasecandidates'], operations: ['*'] },
+      { apiGroups: ['', 'events.k8s.io'], resources: ['events'], operations: ['*'] },
+      { apiGroups: [''], resources: ['serviceaccounts/token'], operations: ['*'] },
+    ]);
+  });
+
+  it('has one binding, or one for each entry if any has selectors', () => {
+    expect(fencePolicyAndBindings(plain)).toHaveLength(2);
+    const [, first, second] = fencePolicyAndBindings(narrow);
+    expect(specOf(first)['matchResources']).toMatchObject({
+      resourceRules: [{ resources: ['configmaps', 'configmaps/*'] }],
+      namespaceSelector: {
+        matchExpressions: [{ key: 'kubernetes.io/metadata.name', operator: 'In', values: ['team'] }],
+      },
+    });
+    expect(specOf(second)['matchResources']).toMatchObject({
+      objectSelector: { matchLabels: { app: 'operator' } },
+    });
+  });
+
+  it.each([
+    [undefined, ['Deny', 'Audit']],
+    ['Warn', ['Warn', 'Audit']],
+    ['Audit', ['Audit']],
+  ] as const)('with enforcement %s has the actions %j', (enforcement, actions) => {
+    const [, binding] = fencePolicyAndBindings({
+      ...plain,
+      ...(enforcement !== undefined && { enforcement }),
+    });
+    expect(listAt(specOf(binding), 'validationActions')).toEqual(actions);
+  });
+});
+
+it.each([
+  [['*', 'pods'], ['*/*']],
+  [
+    ['pods', 'pods'],
+    ['pods', 'pods/*'],
+  ],
+])('the resources %j become a rule that the API server accepts', (resources, expected) =>
+  expect(specOf(fencePolicyAndBindings(fenceOf({ resources }))[0])).toMatchObject({
+    matchConstraints: { resourceRules: [{ resources: expected }] },
+  }),
+);

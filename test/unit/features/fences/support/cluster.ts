@@ -1,0 +1,21 @@
+/** The model of an API server, for tests of fences. */
+import { listAt } from '../../../../../src/core/locks/json.ts';
+import { startFakeApiServer, type Asked } from '../../../kube-client/support/fake-api-server.ts';
+import { ServedModel } from '../../../../simulation/api-server/http.ts';
+
+export class Cluster extends ServedModel {
+  /** Answers instead of the model, if it returns something. */
+  answer: (asked: Asked) => { readonly status: number; readonly body: unknown } | null = () => null;
+
+  override intercept = (asked: Asked): boolean => {
+    const answer = this.answer(asked);
+    if (answer !== null) asked.reply(answer.status, answer.body);
+    return answer !== null;
+  };
+}
+
+export async function startCluster(): Promise<Cluster> {
+  return new Cluster(await startFakeApiServer());
+}
+
+export const conditionsOf = (object: unknown): readonly unknown[] => listAt(object, 'status', 'conditions');

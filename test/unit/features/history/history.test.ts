@@ -1,0 +1,112 @@
+/** The rules of the history that the generated stories do not reach. Times are seconds. */
+import { describe, expect, it } from 'vitest';
+import type { LockRecord } from '../../../../src/core/lock.ts';
+import type { ServerMs } from '../../../../src/core/time.ts';
+import type { LockWriteEvent } from '../../../../src/features/history/event.ts';
+import {
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+  type LockLeadershipHistory,
+} from '../../../../src/features/history/history.ts';
+
+const time = (second: number) => ({ raw: String(second), at: (second * 1_000) as ServerMs });
+
+/** A write without content. */
+function wrote(name: string, second: number, user = 'app'): LockWriteEvent {
+  const client = { user, pod: { namespace: 'team', name, id: name }, address: '', agent: 'manager' };
+  return { did: 'wrote', record: null, atMs: second * 1_000, isNext: true, client, pod: null };
+}
+
+function stored(name: string, second: number, fields: Partial<LockRecord> = {}): LockWriteEvent {
+  const times = { renewTime: time(second), acquireTime: time(0) };
+  const record = { holder: name, leaseDurationMs: 15_000, transitions: 0, ...times, ...fields };
+  return { ...wrote(name, second), did: 'stored', record };
+}
+
+function historiesOf(
+  ...events: readonly (LockWriteEvent | readonly LockWriteEvent[])[]
+): readonly LockLeadershipHistory[] {
+  let history = emptyLeadershipHistory;
+  const sorted = events.flat().sort((a, b) => a.atMs - b.atMs);
+  return sorted.map((event) => (history = applyWriteToLeadershipHistory(history, event)));
+}
+
+function changesOf(...events: readonly (LockWriteEvent | readonly LockWriteEvent[])[]): readonly string[] {
+  return historiesOf(...events).flatMap(({ changes }) =>
+    changes.map(({ how, to, atMs }) => `${how}, ${to.client?.pod?.name} at ${atMs / 1_000}`),
+  );
+}
+
+const leads = (
+  name: string,
+  seconds: readonly number[],
+  fields: Partial<LockRecord> = {},
+): LockWriteEvent[] => seconds.map((second) => stored(name, second, fields));
+const writes = (name: string, seconds: readonly number[], user?: string): LockWriteEvent[] =>
+  seconds.map((second) => wrote(name, second, user));
+
+describe('a write without content by another user', () => {
+  const released = [...leads('a', [0, 2, 4]), stored('a', 5, { holder: null })];
+
+  it('does not take a released lock', () =>
+    expect(changesOf(released, wrote('tool', 6, 'tool'), stored('b', 9))).toEqual(['released, b at 9']));
+
+  it('has taken it, if that user keeps writing', () =>
+    expect(changesOf(released, writes('b', [6, 8, 10], 'other'))).toEqual(['released, b at 6']));
+
+  it('does not lead by setting a label now and then', () =>
+    expect(changesOf(writes('a', [0, 2, 4]), writes('tool', [60, 360, 660, 960], 'tool'))).toEqual([]));
+});
+
+describe('pods with one identity', () => {
+  const host = { holder: 'host' };
+
+  it('do not share it if one replaces the other', () =>
+    expect(changesOf(leads('a', [0, 2, 4], host), leads('b', [6, 8, 10], host))).toEqual(['passed, b at 6']));
+
+  it('do not share it if each counts a transition', () => {
+    const turns = ['a', 'b', 'a'].map((name, index) =>
+      stored(name, 2 * index, { ...host, transitions: index }),
+    );
+    expect(changesOf(turns)).toEqual(['passed, b at 2', 'passed, a at 4']);
+  });
+
+  it('do not share a heartbeat', () => {
+    const heartbeat = { ...host, acquireTime: null };
+    expect(changesOf(leads('a', [0, 2, 4], heartbeat), leads('b', [1, 3, 5], heartbeat))).toEqual([]);
+  });
+
+  it('go on sharing it while they write the same whole seconds', () => {
+    const seconds = [4, 6, 8, 10, 12];
+    const echoes = seconds.map((second) => stored('b', second + 0.5, { ...host, renewTime: time(second) }));
+    const changes = changesOf(leads('a', [0, 2, ...seconds], host), leads('b', [1, 3], host), echoes);
+    expect(changes.filter((each) => !each.startsWith('shared'))).toEqual([]);
+    expect(changes.at(-1)).toBe('shared, b at 12.5');
+  });
+
+  it('are remembered only up to a bound', () => {
+    const crowd = Array.from({ length: 50 }, (_each, index) => stored(`p${index}`, index / 10, host));
+    expect(historiesOf(crowd).at(-1)?.contest?.rivals).toHaveLength(7);
+  });
+});
+
+it('does not take the users of a mutex for leaders at once, without content', () => {
+  const uses = ['a', 'b', 'a', 'b', 'a', 'b'].flatMap((name, index) => writes(name, [index, index + 0.5]));
+  expect(changesOf(uses).filter((each) => each.startsWith('shared'))).toEqual([]);
+});
+
+it('does not say how a term has ended if writes were missed', () =>
+  expect(changesOf(leads('a', [0, 2]), { ...stored('b', 3), isNext: false })).toEqual(['replaced, b at 3']));
+
+describe('a request to step down', () => {
+  const askedAt = (second: number, preferredHolder = 'b'): LockWriteEvent =>
+    stored('apiserver', second, { holder: 'a', renewTime: time(4), preferredHolder });
+  const wasAsked = (...events: readonly LockWriteEvent[]): boolean | undefined =>
+    historiesOf(leads('a', [0, 2, 4]), events).at(-1)?.term?.wasAskedToLeave;
+
+  it('counts while the holder is on time', () => expect(wasAsked(askedAt(5))).toBe(true));
+  it('does not count if the holder was late before', () => expect(wasAsked(askedAt(14))).toBe(false));
+  it('does not count if the holder is the preferred one', () =>
+    expect(wasAsked(askedAt(5, 'a'))).toBe(false));
+  it('is forgotten with the next renewal', () => expect(wasAsked(askedAt(5), stored('a', 6))).toBe(false));
+});

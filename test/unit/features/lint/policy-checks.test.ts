@@ -1,0 +1,258 @@
+/** A policy that would leave a lock without a leader is noticed when it is applied, and in its status. */
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { WorkTimeSlicer } from '../../../../src/runtime/pacer.ts';
+import type { Decision } from '../../../../src/core/decision.ts';
+import {
+  emptyLockRecord,
+  managedFieldsStampsForRenewalAt,
+  type LockState,
+  type Requester,
+} from '../../../../src/core/lock.ts';
+import type { AdmissionRequest } from '../../../../src/webhook/judge/review.ts';
+import { listAt, textAt } from '../../../../src/core/locks/json.ts';
+import { HolderPodResolver } from '../../../../src/webhook/facts/holders.ts';
+import { LockWatches } from '../../../../src/webhook/replica/lock-watch.ts';
+import { PolicyWatch } from '../../../../src/webhook/policies/policies.ts';
+import { PolicyMistakeChecker } from '../../../../src/features/lint/policy-checks.ts';
+import { PolicyStatusWriter } from '../../../../src/webhook/policies/policy-status.ts';
+import { ServiceAccountNameWatch } from '../../../../src/features/lint/service-accounts.ts';
+import { called, fullyProtected } from '../../webhook/judge/guards.ts';
+import { failure } from '../../kube-client/support/fake-api-server.ts';
+import { cluster, lock, team } from '../../policy/policies.ts';
+import { untilListed } from '../../webhook/replica/context.ts';
+import { context, server, time, renewFixture } from '../../webhook/fixture.ts';
+import { patience } from '../../../support/patience.ts';
+
+beforeEach(renewFixture);
+
+const pod = 'orders-7d4b9c8f6d-x2x4z';
+const record = { ...emptyLockRecord, holder: `${pod}_1`, leaseDurationMs: 15_000 };
+const state: LockState = {
+  uid: 'u',
+  version: 1,
+  reading: { kind: 'record', record },
+  stamps: managedFieldsStampsForRenewalAt(null),
+  createdAt: null,
+  terminating: false,
+};
+const requester: Requester = {
+  username: 'system:serviceaccount:team:orders',
+  groups: ['g'],
+  pod: { name: pod, uid: 'p' },
+};
+
+let policies: PolicyWatch;
+let holders: HolderPodResolver;
+let accounts: ServiceAccountNameWatch;
+let checks: PolicyMistakeChecker;
+
+beforeEach(() => {
+  policies = new PolicyWatch({ ...context, locks: new LockWatches(context) });
+  [holders, accounts] = [new HolderPodResolver(context), new ServiceAccountNameWatch(context)];
+  checks = new PolicyMistakeChecker({ ...context, store: policies.store, holders, accounts });
+  context.memories.stored(lock, state, time.monotonicMs(), true);
+});
+
+function judgeAcquisition(): void {
+  const write = { operation: 'CREATE', lock, before: null, after: state, requester, dryRun: false } as const;
+  holders.decided(write, { outcome: 'Allow', transition: 'create-held' } as Decision);
+}
+
+function apply(spec: object, kind = 'LockPolicy', namespace = 'team'): string {
+  const request = { kind: { kind }, namespace, name: 'p', object: { spec } };
+  return checks.reviewer.warningsFor(request as AdmissionRequest).join('\n');
+}
+
+async function conditionOf(spec: object, type = 'LocksOut'): Promise<string> {
+  const { ref } = policies.store.put(team(spec));
+  const latest = { ...ref, uid: 'u', resourceVersion: '1', object: {} };
+  policies.watched.set('lockpolicy/team/p', { latest, unwrittenRejections: 0 });
+  const request = vi.spyOn(server.client, 'request').mockResolvedValue({} as never);
+  const sources = {
+    policies,
+    checks,
+    leadership: { leads: true },
+    failover: { outlook: () => null, lacksPermission: () => false },
+    standInKeeper: { activeScope: null },
+    protection: { installation: called, of: () => fullyProtected },
+  };
+  await new PolicyStatusWriter({ ...context, ...sources }).refresh();
+  const conditions = listAt(request.mock.lastCall?.[0].body, 'status', 'conditions');
+  request.mockRestore();
+  const found = conditions.find((each) => textAt(each, 'type') === type);
+  return ['status', 'reason', 'message'].map((field) => textAt(found, field)).join(' ');
+}
+
+const condition = (expression: string) => ({ conditions: [{ name: 'c', expression }] });
+const typo = { candidates: { serviceAccounts: ['odrers'] } };
+
+describe('with a holder that the replica has checked', () => {
+  beforeEach(judgeAcquisition);
+
+  it.each<[string, object]>([
+    ['CandidateNotAllowed', typo],
+    ['HolderMismatch', { candidates: { holder: 'PodName' } }],
+    ['HolderMismatch', { candidates: { holderExpression: 'after.holder.startsWith("billing")' } }],
+    ['LeaseDurationOutOfBounds', { leaseDuration: { min: '30s' } }],
+    ['ConditionNotMet', condition('"leaders" in requester.groups')],
+  ])('%s for the holder is a warning and a condition', async (reason, spec) => {
+    const sentence = new RegExp(`lease/team/orders may have no leader after a failover.*\\[${reason}\\]`);
+    expect(apply(spec)).toMatch(sentence);
+    expect(await conditionOf(spec)).toMatch(/^True HolderRefused/);
+    expect(await conditionOf(spec)).toMatch(sentence);
+  });
+
+  it.each<[string, object]>([
+    ['names its ServiceAccount', { candidates: { serviceAccounts: ['orders'], holder: 'PodNamePrefix' } }],
+    ['only warns', { ...typo, enforcement: 'Warn' }],
+    ['exempts it', { ...typo, exempt: { groups: ['g'] } }],
+    ['covers other locks', { ...typo, match: { names: ['billing'] } }],
+    ['makes candidates wait', condition('lease.elapsedSeconds > 60.0')],
+    ['wants the transitions counted', condition('after.transitions == before.transitions + 1')],
+  ])('a policy that %s gets no warning', async (_, spec) => {
+    expect(apply(spec)).toBe('');
+    expect(await conditionOf(spec)).toMatch(/^False HoldersAllowed/);
+  });
+
+  it('a policy is warned of if it begins to enforce the typing error of another', () => {
+    policies.store.put(
+      cluster('c', { enforcement: 'Audit', candidates: { serviceAccounts: ['team/odrers'] } }),
+    );
+    expect(apply({ tolerance: '2s' })).toBe('');
+    expect(apply({ enforcement: 'Deny' })).toContain('CandidateNotAllowed');
+  });
+
+  it('a ClusterLockPolicy is checked in all namespaces', () =>
+    expect(apply({ leaseDuration: { max: '10s' } }, 'ClusterLockPolicy', '')).toContain('lease/team/orders'));
+});
+
+describe('with a holder that the replica has not checked', () => {
+  function start(): void {
+    void untilListed(context);
+    holders.start();
+    accounts.start();
+    const timer = setInterval(() => time.advance(100), 5);
+    onTestFinished(async () => {
+      clearInterval(timer);
+      await Promise.all([holders.stop(), accounts.stop()]);
+    });
+  }
+
+  it('no claim is made until its pod is known', async () => {
+    expect(apply(typo)).toContain('does not know yet who holds 1 of these locks');
+    expect(await conditionOf(typo)).toMatch(/^Unknown HolderNotKnown/);
+    expect(apply({ leaseDuration: { min: '30s' } })).toContain('LeaseDurationOutOfBounds');
+  });
+
+  it('its pod and the ServiceAccounts are read in advance', async () => {
+    start();
+    const metadata = { namespace: 'team', name: 'orders', resourceVersion: '1' };
+    for (let answered = 0; answered < 3; answered += 1) {
+      const asked = await server.next();
+      if (asked.url.searchParams.has('watch')) asked.stream();
+      else if (asked.url.pathname.endsWith(`/pods/${pod}`))
+        asked.reply(200, { metadata: { uid: 'p' }, spec: { serviceAccountName: 'orders' } });
+      else asked.reply(200, { metadata, items: [{ metadata }] });
+    }
+    await vi.waitFor(() => expect(apply(typo)).toContain('CandidateNotAllowed'), patience);
+    const oneOfTwo = { candidates: { serviceAccounts: ['orders', 'odrers'] } };
+    const missing = 'the ServiceAccount `team/odrers` of spec.candidates.serviceAccounts does not exist';
+    expect(apply(oneOfTwo)).toBe(missing);
+    expect(await conditionOf(oneOfTwo)).toBe(`True ServiceAccountMissing ${missing}`);
+  });
+
+  it('no ServiceAccount is called missing without the permission to list them', async () => {
+    judgeAcquisition();
+    start();
+    (await server.next()).reply(403, failure(403, 'Forbidden'));
+    await server.next();
+    expect(apply({ candidates: { serviceAccounts: ['orders', 'odrers'] } })).toBe('');
+  });
+});
+
+describe('what lint finds', () => {
+  it.each<[string, object]>([
+    ['MatchesNothing', { match: { names: ['a'], excludeNames: ['*'] } }],
+    ['NeverProtected', { match: { names: ['a'] }, tolerance: '10s', leaseDuration: { max: '5s' } }],
+    ['ImpossibleComparison', condition('transition != "takover"')],
+  ])('%s is said at apply, and in a condition', async (rule, spec) => {
+    expect(apply(spec)).toContain(`[${rule}]`);
+    expect(await conditionOf(spec, 'Mistaken')).toMatch(new RegExp(`^True LintErrors .*\\[${rule}\\]`));
+  });
+
+  it.each<[string, object, object]>([
+    ['DropsInherited', { exempt: { groups: ['sre'] } }, { exempt: { users: ['dana'] } }],
+    ['BelowFloor', { deletion: 'Deny', floor: { enforcement: 'Deny' } }, { deletion: 'Tombstone' }],
+  ])(
+    '%s is said at the apply of either policy, and in a condition while it is true',
+    async (rule, inherited, own) => {
+      const spec = { ...own, match: { names: ['not-created-yet'] } };
+      const inForce = policies.store.put(team(spec)).inForce!;
+      const pacer = new WorkTimeSlicer(context, new AbortController().signal);
+      expect(await checks.warningsAbout(inForce, pacer)).toEqual([]);
+      expect(apply(inherited, 'ClusterLockPolicy', '')).toMatch(new RegExp(`^lockpolicy/team/p: .*${rule}`));
+      const { ref } = policies.store.put(cluster('platform', inherited));
+      expect(await checks.warningsAbout(inForce, pacer)).toHaveLength(1);
+      expect(apply(spec)).toContain(`[${rule}]`);
+      expect(await conditionOf(spec, 'HasWarnings')).toMatch(new RegExp(`^True LintWarnings .*${rule}`));
+      policies.store.delete(ref);
+      expect((await conditionOf(spec, 'HasWarnings')).trim()).toBe('');
+    },
+  );
+
+  it('a name that matches nobody is said at apply, and in a condition', async () => {
+    const spec = { exempt: { users: ['team/ci'] } };
+    for (const text of [apply(spec), await conditionOf(spec, 'HasWarnings')])
+      expect(text).toContain('`team/ci` exempts nobody');
+  });
+
+  it('a team learns that a floor locks its holder out', async () => {
+    policies.store.put(
+      cluster('platform', { leaseDuration: { max: '10s' }, floor: { enforcement: 'Deny' } }),
+    );
+    expect(await conditionOf({ leaseDuration: { max: '1h' } })).toMatch(/^True HolderRefused/);
+  });
+
+  it('a conflict with a policy in the cluster is said at apply, but not one with its own earlier version', () => {
+    policies.store.put(team({ enforcement: 'Audit' }, 'p'));
+    expect(apply({ enforcement: 'Warn' })).toBe('');
+    policies.store.put(team({ enforcement: 'Deny' }, 'q'));
+    expect(apply({ enforcement: 'Warn' })).toContain(
+      'what lockpolicy/team/q says holds [ConflictingPolicies]',
+    );
+  });
+
+  it.each([
+    { exempt: { groups: ['system:authenticated'] } },
+    { exempt: { groups: ['system:serviceaccounts'] } },
+    { exempt: { groups: ['system:serviceaccounts:team'] } },
+    { candidates: { serviceAccounts: ['orders'] }, exempt: { users: [requester.username] } },
+  ])('%j exempts everybody', (spec) => expect(apply(spec)).toContain('[ExemptsEverybody]'));
+
+  it('the pods of another namespace are not everybody', () =>
+    expect(apply({ exempt: { groups: ['system:serviceaccounts:operations'] } })).toBe(''));
+
+  it('a fence for a resource that does not exist is said at apply', () => {
+    const spec = {
+      lock: 'orders',
+      candidates: { serviceAccount: 'orders' },
+      writes: [{ resources: ['configmap'] }],
+    };
+    expect(apply(spec, 'LockFence')).toContain('did you mean `configmaps`?');
+    expect(apply({ ...spec, writes: [{ resources: ['configmaps'] }] }, 'LockFence')).toBe('');
+  });
+});
+
+it('a namespace whose policies take long to check gets only its share of the time', () => {
+  judgeAcquisition();
+  vi.spyOn(policies.store, 'exceededWith').mockImplementation(() => {
+    time.advance(40);
+    return null;
+  });
+  const answers = Array.from({ length: 40 }, () => apply({}));
+  expect(answers.filter((answer) => answer === '').length).toBeLessThan(30);
+  expect(answers.at(-1)).toContain('no time to check');
+  expect(apply({}, 'LockPolicy', 'other')).toBe('');
+  time.advance(20_000);
+  expect(apply({})).toBe('');
+});

@@ -1,0 +1,70 @@
+import { expect, it } from 'vitest';
+import type { Decision } from '../../../../src/core/decision.ts';
+import type { Expiry } from '../../../../src/core/expiry.ts';
+import type { ViolationReason } from '../../../../src/core/reasons.ts';
+import { commandToEndLockout, lockoutShownByRejection } from '../../../../src/features/lockouts/lockout.ts';
+import { heldByA, record, stored, t0, update } from '../../../support/locks.ts';
+
+const write = update(heldByA, stored(record({ holder: 'b' }), t0, 'b'));
+const silentFor = (seconds: number): Expiry => ({
+  verdict: 'live',
+  holder: 'a',
+  leaseDurationMs: 270_000,
+  ageMs: { min: 1_000 * seconds, max: 1_000 * seconds + 500 },
+  source: 'observed',
+});
+
+function commandFor(
+  reasons: readonly ViolationReason[],
+  expiry: Expiry,
+  renewals: readonly number[],
+  unchanged = 0,
+) {
+  const decision: Decision = {
+    outcome: 'Deny',
+    policy: 'built-in defaults',
+    transition: 'takeover',
+    violations: reasons.map((reason) => ({ clause: 'U15', reason, enforcement: 'Deny', message: '' })),
+    expiry,
+    effect: null,
+    question: null,
+  };
+  const renewTimes = [{ holder: 'a', times: renewals.map((seconds) => 1_000 * seconds) }];
+  const lockout = lockoutShownByRejection(write, decision, t0, {
+    renewTimes,
+    unchangedMs: 1_000 * unchanged,
+  });
+  return lockout && commandToEndLockout(lockout);
+}
+
+const release: unknown = expect.stringMatching(/^lockwarden release lease\/election -n team .*--force/);
+
+it.each([
+  ['PrematureRecreation', [0, 2, 4], 12, 14],
+  ['PrematureRecreation', [0, 0, 26], 48, 50],
+  ['PrematureRecreation', [0, 0], 44, 46],
+  ['PrematureTakeover', [0, 2, 4], 12, 14],
+  ['PrematureTakeover', [0, 60, 120], 99, 101],
+  ['PrematureTakeover', [], 134, 136],
+] as const)(
+  '%s after renewals at %j s is no lockout after %i s, and one after %i s',
+  (reason, renewals, early, late) => {
+    expect(commandFor([reason], silentFor(early), renewals)).toBeNull();
+    expect(commandFor([reason], silentFor(late), renewals)).toEqual(release);
+  },
+);
+
+it('a holder whose process has ended need not be silent', () => {
+  expect(commandFor(['DeadHolderTakeover'], silentFor(1), [])).toEqual(release);
+});
+
+it('a record without an age is silent for as long as it stays unchanged', () => {
+  expect(commandFor(['UntimedRecord'], { verdict: 'untimed' }, [], 44)).toBeNull();
+  expect(commandFor(['UntimedRecord'], { verdict: 'untimed' }, [], 46)).toEqual(release);
+});
+
+it('a release is not named if another rule would still reject the candidate', () => {
+  expect(commandFor(['PrematureRecreation', 'CandidateNotAllowed'], silentFor(50), [])).toBe(
+    'lockwarden suspend --reason TEXT',
+  );
+});

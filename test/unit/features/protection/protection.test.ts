@@ -1,0 +1,430 @@
+/** Each claim of protection, made false in turn. test/integration/claims.test.ts compares the claims with real thefts. */
+import { describe, expect, it } from 'vitest';
+import { KubeError } from '../../../../src/kube-client/errors.ts';
+import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
+import { assessCluster, type ProtectionVerdict } from '../../../../src/inspect/cluster/assessment.ts';
+import type { LockRecord, LockRef, LockState } from '../../../../src/core/lock.ts';
+import type { ViolationReason } from '../../../../src/core/reasons.ts';
+import { builtInDefaults } from '../../../../src/core/settings.ts';
+import { monotonicMs, oneSecondIntervalFrom, serverMs } from '../../../../src/core/time.ts';
+import { selectNamespaces } from '../../../../src/webhook/registration/admission-objects.ts';
+import {
+  protectionOf,
+  protectionWhileWebhookIsDown,
+  type InstallationState,
+} from '../../../../src/features/protection/protection.ts';
+import { simulatedPodRequester, type TheftTarget } from '../../../../src/features/protection/thefts.ts';
+import {
+  installationStateOf,
+  type InstallationStateInput,
+} from '../../../../src/features/protection/installation-state.ts';
+import { neverRenewedHeartbeatRecord } from '../../../../src/webhook/heartbeat/heartbeat-record.ts';
+import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import type { LockPolicySpec } from '../../../../src/policy/api.ts';
+import { enforcementLabel } from '../../../../src/policy/built-in.ts';
+import type { PolicyStore } from '../../../../src/policy/store.ts';
+import { record, stored, t0 } from '../../../support/locks.ts';
+import { lease, t0 as listedAt, type Written } from '../../inspect/support/leases.ts';
+import { proof } from '../../inspect/support/installed.ts';
+import { found, snapshotWith } from '../../inspect/support/snapshots.ts';
+import { cluster, lock, ownNamespace, storeWith, team } from '../../policy/policies.ts';
+import { called, down, memoryOf } from '../../webhook/judge/guards.ts';
+
+const pod = { namespace: 'team', name: 'a', uid: 'uid-a' };
+const account = 'system:serviceaccount:team:operator';
+
+interface Situation extends Partial<Omit<TheftTarget, 'memory'>> {
+  readonly installation?: InstallationState;
+  readonly spec?: LockPolicySpec;
+  readonly record?: Partial<LockRecord>;
+  readonly state?: Partial<LockState>;
+  readonly isPodKnown?: boolean;
+}
+
+function argumentsOf({ installation = called, spec = {}, isPodKnown = true, ...given }: Situation) {
+  const state = { ...stored({ ...record({ holder: 'a' }), ...given.record }, t0, 'a'), ...given.state };
+  const target = {
+    lock,
+    now: oneSecondIntervalFrom(t0),
+    ...given,
+    memory: memoryOf(state, isPodKnown ? pod : null),
+  };
+  return [installation, target, storeWith(team(spec)).effectiveFor(target.lock)?.settings ?? null] as const;
+}
+
+const mild = (reason: ViolationReason): LockPolicySpec => ({ rules: [{ reason, enforcement: 'Audit' }] });
+const untracked = { stamps: { entries: [], count: 0 } };
+const closed: InstallationState = { ...down, failurePolicyFor: () => 'Fail' };
+const partlyClosed: InstallationState = { ...closed, isPartlyCalled: true };
+const failing = (task: string): InstallationState => ({
+  ...called,
+  failures: [{ replica: 'b', task, reason: 'no' }],
+});
+const twoSteps = 'EmptyAndTake ShortenAndTake DeleteAndCreate';
+const exempting = { exempt: { users: [account] } };
+
+describe('a theft now', () => {
+  it.each<[string, string, Situation]>([
+    ['by default', 'Enforcing', {}],
+    ['of a ConfigMap', 'Enforcing', { lock: { ...lock, kind: 'ConfigMap' } }],
+    ['if pod lookups fail', `Partial ReplicaFails ${twoSteps}`, { installation: failing('PodLookups') }],
+    [
+      'if the holder’s pod cannot be shared',
+      `Partial ReplicaFails ${twoSteps}`,
+      { installation: failing('FactWrites'), isPodKnown: false },
+    ],
+    [
+      'if the watch of its kind fails',
+      `Partial ReplicaFails ${twoSteps}`,
+      { installation: failing('LeaseWatch') },
+    ],
+    ['if the watch of another kind fails', 'Enforcing', { installation: failing('EndpointsWatch') }],
+    [
+      'under Audit, if a task fails',
+      'AuditOnly MildRule',
+      { installation: failing('FactWatch'), spec: { enforcement: 'Audit' } },
+    ],
+    ['under Strict', 'Enforcing', { spec: { profile: 'Strict' } }],
+    ['without a tolerance', 'Enforcing', { spec: { tolerance: '0s' } }],
+    ['under Warn', 'WarningOnly MildRule', { spec: { enforcement: 'Warn' } }],
+    ['under Audit', 'AuditOnly MildRule', { spec: { enforcement: 'Audit' } }],
+    ['if takeovers are only recorded', 'AuditOnly MildRule', { spec: mild('PrematureTakeover') }],
+    ['if releases are', 'Partial MildRule EmptyAndTake ShortenAndTake', { spec: mild('ForeignRelease') }],
+    [
+      'if releases are, and there is no tolerance',
+      'Partial MildRule EmptyAndTake ShortenAndTake',
+      { spec: { ...mild('ForeignRelease'), tolerance: '0s' } },
+    ],
+    ['if re-creations are', 'Partial MildRule DeleteAndCreate', { spec: mild('PrematureRecreation') }],
+    [
+      'and only the garbage collector may delete',
+      'Partial MildRule DeleteAndCreate',
+      { spec: { ...mild('PrematureRecreation'), deletion: 'Deny' } },
+    ],
+    ['if times may be removed', 'Partial MildRule StripTimesAndTake', { spec: mild('StrippedTiming') }],
+    ['if stamps may be removed', 'Partial MildRule StripStampsAndTake', { spec: mild('EvidenceTampered') }],
+    ['if a Lease’s record may be removed', 'Enforcing', { spec: mild('StrippedRecord') }],
+    [
+      'if an annotation may be removed',
+      'Partial MildRule StripRecordAndTake',
+      { spec: mild('StrippedRecord'), lock: { ...lock, kind: 'Endpoints' } },
+    ],
+    [
+      'if everybody is exempt',
+      'WarningOnly Exempt',
+      { spec: { exempt: { groups: ['system:authenticated'] } } },
+    ],
+    ['if people are exempt', 'Enforcing', { spec: { exempt: { groups: ['sre'], users: ['oncall'] } } }],
+    [
+      'if the holder’s peers are',
+      'WarningOnly Exempt',
+      { spec: exempting, holder: simulatedPodRequester(account, 'a') },
+    ],
+    ['if they may be', 'WarningOnly Exempt', { spec: exempting }],
+    [
+      'if another account is',
+      'Enforcing',
+      { spec: exempting, holder: simulatedPodRequester(`${account}-2`, 'a') },
+    ],
+    [
+      'if the tolerance covers the lease',
+      'Nothing Tolerance',
+      { spec: { tolerance: '10s' }, record: { leaseDurationMs: 10_000 } },
+    ],
+    ['of a lease of two seconds', 'WarningOnly ShortLease', { record: { leaseDurationMs: 2_000 } }],
+    ['of a lease of three seconds', 'Enforcing', { record: { leaseDurationMs: 3_000 } }],
+    ['of a record without a duration', 'Nothing Untimed', { record: { leaseDurationMs: null } }],
+    [
+      'of a free record without a duration',
+      'Nothing Untimed',
+      { record: { holder: null, leaseDurationMs: null, renewTime: null } },
+    ],
+    ['of an object without a record', 'Nothing NoRecord', { state: { reading: { kind: 'none' } } }],
+    ['of a lock without stamps', 'WarningOnly NoStamps', { state: untracked }],
+    ['after a release', 'Enforcing', { record: { holder: null, leaseDurationMs: 1_000 } }],
+    [
+      'after the lease has expired',
+      'Enforcing',
+      { isPodKnown: false, now: oneSecondIntervalFrom(t0 + 60_000) },
+    ],
+    ['if the holder’s pod is not known', `Partial HolderUnknown ${twoSteps}`, { isPodKnown: false }],
+    [
+      'and only the garbage collector may delete its lock',
+      `Partial HolderUnknown ${twoSteps}`,
+      { isPodKnown: false, spec: { deletion: 'Deny' } },
+    ],
+    [
+      'if the holder goes by its node',
+      `Partial SharedIdentity ${twoSteps}`,
+      { record: { holder: 'node-1' } },
+    ],
+    [
+      'if replicas cannot share so long an identity',
+      `Partial HolderUnknown ${twoSteps}`,
+      { record: { holder: 'a_'.padEnd(300, 'x') } },
+    ],
+    ['if the holder’s pod is gone', `Partial HolderPodGone ${twoSteps}`, { holderProcess: 'unknown' }],
+    [
+      'if a condition forbids every write to a live lock, but cannot stop the garbage collector',
+      'Partial HolderUnknown DeleteAndCreate',
+      { isPodKnown: false, spec: { conditions: [{ name: 'wait', expression: "lease.state != 'live'" }] } },
+    ],
+    [
+      'if a condition only asks for names that real candidates have',
+      `Partial HolderUnknown ${twoSteps}`,
+      {
+        isPodKnown: false,
+        spec: { conditions: [{ name: 'form', expression: "!after.held || like(after.holder, 'op-*')" }] },
+      },
+    ],
+    ['during a suspension', 'Suspended Suspended', { installation: { ...closed, isSuspended: true } }],
+    [
+      'if no entry selects the lock',
+      'Nothing NotSent',
+      { installation: { ...called, failurePolicyFor: () => null } },
+    ],
+    [
+      'while lockwarden is down',
+      `StandInOnly NotCalled ${twoSteps} StripTimesAndTake`,
+      { installation: down },
+    ],
+    ['before the stand-in wakes', 'Nothing NotCalled', { installation: { ...down, isStandInAwake: false } }],
+    ['while a policy fails closed', 'FailingClosed', { installation: closed }],
+    ['while only some calls fail closed', 'FailingClosed', { installation: partlyClosed }],
+    [
+      'if the others only warn',
+      'WarningOnly MildRule',
+      { installation: partlyClosed, spec: { enforcement: 'Warn' } },
+    ],
+    [
+      'if the others let a second step pass',
+      'Partial MildRule DeleteAndCreate',
+      { installation: partlyClosed, spec: mild('PrematureRecreation') },
+    ],
+    [
+      'if all fail closed under Warn',
+      'FailingClosed',
+      { installation: closed, spec: { enforcement: 'Warn' } },
+    ],
+    [
+      'of a lock without stamps, which fails open',
+      'Nothing NotCalled',
+      { installation: closed, state: untracked },
+    ],
+  ])('%s: %s', (_, expected, situation) => {
+    const { state, gaps } = protectionOf(...argumentsOf(situation));
+    const causes = gaps.flatMap(({ cause, ways }) => [cause, ...(ways.includes('Take') ? [] : ways)]);
+    expect([state, ...causes].join(' ')).toBe(expected);
+  });
+
+  it('is tried again when the settings of the same holder change', () => {
+    const [installation, target, settings] = argumentsOf({});
+    const [, , audited] = argumentsOf({ spec: { enforcement: 'Audit' } });
+    const states = [settings, audited, settings].map(
+      (each) => protectionOf(installation, target, each).state,
+    );
+    expect(states).toEqual(['Enforcing', 'AuditOnly', 'Enforcing']);
+  });
+});
+
+describe('an early takeover while lockwarden is down', () => {
+  const installed = (changes: object): InstallationState => ({
+    ...called,
+    standInFor: () => ({ ...builtInDefaults, ...changes }),
+  });
+  const behind = { renewTime: { raw: 'behind', at: serverMs(t0 - 60_000) } };
+  const owner = { key: 'a', manager: 'a', at: serverMs(t0), ownsRenewTime: true, ownsHolder: true };
+  const labelled = { stamps: { entries: [{ ...owner, ownsMetadata: true as const }], count: 1 } };
+
+  it.each<[string, string, Situation]>([
+    ['by default', 'Switch', {}],
+    ['of a ConfigMap', 'Nothing NoStandIn', { lock: { ...lock, kind: 'ConfigMap' } }],
+    ['of a lock without stamps', 'Nothing NoStamps', { state: untracked }],
+    ['of a record without a duration', 'Nothing Untimed', { record: { leaseDurationMs: null } }],
+    ['if the holder’s clock is behind', 'Switch', { record: behind }],
+    ['if the holder writes labels', 'Switch', { state: labelled }],
+    ['if both are true', 'Nothing SlowClock', { record: behind, state: labelled }],
+    ['if no replica has acted on a mild policy', 'Switch', { spec: { enforcement: 'Audit' } }],
+    ['if no replica has acted on a closed one', 'Switch', { spec: { failurePolicy: 'Fail' } }],
+    ['if a neighbour fails closed', 'Closed', { installation: closed }],
+    [
+      'if the installed tolerance is longer',
+      'Switch MilderStandIn',
+      { installation: installed({ toleranceMs: 5_000 }) },
+    ],
+    ['if it covers the lease', 'Nothing Tolerance', { installation: installed({ toleranceMs: 15_000 }) }],
+    [
+      'if it exempts one more person',
+      'Switch MilderStandIn',
+      { installation: installed({ exempt: { usernames: ['x'], groups: [] } }) },
+    ],
+    [
+      'if it exempts the candidates',
+      'Nothing Exempt',
+      { installation: installed({ exempt: { usernames: [account], groups: [] } }) },
+    ],
+  ])('%s: %s', (_, expected, situation) => {
+    const { by, gap } = protectionWhileWebhookIsDown(...argumentsOf(situation));
+    expect(`${by} ${gap?.cause ?? ''}`.trim()).toBe(expected);
+  });
+});
+
+describe('the guard', () => {
+  const beat = (agoMs: number) => ({
+    ...neverRenewedHeartbeatRecord,
+    holder: 'a',
+    renewTime: new Date(t0 - agoMs).toISOString(),
+  });
+  const healthy: InstallationStateInput = {
+    configuration: { webhooks: [{}] },
+    heartbeat: beat(2_000),
+    isProven: null,
+    isSuspended: false,
+    standIn: standInScopeFromPolicies(storeWith(), ownNamespace),
+    store: storeWith(),
+    nowMs: t0,
+  };
+  const created = { webhooks: [{}], metadata: { creationTimestamp: new Date(t0 - 1_000).toISOString() } };
+
+  it.each<[string, Partial<InstallationStateInput>, InstallationState['webhook'], boolean]>([
+    ['a recent heartbeat', {}, 'called', false],
+    ['an old heartbeat', { heartbeat: beat(11_000) }, 'silent', true],
+    ['an old heartbeat and no stand-in', { heartbeat: beat(11_000), standIn: null }, 'silent', false],
+    ['a failed canary before the stand-in wakes', { isProven: false }, 'silent', false],
+    ['a canary without any heartbeat', { isProven: true, heartbeat: null, standIn: null }, 'called', false],
+    ['a deleted configuration', { configuration: null }, 'absent', false],
+    ['a heartbeat from before the configuration was created', { configuration: created }, 'silent', false],
+  ])('with %s', (_, changes, webhook, standsIn) => {
+    const installation = installationStateOf({ ...healthy, ...changes });
+    expect([
+      installation.webhook,
+      installation.isStandInAwake && installation.standInFor(lock) !== null,
+    ]).toEqual([webhook, standsIn]);
+  });
+
+  const uncalled = [{ name: 'b', cause: 'timeout' }];
+  const servers = { count: 2, proven: 1, uncalled, clockSkewMs: null, isViewStale: false };
+
+  it.each<[string, Partial<InstallationStateInput>, boolean]>([
+    ['one API server does not call', { servers, heartbeat: beat(11_000) }, true],
+    ['the canary fails, and the heartbeat goes on', { isProven: false }, true],
+    [
+      'it fails on every connection, right after a heartbeat',
+      { isProven: false, isUncalledEverywhere: true },
+      false,
+    ],
+    ['the canary fails, and the heartbeat has expired', { isProven: false, heartbeat: beat(11_000) }, false],
+  ])('knows whether some calls may be answered if %s', (_, changes, isPartlyCalled) => {
+    expect(installationStateOf({ ...healthy, ...changes })).toMatchObject({
+      webhook: 'silent',
+      isPartlyCalled,
+    });
+  });
+
+  it('takes the failure policy from the entries that select a lock', () => {
+    const entry = (failurePolicy: string, operator: 'In' | 'NotIn', names: string[]) => ({
+      failurePolicy,
+      rules: [{ resources: ['leases'] }],
+      namespaceSelector: selectNamespaces(operator, names),
+    });
+    const webhooks = [entry('Ignore', 'NotIn', ['team', 'excluded']), entry('Fail', 'In', ['team'])];
+    const { failurePolicyFor } = installationStateOf({ ...healthy, configuration: { webhooks } });
+    const others = [{}, { namespace: 'other' }, { namespace: 'excluded' }, { kind: 'ConfigMap' }] as const;
+    expect(others.map((each) => failurePolicyFor({ ...lock, ...each }))).toEqual([
+      'Fail',
+      'Ignore',
+      null,
+      null,
+    ]);
+  });
+});
+
+describe('a cluster', () => {
+  const other: LockRef = { ...lock, namespace: 'other' };
+  const builtInExceptions: readonly LockRef[] = [
+    { kind: 'Lease', namespace: 'kube-system', name: 'kube-scheduler' },
+    { kind: 'Lease', namespace: 'istio-system', name: 'istio-leader' },
+  ];
+
+  function verdict(
+    store: PolicyStore,
+    refs: readonly LockRef[],
+    policyDoubt: string | null = null,
+    written: Written = { holder: null },
+    laterMs = 0,
+  ): ProtectionVerdict {
+    const locks = new LockHistoryStore();
+    locks.addClockSample({ sentAt: monotonicMs(0), receivedAt: monotonicMs(0), dateMs: listedAt });
+    for (const ref of refs) locks.found(ref, lease(ref, written), monotonicMs(0));
+    const errors = policyDoubt === null ? [] : [new KubeError('forbidden', policyDoubt)];
+    const heartbeat = found(proof(2 - laterMs / 1_000));
+    const snapshot = snapshotWith({
+      locks,
+      context: { policies: { store, statuses: [], errors } },
+      objects: { nowMs: listedAt + laterMs, heartbeat },
+    });
+    return assessCluster({ ...snapshot, own: { ...snapshot.own, installation: called } }).verdict;
+  }
+
+  function answer(...given: Parameters<typeof verdict>): string {
+    const { answer: word, sentence } = verdict(...given);
+    return `${word}: ${sentence}`;
+  }
+
+  it.each([0, 60_000])(
+    'is checked by the holders that were listed, if the other reads take %i ms',
+    (laterMs) =>
+      expect(verdict(storeWith(), [lock], null, { holder: 'laptop' }, laterMs).answer).toBe('partly'),
+  );
+
+  it('is protected in spite of the built-in exceptions, which are counted', () =>
+    expect(verdict(storeWith(), [lock, ...builtInExceptions])).toMatchObject({
+      answer: 'yes',
+      locks: { Enforcing: 1, WarningOnly: 1, Nothing: 1 },
+      leftOut: { Enforcing: 0, WarningOnly: 1, Nothing: 1 },
+    }));
+
+  it('is protected in spite of Leases that elect nobody', () =>
+    expect(answer(storeWith(), [lock], null, { durationS: null })).toMatch(/^yes: /));
+
+  it('is only partly protected if a holder’s pod is not known, although its policies enforce', () =>
+    expect(verdict(storeWith(), [lock, other], null, {})).toMatchObject({
+      answer: 'partly',
+      isEnforced: true,
+      exposed: [{ cause: 'HolderUnknown', locks: ['lease/other/orders', 'lease/team/orders'] }],
+    }));
+
+  it('does not report two locks under the rule that is mild for only one of them', () => {
+    const mild = (reason: 'ForeignRelease' | 'StrippedTiming') => ({
+      rules: [{ reason, enforcement: 'Audit' as const }],
+    });
+    const store = storeWith(
+      team(mild('ForeignRelease')),
+      cluster('other', { match: { namespaces: ['other'] }, ...mild('StrippedTiming') }),
+    );
+    expect(verdict(store, [lock, other]).exposed).toMatchObject([
+      { locks: ['lease/other/orders'], why: expect.stringContaining('StrippedTiming') as string },
+      { locks: ['lease/team/orders'], why: expect.stringContaining('ForeignRelease') as string },
+    ]);
+  });
+
+  it('is only partly protected if a policy lets one theft pass, and not at all if that is every lock', () => {
+    const store = storeWith(team({ enforcement: 'Audit' }));
+    expect(answer(store, [lock, other])).toMatch(/^partly: 1 lock can be stolen; .*lease\/team\/orders/);
+    expect(answer(store, [lock])).toMatch(/^no: /);
+  });
+
+  it('is not protected by an installation that audits, even without any lock', () => {
+    const labelled = storeWith();
+    labelled.putNamespace(ownNamespace, { [enforcementLabel]: 'audit' });
+    expect(answer(labelled, [])).toMatch(
+      /^no: audit only.*kubectl label namespace lockwarden-system lockwarden.dev\/enforcement-$/,
+    );
+    expect(answer(storeWith(cluster('all', { enforcement: 'Warn' })), [])).toMatch(
+      /^no: warning only.*ClusterLockPolicy/,
+    );
+  });
+
+  it('is not called protected by somebody who cannot read the policies', () =>
+    expect(answer(storeWith(), [lock], 'policies are hidden')).toMatch(/^not known: .*policies are hidden/));
+});

@@ -1,0 +1,94 @@
+/** Only failures and overload are tested here. test/integration/stand-in-policies.test.ts has the rest. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { beforeEach, expect, test, vi } from 'vitest';
+import type { KubeClient } from '../../../../src/kube-client/client.ts';
+import { KubeError } from '../../../../src/kube-client/errors.ts';
+import { untilAborted } from '../../../../src/runtime/ports.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
+import { StandInReconciler } from '../../../../src/features/stand-in/reconciler.ts';
+import { failure } from '../../kube-client/support/fake-api-server.ts';
+import { configure, logger, server, standalone, termOf, time, renewFixture } from '../../webhook/fixture.ts';
+import { patience } from '../../../support/patience.ts';
+
+beforeEach(renewFixture);
+
+test.each([
+  [404, 'warn switch not available', '404 page not found'],
+  [403, 'warn switch not written', failure(403, 'Forbidden', 'no')],
+])('status %i is logged once, and retried each minute', async (status, line, body) => {
+  const keeper = new StandInReconciler(configure(standalone), new PolicyStore('own'));
+  const term = new AbortController();
+  const running = keeper.run(termOf(term));
+  keeper.enable();
+  (await server.next()).reply(201, { status: { userInfo: { username: 'lockwarden' } } });
+  for (const waitMs of [0, 60_000]) {
+    time.advance(waitMs);
+    const request = await server.next();
+    expect(request.method).toBe('GET');
+    request.reply(status, body);
+    await time.asleep(60_000, 60_000);
+    keeper.wake();
+    await sleep(50);
+    expect(server.waiting).toBe(0);
+  }
+  term.abort();
+  await running;
+  await keeper.remove(new AbortController().signal);
+  expect([logger.lines, server.waiting]).toEqual([[line], 0]);
+});
+
+test('the removal waits for a write that is under way, until it is aborted', async () => {
+  const keeper = new StandInReconciler(configure(standalone), new PolicyStore('own'));
+  const [term, hurry] = [new AbortController(), new AbortController()];
+  const running = keeper.run(termOf(term));
+  keeper.enable();
+  (await server.next()).reply(201, { status: { userInfo: { username: 'lockwarden' } } });
+  (await server.next()).reply(200, { metadata: { resourceVersion: '1' } });
+  const write = await server.next();
+  term.abort();
+
+  const removing = keeper.remove(hurry.signal);
+  expect(await Promise.race([removing, sleep(50, 'waiting')])).toBe('waiting');
+  hurry.abort();
+  await removing;
+  write.reply(200, {});
+  await running;
+});
+
+test('a change that comes while the keeper rests is written after the rest', async () => {
+  const store = new PolicyStore('own');
+  const written: string[] = [];
+  const client: KubeClient = {
+    ...server.client,
+    request: async ({ method, body, query, signal = new AbortController().signal }) => {
+      // The lists of the watches never end, so they do not wake the keeper.
+      if (query?.['limit'] !== undefined) {
+        await untilAborted(signal);
+        throw new KubeError('aborted', 'the watch has stopped');
+      }
+      if (method === 'PUT') written.push(JSON.stringify(body));
+      return { status: 200, dateMs: null, warnings: [], body: { metadata: { resourceVersion: '1' } } };
+    },
+  };
+  const identity = { username: 'lockwarden' };
+  const keeper = new StandInReconciler({ ...configure(standalone), client, identity }, store);
+  // The first scope takes a minute to compute.
+  vi.spyOn(store, 'namespaces', 'get').mockImplementationOnce(() => {
+    time.advance(60_000);
+    return [];
+  });
+  const term = new AbortController();
+  const running = keeper.run(termOf(term));
+  keeper.enable();
+  await expect.poll(() => keeper.activeScope, patience).not.toBeNull();
+
+  const ref = { kind: 'LockPolicy', namespace: 'latecomer', name: 'mild' } as const;
+  store.put({ ref, generation: 1, spec: { enforcement: 'Audit' } });
+  keeper.wake();
+  await time.asleep(10_000, 10_000);
+  expect(written.join()).not.toContain('latecomer');
+  time.advance(10_000);
+  await expect.poll(() => written.join(), patience).toContain('latecomer');
+  term.abort();
+  await running;
+});

@@ -1,0 +1,99 @@
+/** How a replica writes the summary when answers are lost and others write too. */
+import { expect, onTestFinished, test } from 'vitest';
+import { createKubeClient } from '../../../../src/kube-client/client.ts';
+import { objectPath } from '../../../../src/kube-client/paths.ts';
+import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
+import { coverageOfCluster } from '../../../../src/inspect/logs/coverage.ts';
+import { readSuspension } from '../../../../src/webhook/judge/suspension.ts';
+import { ActivitySummaryConfigMapWriter } from '../../../../src/features/summary/writer.ts';
+import {
+  parseReplicaActivitySummary,
+  summaryConfigMapDataKey,
+  summaryConfigMapRef,
+} from '../../../../src/features/summary/summary.ts';
+import { kubeconfigText } from '../../kube-client/support/fake-api-server.ts';
+import { tempFile } from '../../commands/review/support/commands.ts';
+import { record } from '../../webhook/log/support/records.ts';
+import { ServedModel } from '../../../simulation/api-server/http.ts';
+import { testContext } from '../../webhook/replica/context.ts';
+import { patience } from '../../../support/patience.ts';
+
+const path = objectPath(summaryConfigMapRef('own'));
+
+async function setUp(
+  overrides: Partial<ConstructorParameters<typeof ActivitySummaryConfigMapWriter>[0]> = {},
+) {
+  const model = await ServedModel.start();
+  const client = createKubeClient(loadKubeconfig({ file: tempFile(kubeconfigText(model.server.url)) }));
+  onTestFinished(() => {
+    client.close();
+    return model.server.close();
+  });
+  model.objects.set('/api/v1/namespaces/own', {});
+  const start = (replicaName: string): ActivitySummaryConfigMapWriter => {
+    const writer = new ActivitySummaryConfigMapWriter({
+      ...testContext(client, { replicaName }),
+      ...overrides,
+      canary: { isProven: true },
+      roster: { living: () => [] },
+    });
+    writer.start();
+    return writer;
+  };
+  const summary = () => parseReplicaActivitySummary(model.objects.get(path) ?? {});
+  const total = () =>
+    summary()
+      ?.violations.flatMap(({ tally }) => tally)
+      .reduce((sum, [, , n]) => sum + n, 0);
+  return { model, start, summary, total };
+}
+
+const theft = (more = {}) => record({ firstSeen: new Date().toISOString(), ...more });
+
+test('replicas that stop at the same moment keep each other’s counts, but no dry run', async () => {
+  const { start, total } = await setUp();
+  const writers = ['a', 'b', 'c'].map(start);
+  for (const writer of writers) for (const dryRun of [false, false, true]) writer.violated(theft({ dryRun }));
+  await Promise.all(writers.map((writer) => writer.stop()));
+  expect(total()).toBe(6);
+});
+
+test('a write that was stored, but not answered, does not count twice', async () => {
+  const { model, start, summary, total } = await setUp();
+  const writer = start('a');
+  await expect.poll(summary, patience).not.toBeNull();
+  model.intercept = (asked) => {
+    if (asked.method !== 'PUT') return false;
+    model.intercept = () => false;
+    void model.carryOut({ ...asked, reply: () => asked.destroy() });
+    return true;
+  };
+  writer.violated(theft());
+  await expect.poll(total, patience).toBe(1);
+  writer.violated(theft());
+  await writer.stop();
+  expect(total()).toBe(2);
+  expect(summary()?.runs).toMatchObject([{ replica: 'a', hasEnded: true }]);
+});
+
+test('a damaged summary is replaced, and other keys stay', async () => {
+  const { model, start, summary } = await setUp();
+  model.objects.set(path, { data: { [summaryConfigMapDataKey]: '{"watched":', later: 'format' } });
+  await start('a').stop();
+  expect(summary()?.watched).toEqual([]);
+  expect(model.objects.get(path)).toMatchObject({ data: { later: 'format' } });
+});
+
+test('a suspension is saved, and names its part of a gap', async () => {
+  const controls = { suspension: readSuspension({}), isTurnedOff: false, unsuspendedAt: -Infinity };
+  const { start, summary } = await setUp({ controls, nowMs: () => 60_000 });
+  await start('a').stop();
+  const question = { fromMs: 0, nowMs: 60_000, namespace: null, of: 'violations' } as const;
+  expect(coverageOfCluster({ summary: summary()!, logs: [] }, question)).toMatchObject({
+    seen: [],
+    gaps: [
+      { fromMs: 0, toMs: 53_000, cause: 'NoRecord' },
+      { fromMs: 53_000, toMs: 60_000, cause: 'Suspended' },
+    ],
+  });
+});

@@ -1,0 +1,327 @@
+/** The rows of `lockwarden locks`: their content, findings and order. */
+import { describe, expect, it } from 'vitest';
+import { LocksPrinter, type LocksPrinterOptions } from '../../../../../src/commands/locks/locks-table.ts';
+import { LockHistoryStore } from '../../../../../src/inspect/locks/lock-store.ts';
+import { lockWriteFromWatchEvent } from '../../../../../src/inspect/locks/seen-write.ts';
+import { PodIndex } from '../../../../../src/inspect/cluster/pods/pod-index.ts';
+import {
+  problemsOfLockRow,
+  lockRowsOf as rowsIn,
+  type LockRow,
+} from '../../../../../src/inspect/cluster/rows/lock-rows.ts';
+import type { LockRef } from '../../../../../src/core/lock.ts';
+import { leaderAnnotation } from '../../../../../src/core/locks/annotation.ts';
+import { monotonicMs } from '../../../../../src/core/time.ts';
+import { testIo } from '../../../commands/support/io.ts';
+import { hourMs, lease, orders, t0, type Written } from '../../support/leases.ts';
+import { clusterPolicy, storeOf } from '../../support/reports.ts';
+import { missing, snapshotWith, type Given } from '../../support/snapshots.ts';
+
+const start = monotonicMs(0);
+
+function lockStore(): LockHistoryStore {
+  const locks = new LockHistoryStore();
+  locks.addClockSample({ sentAt: start, receivedAt: start, dateMs: t0 });
+  return locks;
+}
+
+/** `running` has names such as `team/db-0`. */
+function pods(running: readonly string[], namespaces: readonly string[] | null = null): PodIndex {
+  const index = new PodIndex(namespaces);
+  for (const [namespace = '', name = ''] of running.map((each) => each.split('/')))
+    index.put({ namespace, name, uid: '1' });
+  return index;
+}
+
+function rowsOf(locks: LockHistoryStore, given: Partial<Given> = {}, atMs = 0): readonly LockRow[] {
+  return rowsIn(snapshotWith({ ...given, locks, atMs }));
+}
+
+function rowOf(written: Written, sources: Partial<Given> = {}, lock = orders): LockRow {
+  const locks = lockStore();
+  locks.found(lock, lease(lock, written), start);
+  return rowsOf(locks, sources)[0]!;
+}
+
+function findingsOf(row: LockRow | undefined): readonly string[] {
+  return row!.findings.map(({ code, message }) => `${code}: ${message}`);
+}
+
+describe('a listed lock', () => {
+  it.each<[Written, Partial<LockRow>]>([
+    [{}, { ...orders, holder: 'a', leaseDurationMs: 15_000, guarded: true, enforcement: 'Deny' }],
+    [{}, { lease: 'live', renewedAgoMs: { min: 2_000, max: 4_000 }, evidence: 'stamp', policies: [] }],
+    [{ transitions: 7 }, { transitions: 7 }],
+    [{ stampedAgoMs: null }, { lease: 'doubt', evidence: null }],
+    [{ holder: null }, { lease: 'free', renewedAgoMs: null }],
+    [{ renewedAgoMs: 9_000, stampedAgoMs: 3_000 }, { renewedAgoMs: { min: 2_000, max: null } }],
+    [{ holder: '\u001b[31mred' }, { holder: '\\u{1b}[31mred' }],
+  ])('with %j shows %j', (written, row) => expect(rowOf(written)).toMatchObject(row));
+
+  it('shows its policies, the most specific last', () => {
+    const store = storeOf(clusterPolicy('enforcement: Audit'));
+    store.put({ ref: { ...orders, kind: 'LockPolicy' }, generation: 1, spec: { enforcement: 'Warn' } });
+    const policies = ['clusterlockpolicy/all', 'lockpolicy/team/orders'];
+    expect(rowOf({}, { store })).toMatchObject({ policies, enforcement: 'Warn' });
+  });
+
+  const bounded = { store: storeOf(clusterPolicy('leaseDuration: { min: 10s, max: 60s }')) };
+
+  it.each<[string, Written, Partial<Given>?]>([
+    ['it is renewed within a policy’s bounds', {}, bounded],
+    ['it is free', { holder: null, renewedAgoMs: 60_000 }],
+    ['it is free and has no duration', { holder: null, durationS: null }],
+    ['candidates have had no time to take it', { renewedAgoMs: 19_000 }],
+    ['only its record says that it has expired', { renewedAgoMs: hourMs, stampedAgoMs: null }],
+    ['its clock is off by less than a second', { renewedAgoMs: 3_900, stampedAgoMs: 3_000 }],
+    ['a restore has brought a high count of transitions', { transitions: 600, createdAgoMs: 60_000 }],
+    ['its lease lasts a day', { durationS: 86_400 }],
+    ['it is a stopped heartbeat, named after its holder', { holder: 'orders', renewedAgoMs: hourMs }],
+    [
+      'the registration is not known',
+      {},
+      { objects: { configuration: { kind: 'unread', why: 'it is denied' } } },
+    ],
+  ])('has no finding if %s', (_, written, sources = {}) =>
+    expect(rowOf(written, sources).findings).toEqual([]),
+  );
+
+  it.each<[Written, RegExp, Partial<Given>?]>([
+    [{ renewedAgoMs: 60_000 }, /^expired: its lease of 15 s expired 44s ago/],
+    [{ renewedAgoMs: null }, /^untimed: it is held without a renew time/],
+    [{ durationS: null }, /^untimed: it is held without a duration/],
+    [{ durationS: 1, renewedAgoMs: 0 }, /^durations: its lease of 1 s is no longer/],
+    [{ durationS: 1, renewedAgoMs: 60_000 }, /^expired: /],
+    [{ durationS: 2, renewedAgoMs: 0 }, /^durations: of its lease of 2 s only 1 s is protected/],
+    [{ durationS: 5 }, /^durations: .* shorter than the 10 s that clusterlockpolicy\/all asks for/, bounded],
+    [{ durationS: 90 }, /^durations: .* longer than the 60 s that clusterlockpolicy\/all allows/, bounded],
+    [{ renewedAgoMs: -6_000, stampedAgoMs: 3_000 }, /^clock-off: .* 8 s or more ahead of the API server’s$/],
+    [{ renewedAgoMs: 8_000, stampedAgoMs: 3_000 }, /^clock-off: .* 5 s or more behind .*, unless its holder/],
+    [
+      { durationS: 2 ** 31 - 1 },
+      /^durations: its lease lasts 24855d 3h.* release lease\/orders -n team --reason/,
+    ],
+    [
+      { durationS: 2 ** 31 - 1, renewedAgoMs: 48 * hourMs, createdAgoMs: 50 * hourMs },
+      /^durations: its lease lasts/,
+    ],
+    [{ holder: 'orders', renewedAgoMs: hourMs, acquiredAgoMs: 2 * hourMs }, /^expired/],
+    [{ holder: 's', renewedAgoMs: hourMs }, /^expired/],
+    [
+      {},
+      /^unguarded: it is not checked: lockwarden is not registered in this cluster$/,
+      { objects: { configuration: missing } },
+    ],
+  ])('with %j has the finding %s', (written, finding, sources = {}) =>
+    expect(findingsOf(rowOf(written, sources))).toEqual([expect.stringMatching(finding)]),
+  );
+
+  it.each([
+    ['kube-system', 'orders', 'unless a ClusterLockPolicy gives that name'],
+    ['lockwarden-system', 'lockwarden', 'it is lockwarden’s own'],
+    ['kyverno', 'kyverno-health', 'known to elect nobody'],
+  ])('%s/%s is excluded, with a reason', (namespace, name, why) => {
+    const row = rowOf({ durationS: null }, {}, { ...orders, namespace, name });
+    expect(row).toMatchObject({ guarded: false, enforcement: null, policies: [] });
+    expect(row.findings).toEqual([{ code: 'unguarded', message: expect.stringContaining(why) as string }]);
+  });
+
+  it.each([
+    ['kube-node-lease', 'node-1', []],
+    ['kube-system', 'apiserver-abc', []],
+    ['kyverno', 'kyverno-health', []],
+    ['kube-system', 'kube-scheduler', ['expired', 'clock-off']],
+  ])('%s/%s has the problems %j when its renewals have stopped', (namespace, name, codes) => {
+    const row = rowOf({ renewedAgoMs: 50_000, stampedAgoMs: 60_000 }, {}, { ...orders, namespace, name });
+    expect(problemsOfLockRow(row).map(({ code }) => code)).toEqual(codes);
+  });
+
+  it('is a problem if another program keeps it in lockwarden’s namespace', () => {
+    const row = rowOf({}, {}, { ...orders, namespace: 'lockwarden-system' });
+    expect(problemsOfLockRow(row)).toMatchObject([{ code: 'own-namespace' }]);
+    expect(findingsOf(row)).toContain('unguarded: it is not checked: it is in lockwarden’s own namespace');
+  });
+
+  it('may have an unreadable record, and is no longer shown once it has none', () => {
+    const [locks, lock] = [lockStore(), { ...orders, kind: 'ConfigMap' } as const];
+    locks.found(lock, { metadata: { annotations: { [leaderAnnotation]: '{"holder' } } }, start);
+    const findings = [{ code: 'unreadable' }];
+    expect(rowsOf(locks)).toMatchObject([{ holder: null, lease: 'free', renewedAgoMs: null, findings }]);
+    locks.wrote(lockWriteFromWatchEvent(lock, 'UPDATE', { metadata: {} }, start));
+    expect(rowsOf(locks)).toEqual([]);
+  });
+});
+
+describe('the holder’s pod', () => {
+  const web = 'web-7d4b9c6f5d-x2b4k';
+  const withUuid = `${web}_0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e`;
+  const long = 'x'.repeat(62);
+  const running = pods([`team/${web}`, 'other/db-0', `team/${long}-abc`, 'a/twin', 'b/twin']);
+  const podOf = ({ pod }: LockRow) => pod && `${pod.namespace}/${pod.name} ${pod.state} by ${pod.told}`;
+
+  it.each([
+    [web, `team/${web} runs by identity`, running],
+    [withUuid, `team/${web} runs by identity`, running],
+    [`${web}_external`, `team/${web} runs by identity`, running],
+    ['db-0', 'other/db-0 runs by identity', running],
+    [long, `team/${long}-abc runs by identity`, running],
+    [withUuid, `team/${web} gone by identity`, pods([])],
+    [withUuid, `team/${web} unknown by identity`, pods([], ['team'])],
+    [withUuid, `team/${web} unknown by identity`, pods([], [])],
+    ['worker-3', null, running],
+    ['twin', null, running],
+  ])('for %s is %s', (holder, pod, index) => expect(podOf(rowOf({ holder }, { pods: index }))).toBe(pod));
+
+  it('is gone if it was seen to end, until it is back', () => {
+    const index = pods(['team/db-0'], ['team']);
+    index.remove({ namespace: 'team', name: 'db-0' });
+    expect(index.byIdentity('db-0', 'team')?.state).toBe('gone');
+    index.put({ namespace: 'team', name: 'db-0', uid: 'another' });
+    expect(index.byIdentity('db-0', 'team')?.state).toBe('runs');
+  });
+
+  it('that is only guessed to be gone is a finding if nobody renews', () => {
+    expect(findingsOf(rowOf({ holder: withUuid }))).toEqual([]);
+    expect(findingsOf(rowOf({ holder: withUuid, renewedAgoMs: hourMs }))).toEqual([
+      expect.stringMatching(/^expired/),
+      `pod-gone: by its identity its holder is the pod team/${web}, and no such pod runs`,
+    ]);
+  });
+
+  function takenBy(holder: string, uid: string, index = pods(['jobs/p'])): LockRow {
+    const locks = lockStore();
+    const pod = { namespace: 'jobs', name: 'p', uid };
+    const asserted = [{ uid: 'uid-orders', version: 1, acquireTime: null, transitions: null, holder, pod }];
+    locks.found(orders, lease(orders), start);
+    locks.applyFacts(orders, { asserted, deleted: null }, start);
+    return rowsOf(locks, { pods: index })[0]!;
+  }
+
+  it('is the one that lockwarden saw take the lock for this holder', () => {
+    expect(podOf(takenBy('a', '1'))).toBe('jobs/p runs by judged');
+    expect(podOf(takenBy('a', '2'))).toBe('jobs/p gone by judged');
+    expect(podOf(takenBy('a', '1', pods([], ['team'])))).toBe('jobs/p unknown by judged');
+    expect(podOf(takenBy('b', '1'))).toBeNull();
+    const io = testIo();
+    const options = { output: 'table', sortBy: 'name', allNamespaces: false, watch: false } as const;
+    new LocksPrinter(options, io).printAll({
+      rows: [{ ...takenBy('a', '2'), protection: 'Enforcing', gaps: [] }],
+      state: 'Running',
+      cause: null,
+      lockedOut: [],
+      unmatchedPolicies: [],
+      addOnPolicy: null,
+      namespace: null,
+      ownNamespace: 'lockwarden-system',
+      limits: [],
+      needWatch: [],
+      blindSpots: [],
+    });
+    expect(io.text.split('\n').slice(5, 7)).toEqual([
+      'lease/orders pod-gone: the pod jobs/p took it, and does not run any more',
+      'lease/orders: if its holder is dead, lockwarden release lease/orders -n team --reason TEXT',
+    ]);
+  });
+});
+
+describe('a watch', () => {
+  /** Each holder in turn writes the lock. */
+  function watched(holders: readonly string[], everyMs: number, clockBehindMs = 0): LockHistoryStore {
+    const locks = lockStore();
+    locks.found(orders, lease(orders), start);
+    for (const [index, holder] of holders.entries()) {
+      const atMs = (index + 1) * everyMs;
+      const written = { holder, renewedAgoMs: clockBehindMs - atMs, stampedAgoMs: -atMs, version: index + 2 };
+      locks.wrote(lockWriteFromWatchEvent(orders, 'UPDATE', lease(orders, written), monotonicMs(atMs)));
+    }
+    return locks;
+  }
+
+  it('finds a flapping lock, until it has been quiet', () => {
+    const locks = watched(['b', 'a', 'b', 'a'], 20_000);
+    const flapping = 'flapping: it was seen to change hands 4 times in the last 10m';
+    expect(findingsOf(rowsOf(locks, {}, 81_000)[0])).toEqual([flapping]);
+    expect(findingsOf(rowsOf(locks, {}, 660_000)[0]).join()).not.toContain('flapping');
+  });
+
+  it('measures the holder’s clock', () => {
+    const row = rowsOf(watched(['a', 'a'], 2_000, 5_500), {}, 4_500)[0]!;
+    expect(row.clockOffsetMs).toEqual({ min: -6_500, max: -5_500 });
+    expect(findingsOf(row)).toEqual([
+      'clock-off: its holder’s clock is 5.5 s or more behind the API server’s',
+    ]);
+    expect(row).toMatchObject({ lease: 'live', evidence: 'watched', renewedEveryMs: 2_000 });
+    expect(row.renewedAgoMs!.max).toBeLessThanOrEqual(1_500);
+  });
+
+  it('finds a holder that renews after its lease has expired', () =>
+    expect(findingsOf(rowsOf(watched(['a', 'a'], 20_000), {}, 41_000)[0])).toEqual([
+      expect.stringContaining('durations: its holder renews every 20 s, later than its lease of 15 s'),
+    ]));
+
+  it('drops locks that are deleted, or missing from a list of their kind', () => {
+    const locks = lockStore();
+    const named = (name: string): LockRef => ({ ...orders, name });
+    for (const lock of ['a', 'b', 'c'].map(named)) locks.found(lock, lease(lock), start);
+    locks.listed('Lease', start);
+    expect(rowsOf(locks)).toHaveLength(3);
+    locks.wrote(lockWriteFromWatchEvent(named('a'), 'DELETE', null, start));
+    locks.vanished(named('b'), start);
+    locks.listed('ConfigMap', start);
+    expect(rowsOf(locks)).toMatchObject([{ name: 'c' }]);
+    locks.listed('Lease', start);
+    expect(rowsOf(locks)).toEqual([]);
+    locks.found(named('c'), lease(named('c'), { version: 2 }), start);
+    locks.listed('Lease', start);
+    expect(rowsOf(locks)).toHaveLength(1);
+  });
+});
+
+describe('rows', () => {
+  /** The names that a watch prints for these successive states. */
+  function printed(sortBy: LocksPrinterOptions['sortBy'], ...states: (readonly LockRow[])[]): string[] {
+    const io = testIo();
+    const printer = new LocksPrinter({ output: 'name', sortBy, allNamespaces: false, watch: true }, io);
+    for (const rows of states) printer.printChanges(rows);
+    return io.text.replaceAll('lease/', '').trimEnd().split('\n');
+  }
+
+  it.each<[LocksPrinterOptions['sortBy'], string[]]>([
+    ['name', ['a', 'b', 'c']],
+    ['age', ['b', 'c', 'a']],
+    ['lease', ['c', 'a', 'b']],
+    ['changes', ['c', 'b', 'a']],
+    ['findings', ['b', 'a', 'c']],
+  ])('are sorted by %s', (key, names) => {
+    const locks = lockStore();
+    const written = {
+      a: { renewedAgoMs: 2_000, transitions: null },
+      b: { renewedAgoMs: 90_000, transitions: 1 },
+      c: { renewedAgoMs: 4_000, transitions: 2, durationS: 10 },
+    };
+    for (const [name, each] of Object.entries(written).reverse()) {
+      const lock = { ...orders, name };
+      locks.found(lock, lease(lock, each), monotonicMs(0));
+    }
+    expect(printed(key, rowsOf(locks))).toEqual(names);
+  });
+
+  it('are printed again for a new holder or finding, but not for a renewal', () => {
+    const row = rowOf({});
+    const same: Partial<LockRow>[] = [
+      { renewedAgoMs: { min: 0, max: 1 } },
+      { lease: 'expired' },
+      { clockOffsetMs: null },
+      { renewedEveryMs: 1 },
+    ];
+    for (const change of same) expect(printed('name', [row], [{ ...row, ...change }])).toHaveLength(1);
+    const others: Partial<LockRow>[] = [
+      { holder: 'b' },
+      { pod: { namespace: 'team', name: 'p', told: 'identity', state: 'gone' } },
+      { enforcement: 'Audit' },
+      { transitions: 1 },
+      { findings: [{ code: 'expired', message: '' }] },
+    ];
+    for (const change of others) expect(printed('name', [row], [{ ...row, ...change }])).toHaveLength(2);
+  });
+});

@@ -1,0 +1,71 @@
+/** Snapshots of a cluster in which lockwarden runs and enforces, unless a test says otherwise. */
+import type { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
+import type { LockwardenHealthObjects } from '../../../../src/inspect/cluster/health-objects.ts';
+import type { ObjectReadResult } from '../../../../src/inspect/cluster/installation.ts';
+import { PodIndex } from '../../../../src/inspect/cluster/pods/pod-index.ts';
+import {
+  emptyPoliciesFencesAndHolders,
+  noEvidenceForLockFindings,
+  snapshotWithHealthObjects,
+  type PoliciesFencesAndHolders,
+  type ClusterSnapshot,
+} from '../../../../src/inspect/cluster/snapshot.ts';
+import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
+import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { monotonicMs } from '../../../../src/core/time.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
+import { t0 } from './leases.ts';
+import { ownNamespace, proof, standIn } from './installed.ts';
+
+export const found = (object: object): ObjectReadResult<JsonObject> => ({
+  kind: 'found',
+  object: objectAt(object),
+});
+export const missing: ObjectReadResult<never> = { kind: 'missing' };
+
+export interface Given {
+  readonly locks: LockHistoryStore;
+  readonly store?: PolicyStore;
+  readonly pods?: PodIndex;
+  /** The monotonic time as of which the locks are checked. */
+  readonly atMs?: number;
+  readonly context?: Partial<PoliciesFencesAndHolders>;
+  readonly objects?: Partial<LockwardenHealthObjects>;
+}
+
+const webhooks = webhooksForPolicies(new PolicyStore(ownNamespace), ownNamespace);
+
+export function snapshotWith(given: Given): ClusterSnapshot {
+  const { locks, store = new PolicyStore(ownNamespace), pods = new PodIndex(null) } = given;
+  const at = monotonicMs(given.atMs ?? 0);
+  const known = {
+    ownNamespace,
+    locks,
+    seenAt: { Lease: at, ConfigMap: at, Endpoints: at },
+    hasAllLocks: true,
+    pods,
+    arePodsCurrent: true,
+    context: { ...emptyPoliciesFencesAndHolders(store), ...given.context },
+    findings: noEvidenceForLockFindings,
+    lockLimits: [],
+  };
+  return snapshotWithHealthObjects(known, {
+    namespace: ownNamespace,
+    nowMs: t0,
+    namespaceObject: found({}),
+    configuration: found({ webhooks }),
+    suspension: missing,
+    standIn: standIn.map(found),
+    roster: missing,
+    lockouts: missing,
+    bypasses: missing,
+    heartbeat: found(proof(2)),
+    installations: null,
+    canary: null,
+    canaryWarnings: [],
+    ownFindings: null,
+    foundFailures: [],
+    limits: [],
+    ...given.objects,
+  });
+}

@@ -1,0 +1,185 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { LockRef } from '../../../../src/core/lock.ts';
+import {
+  mergeSharedLockFacts,
+  noSharedLockFacts,
+  type HolderPodFact,
+  type LockDeletionFact,
+  type SharedLockFacts,
+} from '../../../../src/core/shared-facts.ts';
+import { serverMs } from '../../../../src/core/time.ts';
+import {
+  storedHolderPodFactsMax,
+  lockFactsThatFitLineFormat,
+  encodeLockFactsLine,
+  parseLockFactsLine,
+} from '../../../../src/webhook/facts/fact-entry.ts';
+import { lock, t0 } from '../../../support/locks.ts';
+
+const uid = '705ab4f5-6393-11e8-b7cc-42010a800002';
+const pod = { namespace: 'team', name: 'op-7d4b9', uid: '805ab4f5-6393-11e8-b7cc-42010a800002' };
+/** A resource version as on GKE. */
+const long = 1_760_000_000_000_000_000n;
+const assertionOf = (more: Partial<HolderPodFact> = {}): HolderPodFact => ({
+  uid,
+  version: 5,
+  holder: 'op-7d4b9_x',
+  pod,
+  acquireTime: '2026-03-01T12:00:00.123456Z',
+  transitions: 3,
+  ...more,
+});
+const deleted = (more: Partial<LockDeletionFact> = {}): LockDeletionFact => ({
+  uid,
+  version: 9,
+  attribution: 'other',
+  holderPod: pod,
+  holder: 'op',
+  leaseDurationMs: 15_000,
+  renewTime: { raw: '2026-03-01T12:00:00.123456Z', at: serverMs(t0 + 123) },
+  stampedAt: serverMs(t0),
+  spentBy: serverMs(t0 + 20_000),
+  ...more,
+});
+
+describe('a line', () => {
+  it('has a compact, stable format', () => {
+    const facts = {
+      asserted: [assertionOf(), assertionOf({ version: 8, pod: { ...pod, namespace: 'x' } })],
+      deleted: null,
+    };
+    expect(encodeLockFactsLine(lock, facts)).toBe(
+      `lease/team/election [1,[[5,"${uid}","op-7d4b9_x",["","op-7d4b9","${pod.uid}"],"2026-03-01T12:00:00.123456Z",3],` +
+        `[8,"","op-7d4b9_x",["x","op-7d4b9","${pod.uid}"],"2026-03-01T12:00:00.123456Z",3]],null]`,
+    );
+  });
+
+  it('has versions of 19 digits as text, in a layout that older replicas leave alone', () => {
+    const facts = { asserted: [], deleted: deleted({ version: long + 1n }) };
+    const line = encodeLockFactsLine(lock, facts) ?? '';
+    expect(line).toContain(' [2,[],["1760000000000000001",');
+    expect(parseLockFactsLine(line)).toEqual({ lock, facts });
+  });
+
+  const name = fc.stringMatching(/^[a-z][a-z0-9.-]{0,40}$/);
+  const anyPod = fc.option(fc.record({ namespace: name, name, uid: name }));
+  const assertion: fc.Arbitrary<HolderPodFact> = fc.record({
+    uid: fc.constantFrom('u1', 'u2'),
+    version: fc.oneof(fc.integer({ min: 1, max: 1_000_000 }), fc.bigInt(long, long + 1_000n)),
+    holder: fc.string({ minLength: 1, maxLength: 256 }),
+    pod: anyPod,
+    acquireTime: fc.option(fc.string({ minLength: 1, maxLength: 64 })),
+    transitions: fc.option(fc.integer()),
+  });
+  const kinds: readonly LockRef['kind'][] = ['Lease', 'ConfigMap', 'Endpoints'];
+
+  it('survives a round trip with any names and holders', () =>
+    fc.assert(
+      fc.property(
+        fc.record({ kind: fc.constantFrom(...kinds), namespace: name, name }),
+        fc.array(assertion, { maxLength: 6 }),
+        fc.option(
+          fc.constantFrom(deleted(), deleted({ holderPod: null, stampedAt: null, attribution: 'holder' })),
+        ),
+        (ref, asserted, deletion) => {
+          const facts = mergeSharedLockFacts(
+            noSharedLockFacts,
+            { asserted, deleted: deletion },
+            storedHolderPodFactsMax,
+          );
+          const line = encodeLockFactsLine(ref, facts);
+          if (line === null) return;
+          expect(line).not.toContain('\n');
+          expect(parseLockFactsLine(line)).toEqual({ lock: ref, facts });
+        },
+      ),
+    ));
+
+  it('keeps the text of a time without an offset', () => {
+    const facts: SharedLockFacts = {
+      asserted: [],
+      deleted: deleted({ renewTime: { raw: '2026-03-01 12:00:00', at: null } }),
+    };
+    expect(parseLockFactsLine(encodeLockFactsLine(lock, facts)!)).toEqual({ lock, facts });
+  });
+
+  it('in a newer format is recognized', () =>
+    expect(parseLockFactsLine('lease/team/election [2,{"anything":1}]')).toBe('foreign'));
+
+  const good = '[5,"u","h",null,null,null]';
+  it.each([
+    ['', 'nothing'],
+    ['lease/team/election', 'no value'],
+    ['lease/team/election {}', 'no list'],
+    ['lease/team/election [1,[],null', 'no JSON'],
+    ['lease/team/election [0,[],null]', 'no layout'],
+    ['lease/team/election ["1",[],null]', 'no number for a layout'],
+    ['lease/team/election [1,{},null]', 'no assertions'],
+    ['lease/team/election [1,[7],null]', 'no assertion'],
+    ['lease/team/election [1,[[5,"","h",null,null,null]],null]', 'no uid'],
+    ['lease/team/election [1,[[-5,"u","h",null,null,null]],null]', 'no version'],
+    ['lease/team/election [1,[[5.5,"u","h",null,null,null]],null]', 'half a version'],
+    ['lease/team/election [1,[[5,"u","",null,null,null]],null]', 'no holder'],
+    ['lease/team/election [1,[[5,"u",7,null,null,null]],null]', 'a number for a holder'],
+    ['lease/team/election [1,[[5,"u","h","p",null,null]],null]', 'no pod'],
+    ['lease/team/election [1,[[5,"u","h",["",7,"u"],null,null]],null]', 'no name of a pod'],
+    ['lease/team/election [1,[[5,"u","h",null,7,null]],null]', 'no time'],
+    ['lease/team/election [1,[[5,"u","h",null,null,"7"]],null]', 'no count'],
+    [`lease/team/election [1,[${[good, good, good, good, good].join(',')}],null]`, 'too many'],
+    [`lease/team/election [1,[[5,"u","${'h'.repeat(257)}",null,null,null]],null]`, 'too long a holder'],
+    [`lease/team/election [1,[],null,"${'x'.repeat(5000)}"]`, 'too long a line'],
+    ['lease/team/election [1,[],7]', 'no deletion'],
+    ['lease/team/election [1,[],[9,"u","nobody",null,"h",1,"t",null,1]]', 'nobody who deletes'],
+    ['lease/team/election [1,[],[9,"u","other",7,"h",1,"t",null,1]]', 'no pod of a holder'],
+    ['lease/team/election [1,[],[9,"u","other",null,"h",0,"t",null,1]]', 'no duration'],
+    ['lease/team/election [1,[],[9,"u","other",null,"h",1,"",null,1]]', 'no renew time'],
+    ['lease/team/election [1,[],[9,"u","other",null,"h",1,"t","x",1]]', 'no stamp'],
+    ['lease/team/election [1,[],[9,"u","other",null,"h",1,"t",null,null]]', 'no end'],
+    ['lease/team/election [1,[],[9,"u","other",null,"",1,"t",null,1]]', 'nobody who held'],
+    ['secret/team/election [1,[],null]', 'no lock'],
+    ['lease/team [1,[],null]', 'no name'],
+    ['lease//election [1,[],null]', 'no namespace'],
+    ['lease/team/election/x [1,[],null]', 'too much of a name'],
+    [`lease/team/${'x'.repeat(254)} [1,[],null]`, 'too long a name'],
+  ])('%j is invalid: %s', (line) => expect(parseLockFactsLine(line)).toBe('broken'));
+});
+
+describe('the size limits', () => {
+  it('drop and count facts with long values', () => {
+    const long = 'x'.repeat(257);
+    const asserted = [
+      assertionOf(),
+      assertionOf({ version: 6, holder: long }),
+      assertionOf({ version: 7, acquireTime: 'x'.repeat(65) }),
+      assertionOf({ version: 8, uid: 'x'.repeat(65) }),
+      assertionOf({ version: 9, pod: { ...pod, name: 'x'.repeat(254) } }),
+    ];
+    expect(lockFactsThatFitLineFormat({ asserted, deleted: deleted({ holder: long }) })).toEqual({
+      facts: { asserted: [asserted[0]], deleted: null },
+      dropped: 5,
+    });
+    const renewTime = { raw: 'x'.repeat(65), at: null };
+    expect(lockFactsThatFitLineFormat({ asserted: [], deleted: deleted({ renewTime }) }).dropped).toBe(1);
+    expect(lockFactsThatFitLineFormat({ asserted: [], deleted: deleted() })).toEqual({
+      facts: { asserted: [], deleted: deleted() },
+      dropped: 0,
+    });
+  });
+
+  it('keep the latest four assertions', () => {
+    const asserted = [1, 2, 3, 4, 5].map((version) => assertionOf({ version }));
+    expect(lockFactsThatFitLineFormat({ asserted, deleted: null })).toEqual({
+      facts: { asserted: asserted.slice(1), deleted: null },
+      dropped: 0,
+    });
+  });
+
+  it('reject a line that is too long to be read', () => {
+    const wide = { namespace: 'x'.repeat(253), name: 'x'.repeat(253), uid: 'x'.repeat(64) };
+    const asserted = [1, 2, 3, 4].map((version) =>
+      assertionOf({ version, holder: '"'.repeat(256), pod: wide, uid: String(version).repeat(64) }),
+    );
+    expect(encodeLockFactsLine(lock, { asserted, deleted: null })).toBeNull();
+  });
+});

@@ -1,0 +1,152 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import type { KubeClient } from '../../../../src/kube-client/client.ts';
+import { KubeError } from '../../../../src/kube-client/errors.ts';
+import type { LockRef } from '../../../../src/core/lock.ts';
+import type { SharedLockFacts } from '../../../../src/core/shared-facts.ts';
+import { monotonicMs } from '../../../../src/core/time.ts';
+import type { ReplicaDependencies } from '../../../../src/webhook/replica/context.ts';
+import { HolderPodResolver } from '../../../../src/webhook/facts/holders.ts';
+import { encodeLockFactsLine, parseLockFactsLine } from '../../../../src/webhook/facts/fact-entry.ts';
+import { ManualTime } from '../../kube-client/support/manual-time.ts';
+import { lock, record, stored, t0 } from '../../../support/locks.ts';
+import { testContext, untilListed } from '../replica/context.ts';
+
+const uuid = '0f3b1c9e-5a77-4a0e-9b6a-0d1f2e3c4b5a';
+const found = { namespace: 'team', name: 'db-0', uid: 'pod-db-0', isFound: true };
+
+let time: ManualTime;
+let context: ReplicaDependencies;
+let search: HolderPodResolver;
+let published: SharedLockFacts[];
+let version: number;
+/** When each pod was created. */
+const pods = new Map<string, number>();
+const request = vi.fn<KubeClient['request']>();
+
+beforeEach(async () => {
+  pods.clear();
+  [time, published, version] = [new ManualTime(), [], 100];
+  request.mockReset().mockImplementation(({ path }) => {
+    const name = path.split('/').at(-1) ?? '';
+    const createdAt = pods.get(name);
+    if (createdAt === undefined) return Promise.reject(new KubeError('not-found', 'no such pod'));
+    const metadata = { name, uid: `pod-${name}`, creationTimestamp: new Date(createdAt).toISOString() };
+    return Promise.resolve({
+      status: 200,
+      body: { metadata, spec: { serviceAccountName: 'db' } },
+      dateMs: null,
+      warnings: [],
+    });
+  });
+  context = testContext({ request } as unknown as KubeClient, {}, time);
+  search = new HolderPodResolver(context);
+  const { memories } = context;
+  memories.addClockSample({ sentAt: time.monotonicMs(), receivedAt: time.monotonicMs(), dateMs: t0 });
+  memories.onFacts((_, facts) => published.push(facts));
+  search.start();
+  await untilListed(context);
+});
+
+afterEach(() => search.stop());
+
+function show(holder: string, renewed = t0, of: LockRef = lock): void {
+  const state = stored(record({ holder, renewed, acquired: t0 - 60_000 }), renewed);
+  context.memories.stored(of, { ...state, version: ++version }, time.monotonicMs(), renewed > t0);
+}
+
+async function pass(ms: number): Promise<void> {
+  for (let passed = 0; passed < ms; passed += 50) {
+    await new Promise(setImmediate);
+    time.advance(50);
+  }
+}
+
+it('finds the pod that an identity names with one request, and shares it', async () => {
+  pods.set('db-0', t0 - 600_000);
+  show(`db-0_${uuid}`);
+  await pass(1_200);
+  show(`db-0_${uuid}`, t0 + 1_200);
+  await pass(2_000);
+  expect(context.memories.holderPod(lock)).toEqual(found);
+  expect(search.holdingOf(lock)?.requester?.username).toBe('system:serviceaccount:team:db');
+  expect(request).toHaveBeenCalledOnce();
+  const line = encodeLockFactsLine(lock, published[0]!)!;
+  expect(parseLockFactsLine(line)).toEqual({ lock, facts: published[0] });
+  // Earlier releases know this layout, and tie a pod to a holder only by the uid of the lock.
+  expect(line).toContain('[1,[[101,"found:uid-1",');
+});
+
+it('asks for nothing if another replica tells who took the lock', async () => {
+  show('db-0');
+  await pass(500);
+  const seen = { uid: 'uid-1', version, holder: 'db-0', pod: null, acquireTime: null, transitions: null };
+  context.memories.addSharedFacts(lock, { asserted: [seen], deleted: null }, monotonicMs(0));
+  await pass(2_000);
+  expect(request).not.toHaveBeenCalled();
+});
+
+it('does not take a pod for a process that is older than it', async () => {
+  pods.set('db-0', t0 - 5_000);
+  show(`db-0_${uuid}`);
+  await pass(2_000);
+  expect(context.memories.holderPod(lock)).toBeNull();
+});
+
+it.each([
+  ['an abandoned lock', t0 - 50_000, t0 - 600_000],
+  ['a pod that has replaced the holder', t0 - 5_000, t0],
+])('waits for the next renewal of %s', async (_, renewed, createdAt) => {
+  pods.set('db-0', createdAt);
+  show('db-0', renewed);
+  await pass(2_000);
+  expect(context.memories.holderPod(lock)).toBeNull();
+  show('db-0', t0 + 2_000);
+  await pass(1_200);
+  expect(context.memories.holderPod(lock)).toEqual(found);
+});
+
+it('tries again after an error', async () => {
+  pods.set('db-0', t0 - 600_000);
+  request.mockRejectedValueOnce(new KubeError('timeout', 'no answer'));
+  show('db-0');
+  await pass(5_000);
+  expect(context.memories.holderPod(lock)).toEqual(found);
+});
+
+it('looks up a hundred locks a second, however many there are', async () => {
+  for (let index = 0; index < 2_000; index += 1) show('db-0', t0, { ...lock, name: `lock-${index}` });
+  await pass(3_000);
+  expect(request.mock.calls.length).toBeGreaterThan(100);
+  expect(request.mock.calls.length).toBeLessThanOrEqual(210);
+});
+
+it('asks only once more for a missing pod, however often a policy needs its user', async () => {
+  show('db-0');
+  for (let round = 0; round < 5; round += 1) {
+    await pass(1_500);
+    expect(search.holdingOf(lock)?.requester).toBeNull();
+  }
+  expect(request).toHaveBeenCalledTimes(2);
+});
+
+it.each(['forbidden', 'server-error'] as const)(
+  'backs off while lookups fail as %s, and catches up soon after they work again',
+  async (kind) => {
+    const answer = request.getMockImplementation()!;
+    const locks = Array.from({ length: 10 }, (_, index) => ({ ...lock, name: `lock-${index}` }));
+    const renewFor = async (seconds: number): Promise<void> => {
+      for (let second = 0; second < seconds; second += 1) {
+        for (const each of locks) show('db-0', context.nowMs(), each);
+        await pass(1_000);
+      }
+    };
+    pods.set('db-0', t0 - 600_000);
+    request.mockRejectedValue(new KubeError(kind, 'no'));
+    await renewFor(120);
+    expect(request.mock.calls.length).toBeLessThanOrEqual(60);
+
+    request.mockImplementation(answer);
+    await renewFor(6);
+    expect(locks.map((each) => context.memories.holderPod(each))).toEqual(locks.map(() => found));
+  },
+);

@@ -1,0 +1,400 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { LockRef } from '../../../../src/core/lock.ts';
+import type { SharedLockFacts } from '../../../../src/core/shared-facts.ts';
+import { encodeLockFactsLine } from '../../../../src/webhook/facts/fact-entry.ts';
+import { factsConfigMapNameOf } from '../../../../src/webhook/facts/fact-shard.ts';
+import { LockFactsConfigMapSyncer } from '../../../../src/webhook/facts/shared-facts.ts';
+import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { failure, type Asked } from '../../kube-client/support/fake-api-server.ts';
+import { context, logger, metric, server, time, renewFixture } from '../fixture.ts';
+import { Recorded } from '../../kube-client/support/recorder.ts';
+import { untilListed } from '../replica/context.ts';
+import { patience } from '../../../support/patience.ts';
+
+beforeEach(renewFixture);
+
+const path = '/api/v1/namespaces/own/configmaps';
+const named = (name: string): LockRef => ({ kind: 'Lease', namespace: 'team', name });
+const facts = (version: number, holder = 'h'): SharedLockFacts => ({
+  asserted: [{ uid: 'u', version, holder, acquireTime: null, transitions: null, pod: null }],
+  deleted: null,
+});
+const cannotWrite =
+  'warn shared facts cannot be written, so other replicas and a restart do not know what this one saw';
+const lock = named('election');
+const name = 'lockwarden-facts-27';
+const sameShard = Array.from({ length: 40_000 }, (_, i) => named(`l${i}`))
+  .filter((each) => factsConfigMapNameOf(each) === name)
+  .slice(0, 520);
+const configMap = (version: number, lines: readonly (string | null)[], of = name): object => ({
+  metadata: { name: of, namespace: 'own', uid: 'x', resourceVersion: String(version) },
+  data: { facts: lines.map((each) => `${each ?? ''}\n`).join('') },
+});
+const textOf = (asked: Asked): string => textAt(objectAt(asked.body, 'data'), 'facts');
+
+let received: Recorded;
+let shared: LockFactsConfigMapSyncer;
+
+beforeEach(() => {
+  received = new Recorded();
+  context.memories.listed('Lease');
+  context.memories.addSharedFacts = (ref, { asserted }) =>
+    received.add(`${ref.name} ${asserted.map(({ version }) => version).join(' ')}`);
+  shared = new LockFactsConfigMapSyncer(context);
+  void untilListed(context, 'SharedFacts');
+});
+
+afterEach(async () => {
+  const stopped = shared.stop();
+  time.advance(10_000);
+  await stopped;
+});
+
+/** Starts, answers the dry run, and resolves to the list request. */
+async function startUntilList(
+  answer: (asked: Asked) => void = (asked) => asked.reply(201, {}),
+): Promise<Asked> {
+  shared.start();
+  const both = [await server.next(), await server.next()];
+  const probe = both.find(({ method }) => method === 'POST')!;
+  expect(Object.fromEntries(probe.url.searchParams)).toEqual({ fieldManager: 'lockwarden', dryRun: 'All' });
+  answer(probe);
+  // The next dry run is planned once the answer has arrived.
+  await time.asleep(5_000, 20_000);
+  return both.find(({ method }) => method === 'GET')!;
+}
+
+/** Starts with these ConfigMaps, and resolves to the watch. */
+async function start(items: readonly object[] = []): Promise<ReturnType<Asked['stream']>> {
+  (await startUntilList()).reply(200, { metadata: { resourceVersion: '100' }, items });
+  return (await server.next()).stream();
+}
+
+describe('facts of other replicas', () => {
+  it('are found by their names, whatever their labels are', async () => {
+    const list = await startUntilList();
+    expect(list.url.pathname).toBe(path);
+    expect(list.url.searchParams.get('labelSelector')).toBeNull();
+    list.reply(200, {
+      metadata: { resourceVersion: '100' },
+      items: [configMap(90, [encodeLockFactsLine(lock, facts(5))])],
+    });
+    const watch = await server.next();
+    expect(watch.url.searchParams.get('labelSelector')).toBeNull();
+    expect(watch.url.searchParams.get('fieldSelector')).toContain('metadata.name!=lockwarden-summary');
+    expect(received.lines).toEqual(['election 5']);
+    expect(context.sync.isDone).toBe(true);
+    const stream = watch.stream();
+    stream.event(
+      'MODIFIED',
+      configMap(101, [encodeLockFactsLine(lock, facts(5)), encodeLockFactsLine(named('l1'), facts(6))]),
+    );
+    stream.event('MODIFIED', configMap(102, [encodeLockFactsLine(lock, facts(7))]));
+    await received.until('election 7');
+    expect(await metric('shared_facts_received_total')).toBe(3);
+  });
+
+  it('are not looked for in other ConfigMaps', async () => {
+    const stream = await start([configMap(90, ['garbage'], 'kube-root-ca.crt')]);
+    stream.event('ADDED', configMap(101, ['garbage'], 'lockwarden-facts-64'));
+    stream.event('ADDED', configMap(102, [encodeLockFactsLine(lock, facts(6))]));
+    await received.until('election 6');
+    expect(logger.lines).toEqual([]);
+  });
+
+  it('are ignored with one warning if they are invalid', async () => {
+    const stream = await start();
+    stream.event('ADDED', configMap(102, ['garbage']));
+    stream.event('MODIFIED', configMap(103, ['garbage']));
+    stream.event('MODIFIED', configMap(104, ['garbage', encodeLockFactsLine(lock, facts(6))]));
+    await received.until('election 6');
+    expect(received.lines).toEqual(['election 6']);
+    expect(logger.lines).toEqual(['warn shared facts that cannot be read are ignored']);
+  });
+
+  it('do not delay readiness if they may not be read', async () => {
+    let list = await startUntilList();
+    for (const attempt of [1, 2]) {
+      if (attempt > 1) list = await server.next();
+      list.reply(403, failure(403, 'Forbidden', 'no'));
+      time.advance(await time.asleep(250, 10_000));
+      expect(context.sync.isDone).toBe(true);
+      expect(logger.lines, String(attempt)).toEqual(['warn watch on shared facts interrupted']);
+    }
+  });
+});
+
+describe('published facts', () => {
+  it('create their ConfigMap, and the delay is measured', async () => {
+    const stream = await start();
+    shared.publish(lock, facts(5));
+    const write = await server.next();
+    expect([write.method, write.url.pathname]).toEqual(['POST', path]);
+    expect(textOf(write)).toBe(`${encodeLockFactsLine(lock, facts(5))!}\n`);
+    write.reply(201, configMap(101, [encodeLockFactsLine(lock, facts(5))]));
+    await expect.poll(() => metric('shared_facts_writes_total'), patience).toBe(1);
+    time.advance(7);
+    stream.event('ADDED', configMap(101, [encodeLockFactsLine(lock, facts(5))]));
+    stream.event('ADDED', configMap(102, [], 'lockwarden-facts-26'));
+    stream.event(
+      'MODIFIED',
+      configMap(103, [encodeLockFactsLine(lock, facts(5)), encodeLockFactsLine(named('l1'), facts(1))]),
+    );
+    stream.event('MODIFIED', configMap(104, [encodeLockFactsLine(lock, facts(9))]));
+    await received.until('election 9');
+    expect(received.lines).not.toContain('election 5');
+    expect(await metric('shared_facts_published_total')).toBe(1);
+    expect(await metric('shared_facts_window_seconds_sum')).toBe(0.007);
+    expect(await metric('shared_facts_writes_total')).toBe(1);
+  });
+
+  it('keep the labels and annotations of an administrator', async () => {
+    const marks = { labels: { owner: 'platform' }, annotations: { team: 'a' } };
+    await start([{ metadata: { ...objectAt(configMap(90, []), 'metadata'), ...marks } }]);
+    shared.publish(lock, facts(5));
+    const write = await server.next();
+    expect(write.body).toMatchObject({ metadata: marks });
+    write.reply(200, configMap(91, []));
+  });
+
+  it('are written by compare-and-swap, and merged after a conflict', async () => {
+    await start([configMap(90, [encodeLockFactsLine(lock, facts(3))])]);
+    shared.publish(lock, facts(5));
+    const write = await server.next();
+    expect([write.method, write.url.pathname]).toEqual(['PUT', `${path}/${name}`]);
+    expect(objectAt(write.body, 'metadata')['resourceVersion']).toBe('90');
+    write.reply(409, failure(409, 'Conflict'));
+    const reread = await server.next();
+    expect(reread.method).toBe('GET');
+    reread.reply(
+      200,
+      configMap(95, [encodeLockFactsLine(lock, facts(4)), encodeLockFactsLine(named('l1'), facts(1))]),
+    );
+    time.advance(25);
+    const again = await server.next();
+    expect(objectAt(again.body, 'metadata')['resourceVersion']).toBe('95');
+    expect(textOf(again)).toContain('[4,"u","h"');
+    expect(textOf(again)).toContain('[5,"","h"');
+    again.reply(200, configMap(96, []));
+    expect(received.lines).toEqual(
+      ['election 3', 'election 4', 'l1 1'].filter((each) => received.lines.includes(each)),
+    );
+    expect(received.lines).toContain('election 4');
+  });
+
+  it.each([
+    ['created by another', 409, 'AlreadyExists', []],
+    ['deleted by another', 404, 'NotFound', [configMap(90, [])]],
+  ] as const)('are written again if the ConfigMap was %s', async (_, status, reason, items) => {
+    await start(items);
+    shared.publish(lock, facts(5));
+    (await server.next()).reply(status, failure(status, reason));
+    const reread = await server.next();
+    if (reason === 'NotFound') reread.reply(404, failure(404, 'NotFound'));
+    else reread.reply(200, configMap(95, []));
+    const again = await server.next();
+    expect(again.method).toBe(reason === 'NotFound' ? 'POST' : 'PUT');
+    again.reply(200, configMap(99, []));
+  });
+
+  it('wait longer after the write of a large ConfigMap', async () => {
+    const same = Array.from({ length: 100_000 }, (_, i) => named(`l${i}`)).filter(
+      (each) => factsConfigMapNameOf(each) === name,
+    );
+    await start([
+      configMap(
+        90,
+        same.map((each) => encodeLockFactsLine(each, facts(3, 'h'.repeat(200)))),
+      ),
+    ]);
+    shared.publish(lock, facts(5));
+    const write = await server.next();
+    write.reply(200, configMap(96, []));
+    // Two mebibytes a second.
+    expect(await time.asleep(26, 1_000)).toBeCloseTo(textOf(write).length / 2_097.152);
+  });
+
+  it('are batched by ConfigMap', async () => {
+    await start();
+    const same = Array.from({ length: 2000 }, (_, i) => named(`l${i}`)).filter(
+      (each) => factsConfigMapNameOf(each) === name,
+    );
+    for (const each of same) shared.publish(each, facts(5));
+    shared.publish(named('l0'), facts(6));
+    const first = await server.next();
+    expect(textOf(first).split('\n')).toHaveLength(same.length + 1);
+    shared.publish(lock, facts(7));
+    first.reply(201, configMap(101, textOf(first).split('\n').slice(0, -1)));
+    time.advance(await time.asleep(1, 25));
+    const second = await server.next();
+    expect(objectAt(second.body, 'metadata')['name']).not.toBe(name);
+    second.reply(201, configMap(102, [], textAt(objectAt(second.body, 'metadata'), 'name')));
+    time.advance(await time.asleep(1, 25));
+    const third = await server.next();
+    expect([third.method, objectAt(third.body, 'metadata')['resourceVersion']]).toEqual(['PUT', '101']);
+    expect(textOf(third)).toContain('[7,"u","h"');
+    third.reply(200, configMap(103, []));
+  });
+
+  it('stay queued while the API server fails, with one warning', async () => {
+    await start();
+    shared.publish(lock, facts(5));
+    (await server.next()).reply(500, failure(500, 'InternalError'));
+    time.advance(await time.asleep(250, 500));
+    (await server.next()).reply(429, failure(429, 'TooManyRequests'), { 'retry-after': '30' });
+    time.advance(await time.asleep(30_000, 30_000));
+    const write = await server.next();
+    expect(textOf(write)).toBe(`${encodeLockFactsLine(lock, facts(5))!}\n`);
+    write.reply(201, configMap(101, []));
+    expect(logger.lines).toEqual(['warn shared facts not written yet']);
+    expect(await metric('shared_facts_write_failures_total')).toBe(2);
+  });
+
+  it.each([
+    [404, 'NotFound'],
+    [403, 'Forbidden'],
+    [422, 'Invalid'],
+  ] as const)('are kept on status %i, and written once that is possible', async (status, reason) => {
+    await start();
+    shared.publish(lock, facts(5));
+    (await server.next()).reply(status, failure(status, reason, 'no room'));
+    await logger.until(cannotWrite);
+    shared.publish(lock, facts(6));
+    shared.publish(named('l0'), facts(7));
+    time.advance(await time.asleep(1, 1));
+    // Another ConfigMap does not wait, and its success does not hide the failure.
+    const other = await server.next();
+    expect(textOf(other)).toContain('[7,');
+    other.reply(201, configMap(101, [], factsConfigMapNameOf(named('l0'))));
+    time.advance(await time.asleep(1, 1));
+    expect(context.failures.current.map((each) => each.reason).join()).toContain('no room');
+    time.advance(await time.asleep(4_998, 4_998));
+    const write = await server.next();
+    expect(textOf(write)).toContain('[5,');
+    expect(textOf(write)).toContain('[6,');
+    write.reply(201, configMap(102, []));
+    await logger.until('info shared facts are written again');
+    expect(logger.lines).toHaveLength(2);
+    expect(context.failures.current).toEqual([]);
+  });
+
+  it('are tried in dry runs while there are none', async () => {
+    await start([configMap(90, [])]);
+    time.advance(await time.asleep(20_000, 20_000));
+    (await server.next()).reply(201, {});
+    const update = await server.next();
+    expect([update.method, update.url.searchParams.get('dryRun')]).toEqual(['PUT', 'All']);
+    update.reply(403, failure(403, 'Forbidden', 'no'));
+    await logger.until(cannotWrite);
+    expect(await metric('failing{task="FactWrites"}')).toBe(1);
+    time.advance(await time.asleep(5_000, 5_000));
+    for (const status of [201, 200]) (await server.next()).reply(status, {});
+    await logger.until('info shared facts are written again');
+    expect(await metric('failing{task="FactWrites"}')).toBe(0);
+  });
+
+  it('cause a warning at startup if the namespace is missing', async () => {
+    const list = await startUntilList((asked) =>
+      asked.reply(404, failure(404, 'NotFound', 'no such namespace')),
+    );
+    list.reply(200, { metadata: { resourceVersion: '100' }, items: [] });
+    (await server.next()).stream();
+    await logger.until(cannotWrite);
+  });
+
+  it('are dropped if the API server rejects them as too large', async () => {
+    await start();
+    shared.publish(lock, facts(5));
+    (await server.next()).reply(413, failure(413, 'RequestEntityTooLarge', 'no'));
+    await logger.until('warn shared facts refused by the API server');
+    expect(await metric('shared_facts_dropped_total{cause="refused"}')).toBe(1);
+  });
+
+  it('stay within the limit if a failed write is queued again', async () => {
+    await start();
+    for (const each of sameShard.slice(0, 260)) shared.publish(each, facts(5));
+    const write = await server.next();
+    for (const each of sameShard.slice(260)) shared.publish(each, facts(5));
+    write.reply(500, failure(500, 'InternalError'));
+    await logger.until('warn shared facts not written yet');
+    expect(await metric('shared_facts_dropped_total{cause="queue"}')).toBe(8);
+  });
+
+  it('keep a limited number of times to measure while the watch is silent', async () => {
+    const stream = await start();
+    for (const version of [101, 102]) {
+      for (const each of sameShard.slice(0, 300)) shared.publish(each, facts(version));
+      (await server.next()).reply(200, configMap(version, []));
+      time.advance(await time.asleep(1, 1_000));
+    }
+    stream.event('ADDED', configMap(102, []));
+    await expect.poll(() => metric('shared_facts_window_seconds_count'), patience).toBe(512);
+  });
+
+  it('are dropped and counted beyond the limits', async () => {
+    await start();
+    shared.publish(lock, facts(5, 'h'.repeat(300)));
+    expect(await metric('shared_facts_dropped_total{cause="size"}')).toBe(1);
+    for (const each of sameShard) shared.publish(each, facts(5));
+    shared.publish(named('l0'), facts(5));
+    expect(await metric('shared_facts_dropped_total{cause="queue"}')).toBe(8);
+    expect(await metric('shared_facts_published_total')).toBe(513);
+  });
+});
+
+describe('after etcd was restored from a backup', () => {
+  it('an older ConfigMap is accepted and updated', async () => {
+    const watch = await start([configMap(90, [encodeLockFactsLine(lock, facts(80))])]);
+    watch.event('ERROR', failure(410, 'Expired'));
+    time.advance(await time.asleep(100, 10_000));
+    const items = [configMap(40, [encodeLockFactsLine(lock, facts(30))])];
+    (await server.next()).reply(200, { metadata: { resourceVersion: '50' }, items });
+    (await server.next()).stream();
+    expect(received.lines).toEqual(['election 80', 'election 30']);
+    shared.publish(lock, facts(51));
+    const write = await server.next();
+    expect(objectAt(write.body, 'metadata')['resourceVersion']).toBe('40');
+    expect(textOf(write)).toContain('[30,"u","h"');
+    write.reply(200, configMap(52, []));
+  });
+
+  it('queued facts are dropped even before the watch notices', async () => {
+    await start([configMap(90, [])]);
+    shared.publish(lock, facts(91));
+    (await server.next()).reply(409, failure(409, 'Conflict'));
+    (await server.next()).reply(200, configMap(40, []));
+    shared.publish(lock, facts(51));
+    time.advance(await time.asleep(1, 25));
+    const write = await server.next();
+    expect(objectAt(write.body, 'metadata')['resourceVersion']).toBe('40');
+    expect(textOf(write)).toBe(`${encodeLockFactsLine(lock, facts(51)) ?? ''}\n`);
+    write.reply(200, configMap(52, []));
+  });
+});
+
+describe('at shutdown', () => {
+  it('queued facts are written without delay', async () => {
+    await start();
+    shared.publish(lock, facts(5));
+    shared.publish(named('l0'), facts(5));
+    const stopped = shared.stop();
+    for (const version of [101, 102]) {
+      const write = await server.next();
+      write.reply(201, configMap(version, [], textAt(objectAt(write.body, 'metadata'), 'name')));
+    }
+    await stopped;
+    shared.publish(lock, facts(6));
+    expect(await metric('shared_facts_dropped_total{cause="stopped"}')).toBe(1);
+  });
+
+  it('an unresponsive API server is not waited for', async () => {
+    await start();
+    shared.publish(lock, facts(5));
+    const stopped = shared.stop();
+    await server.next();
+    await time.asleep(1500, 1500);
+    time.advance(1500);
+    await stopped;
+    expect(await metric('shared_facts_dropped_total{cause="stopped"}')).toBe(1);
+  });
+});

@@ -1,0 +1,93 @@
+import { describe, expect, it } from 'vitest';
+import { decide } from '../../../../src/core/decide.ts';
+import { builtInDefaults } from '../../../../src/core/settings.ts';
+import {
+  lockoutShownByRejection,
+  lockoutReportExpiryMs,
+  readLockouts,
+} from '../../../../src/features/lockouts/lockout.ts';
+import {
+  describeSuspension,
+  readSuspension,
+  suspendedSettings,
+  suspensionRoleBinding,
+} from '../../../../src/webhook/judge/suspension.ts';
+import { at, create, facts, heldByA, record, stored, t0, update } from '../../../support/locks.ts';
+
+const byB = stored(record({ holder: 'b' }), t0, 'b');
+
+describe('a suspension', () => {
+  it('is read back as it was written', () => {
+    const terms = { by: 'alex', reason: 'INC-42', until: '2030-01-02T03:04:05Z' };
+    expect(readSuspension(suspensionRoleBinding('own', terms))).toMatchObject(terms);
+  });
+
+  it('holds without annotations, and with an end that is no time', () => {
+    const metadata = {
+      managedFields: [{ manager: 'kubectl-create' }],
+      annotations: { 'lockwarden.dev/until': 'tomorrow' },
+    };
+    expect(readSuspension({ metadata })).toMatchObject({
+      by: 'a user of kubectl-create',
+      reason: 'no reason given',
+      until: null,
+    });
+  });
+
+  it('shows no control characters of its reason', () => {
+    const object = suspensionRoleBinding('own', { by: 'a\nb', reason: '\u001b[2J', until: null });
+    expect(describeSuspension(readSuspension(object))).not.toMatch(/\p{Cc}/u);
+  });
+
+  it('turns every rejection into a record that says why, also if another rule would warn', () => {
+    const settings = suspendedSettings(builtInDefaults);
+    expect(Object.values(settings.enforcement)).not.toContain('Deny');
+    const decideBy = (by: typeof settings) =>
+      decide(update(heldByA, byB), facts({ serverNow: at(t0 + 1_000) }), by);
+    const rejection = decideBy(builtInDefaults);
+    expect(rejection.violations.map(({ enforcement }) => enforcement)).toEqual(
+      expect.arrayContaining(['Deny', 'Warn']),
+    );
+    const { outcome, violations } = decideBy(settings);
+    expect(outcome).toBe('Allow');
+    expect(violations[0]).toMatchObject({ reason: rejection.violations[0]?.reason, enforcement: 'Audit' });
+    expect(violations[0]?.message).toContain('lockwarden is suspended');
+  });
+});
+
+describe('a lockout', () => {
+  const settings = {
+    ...builtInDefaults,
+    candidates: { ...builtInDefaults.candidates, usernames: ['nobody'] },
+  };
+  const lockoutAt = (write: ReturnType<typeof update>, ms: number) =>
+    lockoutShownByRejection(write, decide(write, facts({ serverNow: at(t0 + ms) }), settings), t0);
+  const late = stored(record({ holder: 'b', renewed: t0 + 60_000 }), t0 + 60_000, 'b');
+
+  it('is a rejected candidate for a lock that is missing or has expired', () => {
+    expect(lockoutAt(create(byB), 0)).toMatchObject({
+      lock: 'lease/team/election',
+      reason: 'CandidateNotAllowed',
+    });
+    expect(lockoutAt(update(heldByA, late), 60_000)).not.toBeNull();
+  });
+
+  it('is not a rejected thief, or a dry run', () => {
+    expect(lockoutAt(update(heldByA, byB), 1_000)).toBeNull();
+    expect(lockoutAt({ ...create(byB), dryRun: true }, 0)).toBeNull();
+  });
+
+  it('is read once for each lock, and not from old or broken reports', () => {
+    const report = (lock: string, agoMs: number) => ({
+      ...lockoutAt(create(byB), 0),
+      lock,
+      refusedAtMs: t0 - agoMs,
+    });
+    const data = {
+      a: JSON.stringify([report('x', 2_000), report('old', lockoutReportExpiryMs + 1)]),
+      b: JSON.stringify([report('x', 1_000)]),
+      c: '[{"lock":',
+    };
+    expect(readLockouts({ data }, t0)).toEqual([report('x', 1_000)]);
+  });
+});

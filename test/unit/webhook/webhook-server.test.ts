@@ -1,0 +1,57 @@
+import { connect } from 'node:tls';
+
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+
+import { createWebhookServer } from '../../../src/webhook/webhook-server.ts';
+import { leaseReviewBody } from '../../support/admission-review.ts';
+import { issueServingCertificate } from '../../support/serving-certificate.ts';
+import { startFakeApiServer } from '../kube-client/support/fake-api-server.ts';
+import { ManualTime } from '../kube-client/support/manual-time.ts';
+import { RecordingLogger } from '../kube-client/support/recorder.ts';
+import { converse, parseAnswers } from './https/support.ts';
+import { testContext } from './replica/context.ts';
+import { PolicyStore } from '../../../src/policy/store.ts';
+
+/** Sends one review. `report` is called for its decision, with the number of answers so far. */
+async function review(report: (answersSoFar: number) => void, logger = new RecordingLogger()) {
+  const server = await startFakeApiServer();
+  onTestFinished(() => server.close());
+  const context = testContext(server.client, {}, new ManualTime(), logger);
+  const answered = vi.spyOn(context.metrics.webhook.durationSeconds, 'observe');
+  const reporter = { report: () => report(answered.mock.calls.length) };
+  const listener = createWebhookServer(context, new PolicyStore('own'), reporter);
+  onTestFinished(async () => {
+    await listener.drain({ settleMs: 0, graceMs: 0 });
+  });
+  const { caPem, ...certificate } = await issueServingCertificate({
+    hosts: ['127.0.0.1'],
+    nowMs: Date.now(),
+    validityMs: 3_600_000,
+    backdateMs: 60_000,
+  });
+  listener.reload(certificate);
+  const port = await listener.listen(0, '127.0.0.1');
+  const body = leaseReviewBody();
+  const head = `POST /validate HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n`;
+  const { ended } = converse(connect({ port, host: '127.0.0.1', ca: caPem }), head + body);
+  return parseAnswers(await ended);
+}
+
+describe('the webhook server', () => {
+  it('reports a decision after the answer', async () => {
+    const reported: number[] = [];
+    const answers = await review((answersSoFar) => reported.push(answersSoFar));
+    expect(answers.map(({ status }) => status)).toEqual([200]);
+    expect(reported).toEqual([1]);
+  });
+
+  it('answers even if the report fails', async () => {
+    const logger = new RecordingLogger();
+    const answers = await review(() => {
+      throw new Error('the disk is full');
+    }, logger);
+    expect(answers.map(({ review }) => review.response.allowed)).toEqual([true]);
+    expect(logger.lines).toEqual(['error a decision could not be told of']);
+    expect(logger.fields).toEqual([{ err: new Error('the disk is full') }]);
+  });
+});
