@@ -9,15 +9,18 @@ import { addCompletionCommands } from './completion/command.ts';
 import { addDiagnoseCommand } from './diagnose/flags.ts';
 import { addExplainCommand } from './explain/flags.ts';
 import { addFenceCommands } from './fence/flags.ts';
+import { addLintCommand } from './lint/flags.ts';
 import { addLocksCommand } from './locks/flags.ts';
-import { addLintCommand, addTestCommand, addRenderCommand } from './test/flags.ts';
 import { addPreflightCommand } from './preflight/flags.ts';
 import { addReleaseCommand } from './release/flags.ts';
+import { addRenderCommand } from './render/flags.ts';
 import { addReplayCommand } from './replay/flags.ts';
 import { addReviewCommands } from './review/flags.ts';
-import { addServeAndStartCommands } from './serve/flags.ts';
+import { addServeCommand } from './serve/flags.ts';
+import { addStartCommand } from './start/flags.ts';
 import { addStatusCommand } from './status/flags.ts';
 import { addSuspendAndResumeCommands } from './suspend/flags.ts';
+import { addTestCommand } from './test/flags.ts';
 import { addUiCommand } from './ui/flags.ts';
 
 /** The subcommands as `--help` lists them: in this order, under these headings, each with a one-line description. */
@@ -81,7 +84,8 @@ export function buildCommandTree(version: string): CliCommand {
     .enablePositionalOptions()
     .exitOverride()
     .addHelpText('after', examples);
-  addServeAndStartCommands(program);
+  addServeCommand(program);
+  addStartCommand(program);
   addStatusCommand(program);
   addSuspendAndResumeCommands(program);
   addPreflightCommand(program);

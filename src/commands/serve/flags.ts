@@ -1,4 +1,4 @@
-/** The flags and help of `lockwarden serve` and `lockwarden start`. */
+/** The flags and help of `lockwarden serve`. */
 import type { Option } from 'commander';
 import { enforcementActions } from '../../core/reasons.ts';
 import { logLevels } from '../../webhook/log/log-level.ts';
@@ -11,7 +11,7 @@ import {
 } from '../cli/command.ts';
 
 /** Adds the flags that `serve` and `start` share. Defaults that only a help text mentions are applied in src/webhook/replica/config.ts. */
-function withServeFlags(command: CliCommand): CliCommand {
+export function withServeFlags(command: CliCommand): CliCommand {
   command.clusterFlags();
   command.addOption(
     envFlag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultLockwardenNamespace),
@@ -113,24 +113,9 @@ Replicas behind the Service \`lockwarden\` elect a leader, which rotates certifi
 ValidatingWebhookConfiguration \`lockwarden\`. It remains after they stop. A standalone process (--webhook-url) deletes
 it on exit; if that process was killed, run: kubectl delete validatingwebhookconfiguration lockwarden`;
 
-const startHelp = `
-Examples:
-  lockwarden start                      run a demo on an embedded API server, and keep that running
-  lockwarden start --once               exit after the demo, with 0 only if every step succeeded
-  lockwarden start --kubeconfig F --webhook-url https://10.0.0.7:9443
-                                        protect that cluster
-
-The embedded cluster is always protected with the demo’s own settings. The flags of \`serve\` apply only with --kubeconfig.`;
-
-export function addServeAndStartCommands(program: CliCommand): void {
+export function addServeCommand(program: CliCommand): void {
   withServeFlags(program.command('serve'))
     .description('Serve the admission webhook and register it with the cluster.')
     .addHelpText('after', serveHelp)
     .runs(async () => (await import('./serve.ts')).runServeCommand);
-
-  withServeFlags(program.command('start'))
-    .description('Protect the cluster of --kubeconfig, or try lockwarden on an embedded one.')
-    .option('--once', 'exit after the demo on the embedded control plane', false)
-    .addHelpText('after', startHelp)
-    .runs(async () => (await import('../start/start.ts')).runStartCommand);
 }
