@@ -8,13 +8,15 @@ import type { KubeClient } from '../kube-client/client.ts';
 import { isKubeErrorOfKind } from '../kube-client/errors.ts';
 import { getOrThrow, update } from '../kube-client/requests.ts';
 import type { Logger, MonotonicClock } from '../runtime/ports.ts';
-import { webhookConfigurationPlace } from '../webhook/registration/webhook-configuration.ts';
+import type { WebhookConfiguration } from '../kube-client/objects.ts';
+import type { ObjectApiLocation } from '../kube-client/paths.ts';
 import { caBundleOfWebhook } from './observed-bundle.ts';
 
 interface CaBundleRepairOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly logger: Logger;
+  readonly place: ObjectApiLocation<WebhookConfiguration>;
 }
 
 /**
@@ -57,9 +59,9 @@ export class CaBundleRepair {
   }
 
   async #add(needed: string): Promise<void> {
-    const { client, logger } = this.#options;
+    const { client, logger, place } = this.#options;
     try {
-      const stored = await getOrThrow(client, webhookConfigurationPlace);
+      const stored = await getOrThrow(client, place);
       const entries = stored.webhooks ?? [];
       const webhooks = entries.map((entry) => {
         const caBundle = btoa(bundleWithAddedAuthorities(caBundleOfWebhook(entry), needed));
@@ -67,12 +69,7 @@ export class CaBundleRepair {
       });
       if (JSON.stringify(webhooks) === JSON.stringify(entries)) return;
       // The update carries the resourceVersion that was just read, so it cannot overwrite a concurrent change.
-      await update(
-        client,
-        webhookConfigurationPlace,
-        { ...stored, webhooks },
-        { query: { fieldManager: 'lockwarden' } },
-      );
+      await update(client, place, { ...stored, webhooks }, { query: { fieldManager: 'lockwarden' } });
       logger.warn({ authorities: splitBundle(needed).length }, 'trust widened in the place of a leader');
     } catch (error) {
       // A concurrent change or deletion of the webhook configuration is no error: the watch will deliver it.

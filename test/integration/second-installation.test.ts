@@ -9,7 +9,7 @@ import { objectPath } from '../../src/kube-client/paths.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { objectAt } from '../../src/core/locks/json.ts';
 import { readFrozenLeaseViewsAnnotation } from '../../src/webhook/heartbeat/frozen-view.ts';
-import { heartbeatLeaseName } from '../../src/features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';
 import { isTrial } from '../support/effort.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

@@ -14,7 +14,8 @@ import {
   isAdmissionPolicy,
   admissionObjectPathOf,
 } from '../../src/webhook/registration/admission-paths.ts';
-import { noOpStandInObjects, standInAdmissionPolicyNames } from '../../src/features/stand-in/policies.ts';
+import { standInAdmissionPolicyNames } from '../../src/webhook/replica/names.ts';
+import { noOpStandInObjects } from '../../src/features/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
 import { objectsIn } from '../../tools/render.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { standInAdmissionPolicyNames } from '../../src/features/stand-in/policies.ts';
+import { standInAdmissionPolicyNames } from '../../src/webhook/replica/names.ts';
 import { failureOf, microTime, Namespace } from '../unit/kube-client/support/cluster.ts';
 import { root } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';

@@ -7,8 +7,9 @@ import {
   webhookBypassEventReason,
   describeWebhookBypass,
 } from '../../src/features/bypasses/bypass.ts';
-import { recentWebhookBypasses, webhookBypassesConfigMapName } from '../../src/features/bypasses/bypasses.ts';
-import { parseReplicaActivitySummary, summaryConfigMapName } from '../../src/features/summary/summary.ts';
+import { summaryConfigMapName, webhookBypassesConfigMapName } from '../../src/webhook/replica/names.ts';
+import { recentWebhookBypasses } from '../../src/features/bypasses/bypasses.ts';
+import { parseReplicaActivitySummary } from '../../src/features/summary/summary.ts';
 import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, withRecord } from './dialects.ts';
 import { crash, cutOff, inject, pause } from './faults.ts';

@@ -1,6 +1,6 @@
 /** A path that loses some calls is no worse than one that loses all. */
 import { expect, test } from 'vitest';
-import { heartbeatLeaseName } from '../../src/features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';
 import { readingOf } from './dialects.ts';
 import { play, type Scenario } from './scenario.ts';
 

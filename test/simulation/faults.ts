@@ -8,8 +8,7 @@ import { earlyReleaseStopConfigMapName } from '../../src/features/failover/stop.
 import { suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { standInAdmissionPolicyNames } from '../../src/features/stand-in/policies.ts';
-import { ownElectionLeaseName } from '../../src/webhook/replica/names.ts';
+import { standInAdmissionPolicyNames, ownElectionLeaseName } from '../../src/webhook/replica/names.ts';
 import type { Moment } from './aims.ts';
 import { configuresMs, type ApiNode } from './api-node.ts';
 import { collectionPath } from './api-server/resources.ts';

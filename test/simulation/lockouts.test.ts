@@ -1,6 +1,7 @@
 /** The report of a lockout ends with its cause, although no candidate takes the lock. */
 import { expect, test } from 'vitest';
-import { lockoutsConfigMapName, readLockouts } from '../../src/features/lockouts/lockout.ts';
+import { lockoutsConfigMapName } from '../../src/webhook/replica/names.ts';
+import { readLockouts } from '../../src/features/lockouts/lockout.ts';
 import { readingOf, releasedRecord, withRecord } from './dialects.ts';
 import { pause } from './faults.ts';
 import { Stage } from './habits/stage.ts';

@@ -1,6 +1,6 @@
 /** The cost and the findings of the prober, among API servers behind a load balancer. */
 import { describe, expect, test, vi } from 'vitest';
-import { heartbeatLeaseName } from '../../src/features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';
 import {
   readApiServerReportAnnotation,
   type ApiServerHealthReport,

@@ -4,7 +4,8 @@ import { get } from '../../kube-client/requests.ts';
 import { configMaps } from '../../kube-client/resources.ts';
 import { parseLockRef, describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
 import { serverTimeOfLastRenewal } from '../../core/stamps.ts';
-import { lockoutsConfigMapName, readLockouts } from '../../features/lockouts/lockout.ts';
+import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
+import { readLockouts } from '../../features/lockouts/lockout.ts';
 import { addEvidenceFromLockObject, mayBeElectionLock } from '../../features/diagnosis/elections.ts';
 import {
   isFailedRequestOrWaitingFact,

@@ -13,7 +13,7 @@ import {
   policySkipsFrozenLeaseViews,
   type CachedHeartbeatRenewTime,
 } from '../../webhook/heartbeat/frozen-view.ts';
-import { isHeartbeatLeaseUnexpired } from '../../features/protection/installation-state.ts';
+import { isHeartbeatLeaseUnexpired } from '../../webhook/heartbeat/heartbeat-record.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
 import { fetchHeartbeatsSeenByApiServers } from '../../webhook/canary/canary-path.ts';
 import type { LockwardenHealthObjects } from '../../inspect/cluster/health-objects.ts';

@@ -18,7 +18,7 @@ import {
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
 import { describeLock } from '../../core/lock.ts';
 import { isFencePolicy } from '../../features/fences/objects.ts';
-import { standInAdmissionPolicyNames } from '../../features/stand-in/policies.ts';
+import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
 import { foundObjectOrNull, readObjectIfPermitted } from '../../inspect/cluster/installation.ts';
 import { ownNamespaceInWebhookSelector } from '../../inspect/cluster/own-namespace.ts';
 import { warningIfForbidden, forEachListedObject } from '../../inspect/cluster/read.ts';

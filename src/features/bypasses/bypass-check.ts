@@ -15,7 +15,6 @@ import { identityContainsPodName } from '../../core/pod-names.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
 import { detectEarlyLeaseEnd, isWriteByForeignFieldManager, earlyLeaseEndSeenByWatch } from './early-end.ts';
-import { parseOptionalTimestampMs } from '../diagnosis/pod-facts.ts';
 import {
   subsecondManagedFieldsTimeMs,
   managedFieldsTimeOfWrite,
@@ -25,8 +24,8 @@ import { messageOf } from '../../runtime/errors.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { webhookBypassSchema, type WriteThatBypassedWebhook } from './bypass.ts';
 import { WebhookBypassListComparer, webhookBypassCheckIntervalMs } from './bypass-lists.ts';
+import { webhookBypassesConfigMapName } from '../../webhook/replica/names.ts';
 import {
-  webhookBypassesConfigMapName,
   replicasWithStaleBypassReports,
   readWebhookBypassReports,
   lockWriteHashOf,
@@ -37,6 +36,7 @@ import type { ReplicaRoster } from '../../webhook/replica/roster.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from '../../webhook/replica/publisher.ts';
 import type { WebhookConfigurationWriter } from '../../webhook/replica/webhook-writer.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
 export type WebhookBypassCallback = (
   bypass: WriteThatBypassedWebhook,
@@ -228,7 +228,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
    */
   #wasOffAt(atMs: number): boolean {
     const { configuration } = this.options.webhookWriter;
-    const createdMs = parseOptionalTimestampMs(configuration?.metadata?.creationTimestamp) ?? 0;
+    const createdMs = parseTimestampMs(configuration?.metadata?.creationTimestamp ?? '') ?? 0;
     return createdMs <= this.options.nowMs() && atMs < createdMs + settleMs;
   }
 

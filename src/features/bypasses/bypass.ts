@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import { printable } from '../../text/print/text.ts';
-import type { TimePeriod } from '../summary/coverage.ts';
 
 export const webhookBypassLogMessage = 'lock write bypassed lockwarden';
 export const webhookBypassEventReason = 'LockwardenBypassed';
@@ -45,14 +44,6 @@ export type WriteThatBypassedWebhook = Readonly<z.infer<typeof webhookBypassSche
 /** Parses a write that bypassed the webhook from a log line or an Event, which are untrusted. Null if it is not valid. */
 export function parseWebhookBypass(value: unknown): WriteThatBypassedWebhook | null {
   return webhookBypassSchema.safeParse(value).data ?? null;
-}
-
-/**
- * Returns the period before a write that bypassed the webhook, which reports must mark as not observed. LIMIT: the period is ten seconds,
- * because other writes may have bypassed the webhook too since a replica last tested, with a dry-run write, that the API server calls it.
- */
-export function unverifiedPeriodBeforeBypass(atMs: number): TimePeriod {
-  return { fromMs: Math.max(0, atMs - 10_000), toMs: atMs };
 }
 
 export function describeWebhookBypass({

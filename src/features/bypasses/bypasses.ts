@@ -10,8 +10,6 @@ import { lockRecordOf } from '../../core/stamps.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { webhookBypassSchema, type WriteThatBypassedWebhook } from './bypass.ts';
 
-export const webhookBypassesConfigMapName = 'lockwarden-bypasses';
-
 /** LIMIT: a write that bypassed the webhook is shown to users for as long as Kubernetes keeps Events. */
 export const webhookBypassRetentionMs = 3_600_000;
 

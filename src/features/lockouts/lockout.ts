@@ -14,12 +14,6 @@ import { lockRecordOf } from '../../core/stamps.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { printable } from '../../text/print/text.ts';
 
-/**
- * The name of the ConfigMap in which replicas report lockouts: locks that have no leader because lockwarden rejects their candidates. Each
- * replica has a key with its list.
- */
-export const lockoutsConfigMapName = 'lockwarden-lockouts';
-
 /** The log messages for a lock that has no leader because lockwarden rejects its candidates, and for the end of that state. */
 export const lockoutMessage = 'lock has no leader because of lockwarden';
 export const lockoutEndMessage = 'lockout ended';

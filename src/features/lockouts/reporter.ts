@@ -7,12 +7,12 @@ import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
 import { messageOf } from '../../runtime/errors.ts';
+import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
 import {
   commandToEndLockout,
   lockoutEndMessage,
   lockoutMessage,
   lockoutShownByRejection,
-  lockoutsConfigMapName,
   lockoutReportExpiryMs,
   outdatedLockoutConfigMapKeys,
   rejectsCandidate,

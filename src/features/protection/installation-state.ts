@@ -12,7 +12,7 @@ import { nonElectionLeases } from '../../policy/built-in.ts';
 import { selectorMatches } from '../../policy/selector.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { ApiServerHealthReport } from '../../webhook/heartbeat/server-report.ts';
-import { heartbeatLeaseDurationSeconds } from '../../webhook/heartbeat/heartbeat-record.ts';
+import { isHeartbeatLeaseUnexpired } from '../../webhook/heartbeat/heartbeat-record.ts';
 import { standInSettingsFor, type StandInScope } from '../stand-in/scope.ts';
 
 export interface InstallationStateInput {
@@ -120,11 +120,4 @@ function isFor(
     (entry.rules ?? []).some((rule) => rule.resources?.includes(lockKindApiInfo[kind].resource)) &&
     selectorMatches(entry.namespaceSelector ?? {}, store.labelsOf(namespace))
   );
-}
-
-/** Whether the heartbeat Lease is held, and recent enough to keep the stand-in inactive. */
-export function isHeartbeatLeaseUnexpired(heartbeat: LeaseRecord | null, nowMs: number): boolean {
-  const renewedMs =
-    heartbeat === null || heartbeat.holder === '' ? null : parseTimestampMs(heartbeat.renewTime);
-  return renewedMs !== null && Math.abs(nowMs - renewedMs) <= heartbeatLeaseDurationSeconds * 1_000;
 }

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import type { CachedHeartbeatRenewTime } from '../../webhook/heartbeat/frozen-view.ts';
-import { isHeartbeatLeaseUnexpired } from '../protection/installation-state.ts';
+import { isHeartbeatLeaseUnexpired } from '../../webhook/heartbeat/heartbeat-record.ts';
 import type { HeartbeatLeaseRenewer } from '../../webhook/heartbeat/heartbeat.ts';
 import type { StandInReconciler } from './reconciler.ts';
 import { messageOf } from '../../runtime/errors.ts';

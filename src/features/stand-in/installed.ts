@@ -11,7 +11,8 @@ import {
   type AdmissionObject,
 } from '../../webhook/registration/admission-paths.ts';
 import { parseJson } from '../../core/locks/json.ts';
-import { noOpStandInObjects, standInAdmissionPolicyNames } from './policies.ts';
+import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
+import { noOpStandInObjects } from './policies.ts';
 import type { StandInNamespaceCoverage, StandInScope, StandInSettings } from './scope.ts';
 
 /** The stand-in's admission policy against thefts, and its binding, in the no-op form that the manifests install. */

@@ -48,9 +48,8 @@ import {
 } from '../../webhook/heartbeat/frozen-view.ts';
 import { scopeLookupCelVariables } from './tables.ts';
 import type { StandInScope } from './scope.ts';
-
-/** The Lease that replicas renew while the API server calls the webhook. The stand-in becomes active when it expires. */
-export const heartbeatLeaseName = 'lockwarden-guard';
+import { heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
+import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
 
 export interface StandInOptions {
   readonly scope: StandInScope;
@@ -63,15 +62,6 @@ export interface StandInOptions {
    */
   readonly frozenViews?: readonly CachedHeartbeatRenewTime[];
 }
-
-/**
- * The names of the stand-in's two admission policies, and of their bindings: `locks` rejects thefts, and `heartbeat` protects lockwarden's own
- * heartbeat Lease.
- */
-export const standInAdmissionPolicyNames = {
-  locks: 'lockwarden-switch',
-  heartbeat: 'lockwarden-guard',
-} as const;
 
 /**
  * LIMIT: the selector of the stand-in's policy binding excludes at most this many namespaces, because the API server parses it again on

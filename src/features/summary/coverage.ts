@@ -60,6 +60,14 @@ export function computeReportTimeCoverage(
   return { fromMs: asked.fromMs, toMs: asked.toMs, seen: subtractPeriods([asked], gaps), gaps };
 }
 
+/**
+ * Returns the period before a write that bypassed the webhook, which reports must mark as not observed. LIMIT: the period is ten seconds,
+ * because other writes may have bypassed the webhook too since a replica last tested, with a dry-run write, that the API server calls it.
+ */
+export function unverifiedPeriodBeforeBypass(atMs: number): TimePeriod {
+  return { fromMs: Math.max(0, atMs - 10_000), toMs: atMs };
+}
+
 /** Returns the period that spans all given periods, or null if there are none. A report without `--since` covers this span. */
 export function smallestPeriodContainingAll(periods: readonly TimePeriod[]): TimePeriod | null {
   const all = mergeOverlappingPeriods(periods);

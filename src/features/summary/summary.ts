@@ -12,8 +12,8 @@ import type { ObjectApiLocation } from '../../kube-client/paths.ts';
 import { configMaps } from '../../kube-client/resources.ts';
 import { parseJson, type JsonObject } from '../../core/locks/json.ts';
 import type { TimePeriod } from './coverage.ts';
+import { summaryConfigMapName } from '../../webhook/replica/names.ts';
 
-export const summaryConfigMapName = 'lockwarden-summary';
 export const summaryConfigMapDataKey = 'summary.json';
 
 export function summaryConfigMapRef(namespace: string): ObjectApiLocation<ConfigMap> {

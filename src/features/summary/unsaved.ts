@@ -2,9 +2,7 @@
  * Buffers, in bounded memory, the violations, holder changes and lost leaders that a replica has seen since it last wrote the summary
  * ConfigMap. Callers pass in all times: this module reads no clock.
  */
-import type { LockLossWithFacts } from '../diagnosis/incident-record.ts';
-import { unverifiedPeriodBeforeBypass } from '../bypasses/bypass.ts';
-import { mergeOverlappingPeriods, type TimePeriod } from './coverage.ts';
+import { unverifiedPeriodBeforeBypass, mergeOverlappingPeriods, type TimePeriod } from './coverage.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { emptyReplicaActivitySummary, violationRowKeyOf } from './summary.ts';
 import type { UnsavedActivitySummaryBatch } from './batch.ts';
@@ -16,6 +14,14 @@ const freshMax = 500;
 /** LIMIT: the buffer of unsaved records tracks no more time periods and other replicas than the summary ConfigMap can store. */
 const [periodsMax, peersMax] = [500, 200];
 
+type Incident = ActivitySummaryRows['incidents'][number];
+
+/** The fields of a lost lock that the summary reads. It stores all others too. */
+export interface ObservedLoss {
+  readonly loss: Pick<Incident, 'lock' | 'holder' | 'atMs'> & { ending: string; next: object | null };
+  readonly facts: readonly unknown[];
+}
+
 export class UnsavedActivitySummaryBuffer {
   /** Whether the buffer holds a violation, a lost leader or a write that bypassed the webhook, which should be saved soon. */
   hasNews = false;
@@ -25,7 +31,7 @@ export class UnsavedActivitySummaryBuffer {
   #rows: ActivitySummaryRows = emptyReplicaActivitySummary();
   readonly #violations = new Map<string, ActivitySummaryRows['violations'][number]>();
   readonly #changes = new Map<string, ActivitySummaryRows['changes'][number]>();
-  readonly #incidents: ActivitySummaryRows['incidents'] = [];
+  readonly #incidents: Incident[] = [];
   readonly #watched: { fromMs: number; toMs: number }[] = [];
   #suspended: readonly TimePeriod[] = [];
   readonly #peers = new Map<string, TimePeriod>();
@@ -53,7 +59,7 @@ export class UnsavedActivitySummaryBuffer {
     this.#limit();
   }
 
-  addIncident({ loss, facts }: LockLossWithFacts): void {
+  addIncident({ loss, facts }: ObservedLoss): void {
     const { lock, holder, atMs, ending, next } = loss;
     const isOrderly = ending === 'released';
     const observed = { loss, facts: [...facts] };

@@ -10,22 +10,21 @@ import { Loop } from '../../runtime/loop.ts';
 import { abortAfter, repeatUntilAborted } from '../../runtime/ports.ts';
 import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import type { LockLossWithFacts } from '../diagnosis/incident-record.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { ReplicaReport } from '../../webhook/replica/presence.ts';
+import { summaryConfigMapName } from '../../webhook/replica/names.ts';
 import {
   emptyReplicaActivitySummary,
   parseReplicaActivitySummary,
   idleSummarySaveIntervalMs,
   summaryConfigMapDataKey,
-  summaryConfigMapName,
   summaryConfigMapRef,
 } from './summary.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../../webhook/replica/context.ts';
 import { mergeBatchIntoActivitySummary, type UnsavedActivitySummaryBatch } from './batch.ts';
-import { UnsavedActivitySummaryBuffer } from './unsaved.ts';
+import { UnsavedActivitySummaryBuffer, type ObservedLoss } from './unsaved.ts';
 
 interface Options extends PickDependencies<
   CommonDependencyKeys | 'controls' | 'nowMs' | 'readiness',
@@ -113,7 +112,7 @@ export class ActivitySummaryConfigMapWriter {
     this.#unsaved.addBypass(atMs);
   }
 
-  observed(incident: LockLossWithFacts): void {
+  observed(incident: ObservedLoss): void {
     this.#unsaved.addIncident(incident);
   }
 

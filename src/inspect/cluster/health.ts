@@ -24,11 +24,11 @@ import {
 } from '../../webhook/heartbeat/frozen-view.ts';
 import {
   installationStateOf,
-  isHeartbeatLeaseUnexpired,
   type InstallationStateInput,
 } from '../../features/protection/installation-state.ts';
 import { installedStandInScope } from '../../features/stand-in/installed.ts';
-import { heartbeatLeaseName, standInAdmissionPolicyNames } from '../../features/stand-in/policies.ts';
+import { isHeartbeatLeaseUnexpired, heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
+import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
 import {
   annotatedClockSkewMs,
   readApiServerReportAnnotation,

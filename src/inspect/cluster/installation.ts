@@ -7,7 +7,7 @@ import { get } from '../../kube-client/requests.ts';
 import { configMaps, leases, namespaces } from '../../kube-client/resources.ts';
 import { caSecretApiLocation } from '../../certificates/secret-store.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
-import { heartbeatLeaseName } from '../../features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
 import { ownElectionLeaseName } from '../../webhook/replica/names.ts';
 import { replicasConfigMapName } from '../../webhook/replica/presence.ts';
 import { slowestApiServerTimeMs } from './clocks.ts';

@@ -1,7 +1,10 @@
 import { dryRunHolderIdentity } from '../../core/canary.ts';
 import type { LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
-import { unverifiedPeriodBeforeBypass } from '../../features/bypasses/bypass.ts';
-import type { PeriodMissingFromReport, ReportTimeCoverage } from '../../features/summary/coverage.ts';
+import {
+  unverifiedPeriodBeforeBypass,
+  type PeriodMissingFromReport,
+  type ReportTimeCoverage,
+} from '../../features/summary/coverage.ts';
 import { emptyReplicaActivitySummary } from '../../features/summary/summary.ts';
 import { splitLogIntoLinesOrObjects } from '../../text/input/log-pieces.ts';
 import { WrongFileFormatDetector } from '../../text/input/looks-like.ts';

@@ -5,6 +5,7 @@ import { enforcementActions } from '../../core/reasons.ts';
 import * as incidents from '../../features/diagnosis/incident-record.ts';
 import type { ReportTimeCoverage, TimePeriod } from '../../features/summary/coverage.ts';
 import * as stored from '../../features/summary/summary.ts';
+import { summaryConfigMapName } from '../../webhook/replica/names.ts';
 import { readObjectIfPermitted } from '../cluster/installation.ts';
 import { listReplicaPods, type ClientAndNamespaces } from '../cluster/read.ts';
 import { areLogsComplete, coverageOfCluster, type ReplicaLog } from './coverage.ts';
@@ -30,7 +31,7 @@ export async function readSummary(
   if (read.kind === 'missing') return noSummary;
   const summary = read.kind === 'found' && stored.parseReplicaActivitySummary(read.object);
   if (summary) return { summary, isFound: true, caveats: [] };
-  const why = read.kind === 'unread' ? read.why : `the ConfigMap ${stored.summaryConfigMapName} is damaged`;
+  const why = read.kind === 'unread' ? read.why : `the ConfigMap ${summaryConfigMapName} is damaged`;
   return { ...noSummary, caveats: [`the records of earlier pods were not read: ${why}`] };
 }
 

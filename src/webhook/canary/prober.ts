@@ -10,7 +10,7 @@ import type { SingleObjectWatch } from '../../kube-client/single-object-watch.ts
 import { deliberateReconnectErrorReason } from '../../kube-client/watch.ts';
 import { skipsCanaryWhileSuspended } from '../registration/webhook-configuration.ts';
 import type { HeartbeatLeaseRenewer } from '../heartbeat/heartbeat.ts';
-import { heartbeatLeaseName } from '../../features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
 import { worseApiServerReportOf, type ApiServerHealthReport } from '../heartbeat/server-report.ts';
 import { provesWebhookIsNotWorking } from './canary-outcome.ts';
 import {

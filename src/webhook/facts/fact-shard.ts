@@ -12,7 +12,7 @@ import { mergeSharedLockFacts, noSharedLockFacts, type SharedLockFacts } from '.
 import type { MonotonicMs } from '../../core/time.ts';
 import { storedHolderPodFactsMax, encodeLockFactsLine, parseLockFactsLine } from './fact-entry.ts';
 import { replicasConfigMapName } from '../replica/presence.ts';
-import { summaryConfigMapName } from '../../features/summary/summary.ts';
+import { summaryConfigMapName } from '../replica/names.ts';
 
 /**
  * LIMIT: the records of which pod holds each lock, and who deleted it, are spread over this many ConfigMaps, because each change rewrites a

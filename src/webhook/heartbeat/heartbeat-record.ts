@@ -8,6 +8,9 @@
 import type { LeaseRecord } from '../../election/record.ts';
 import { parseTimestampMs, formatMicroTime } from '../../core/locks/recorded-time.ts';
 
+/** The Lease that replicas renew while the API server calls the webhook. The stand-in becomes active when it expires. */
+export const heartbeatLeaseName = 'lockwarden-guard';
+
 /**
  * A reason to renew the heartbeat Lease: the replica `by` has proven with a dry run that the API server called the webhook at `atMs` or
  * later.
@@ -126,4 +129,11 @@ export function outageBeforeHeartbeatRenewal(
   const wasGraceful = stored.holder === '';
   const sinceMs = wasGraceful ? renewedMs : renewedMs + stored.durationSeconds * 1000;
   return sinceMs < atMs ? { sinceMs, untilMs: atMs, wasGraceful } : null;
+}
+
+/** Whether the heartbeat Lease is held, and recent enough to keep the stand-in inactive. */
+export function isHeartbeatLeaseUnexpired(heartbeat: LeaseRecord | null, nowMs: number): boolean {
+  const renewedMs =
+    heartbeat === null || heartbeat.holder === '' ? null : parseTimestampMs(heartbeat.renewTime);
+  return renewedMs !== null && Math.abs(nowMs - renewedMs) <= heartbeatLeaseDurationSeconds * 1_000;
 }

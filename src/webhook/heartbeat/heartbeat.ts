@@ -20,7 +20,6 @@ import { isOlderResourceVersion } from '../../kube-client/resource.ts';
 import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
 import type { Lease } from '../../kube-client/objects.ts';
 import { leases } from '../../kube-client/resources.ts';
-import { heartbeatLeaseName } from '../../features/stand-in/policies.ts';
 import type { ApiServerTimeBounds } from '../../core/server-clock.ts';
 import { serverTimestampResolutionMs, type MonotonicMs } from '../../core/time.ts';
 import { LeaseConflict, leaseLock, type ElectionLock } from '../../election/lease-lock.ts';
@@ -44,6 +43,7 @@ import {
   type CachedHeartbeatRenewTime,
 } from './frozen-view.ts';
 import {
+  heartbeatLeaseName,
   outageBeforeHeartbeatRenewal,
   recreatedHeartbeatRecord,
   releasedHeartbeatRecord,

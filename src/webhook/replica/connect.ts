@@ -1,6 +1,6 @@
 /** A replica's first requests to the API server at startup, before any watch starts. */
 import { isKubeErrorOfKind, isTransientError, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
-import { heartbeatLeaseName } from '../../features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
 import { webhookConfigurationPlace } from '../registration/webhook-configuration.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';

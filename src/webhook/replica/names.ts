@@ -3,6 +3,20 @@
 /** The name of the leader election among lockwarden's own replicas, and of its Lease. */
 export const ownElectionLeaseName = 'lockwarden';
 
+/**
+ * The names of the stand-in's two admission policies, and of their bindings: `locks` rejects thefts, and `heartbeat` protects lockwarden's own
+ * heartbeat Lease.
+ */
+export const standInAdmissionPolicyNames = {
+  locks: 'lockwarden-switch',
+  heartbeat: 'lockwarden-guard',
+} as const;
+
+/** The ConfigMaps in which replicas store their reports. */
+export const lockoutsConfigMapName = 'lockwarden-lockouts';
+export const webhookBypassesConfigMapName = 'lockwarden-bypasses';
+export const summaryConfigMapName = 'lockwarden-summary';
+
 /** The label selector for lockwarden's webhook pods. All lockwarden manifests put these labels on their pods. */
 export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=webhook';
 

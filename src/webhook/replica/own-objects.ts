@@ -7,14 +7,17 @@ import { isPermanentRejection, type KubeError } from '../../kube-client/errors.t
 import { ownWebhookConfigurationName } from '../registration/webhook-configuration.ts';
 import { canaryLeaseName } from '../../core/canary.ts';
 import type { ReplicaTask } from './tasks.ts';
-import { lockoutsConfigMapName } from '../../features/lockouts/lockout.ts';
 import { textAt } from '../../core/locks/json.ts';
 import { heartbeatRenewTimeInRejection } from '../heartbeat/frozen-view.ts';
-import { heartbeatLeaseName, standInAdmissionPolicyNames } from '../../features/stand-in/policies.ts';
-import { webhookBypassesConfigMapName } from '../../features/bypasses/bypasses.ts';
-import { ownElectionLeaseName } from './names.ts';
+import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
+import {
+  summaryConfigMapName,
+  webhookBypassesConfigMapName,
+  lockoutsConfigMapName,
+  standInAdmissionPolicyNames,
+  ownElectionLeaseName,
+} from './names.ts';
 import { replicasConfigMapName } from './presence.ts';
-import { summaryConfigMapName } from '../../features/summary/summary.ts';
 
 /**
  * LIMIT: a task's failure stops being reported if it does not recur within this time, because another replica may have taken over the work.

@@ -37,6 +37,7 @@ import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from
 import type { Leadership } from './leadership.ts';
 import { certRotationPlanToReport, type ReplicaState, type ReportedCertRotationPlan } from './presence.ts';
 import type { ReplicaRoster } from './roster.ts';
+import { webhookConfigurationPlace } from '../registration/webhook-configuration.ts';
 
 interface Options extends PickDependencies<
   CommonDependencyKeys | 'failures' | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'serverTime',
@@ -68,7 +69,7 @@ export class ReplicaCertificates implements LeaderTask {
     const { config, metrics, serverTime, clock, sleep, logger, roster, servers, issuer } = options;
     const source = config.certificates;
     this.#options = options;
-    this.#repair = new CaBundleRepair(options);
+    this.#repair = new CaBundleRepair({ ...options, place: webhookConfigurationPlace });
     this.#firstTrust = new StartupCaPropagationWait(clock);
     this.#view = new TrustStateObserver({
       clock,

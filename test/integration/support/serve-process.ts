@@ -11,8 +11,10 @@ import { lockApiLocation } from '../../../src/kube-client/lock-resources.ts';
 import { objectPath } from '../../../src/kube-client/paths.ts';
 import { objectAt } from '../../../src/core/locks/json.ts';
 import { leaseRecordFromSpec } from '../../../src/election/record.ts';
-import { isHeartbeatLeaseUnexpired } from '../../../src/features/protection/installation-state.ts';
-import { heartbeatLeaseName } from '../../../src/features/stand-in/policies.ts';
+import {
+  isHeartbeatLeaseUnexpired,
+  heartbeatLeaseName,
+} from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
 import { killProcessOnExit } from '../../../src/commands/start/sandbox/parent-watch.ts';
 import { findObject, ownNamespace } from './requests.ts';

@@ -7,7 +7,8 @@ import {
   isAdmissionPolicy,
   admissionObjectPathOf,
 } from '../../../src/webhook/registration/admission-paths.ts';
-import { heartbeatLeaseName, standInObjects } from '../../../src/features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
+import { standInObjects } from '../../../src/features/stand-in/policies.ts';
 import type { StandInScope } from '../../../src/features/stand-in/scope.ts';
 import { standInScopeFromPolicies } from '../../../src/features/stand-in/scope-of-policies.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';

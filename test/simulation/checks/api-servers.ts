@@ -1,6 +1,6 @@
 /** lockwarden notices the faults of one API server, although the others are well (docs/limits.md). */
 import { readStandInActiveUntilMs } from '../../../src/webhook/heartbeat/failed-calls.ts';
-import { heartbeatLeaseName } from '../../../src/features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf, type Reading } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';

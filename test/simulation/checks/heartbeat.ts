@@ -1,6 +1,6 @@
 /** The heartbeat keeps the stand-in asleep for exactly as long as the API server calls lockwarden. */
 import { readStandInActiveUntilMs } from '../../../src/webhook/heartbeat/failed-calls.ts';
-import { heartbeatLeaseName } from '../../../src/features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { readApiServerReportAnnotation } from '../../../src/webhook/heartbeat/server-report.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';

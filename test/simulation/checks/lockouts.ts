@@ -1,10 +1,7 @@
 /** lockwarden reports each lock that it keeps without a leader, by whichever rule, and no lock whose holder renews it. */
 import { textAt } from '../../../src/core/locks/json.ts';
-import {
-  lockoutMessage,
-  lockoutsConfigMapName,
-  readLockouts,
-} from '../../../src/features/lockouts/lockout.ts';
+import { lockoutsConfigMapName } from '../../../src/webhook/replica/names.ts';
+import { lockoutMessage, readLockouts } from '../../../src/features/lockouts/lockout.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { ownNamespace, type LogLine, type Replica } from '../replica.ts';

@@ -5,7 +5,8 @@ import {
   violationLogMessageByEnforcement,
   writeRejectedLogMessage,
 } from '../../../src/webhook/log/record.ts';
-import { summaryConfigMapDataKey, summaryConfigMapName } from '../../../src/features/summary/summary.ts';
+import { summaryConfigMapName } from '../../../src/webhook/replica/names.ts';
+import { summaryConfigMapDataKey } from '../../../src/features/summary/summary.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
 import { ownNamespace, type LogLine, type Replica } from '../replica.ts';

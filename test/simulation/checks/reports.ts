@@ -3,7 +3,7 @@ import type { KubeRequest } from '../../../src/kube-client/client.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
 import { lockoutMessage } from '../../../src/features/lockouts/lockout.ts';
-import { heartbeatLeaseName } from '../../../src/features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import type { Process } from '../process.ts';

@@ -3,7 +3,7 @@
  * stand-in, as if the heartbeat had expired. They may differ only as docs/semantics.md says.
  */
 import { objectAt, textAt } from '../../../src/core/locks/json.ts';
-import { heartbeatLeaseName } from '../../../src/features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { rejectionByPolicies } from '../api-server/admission.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';

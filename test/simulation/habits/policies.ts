@@ -1,5 +1,5 @@
 /** Habits of those who write policies. */
-import { lockoutsConfigMapName } from '../../../src/features/lockouts/lockout.ts';
+import { lockoutsConfigMapName } from '../../../src/webhook/replica/names.ts';
 import { jsonValueAt, listAt, textAt } from '../../../src/core/locks/json.ts';
 import { readingOf } from '../dialects.ts';
 import { ownNamespace } from '../replica.ts';

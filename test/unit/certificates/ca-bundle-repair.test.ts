@@ -8,6 +8,7 @@ import { failure, startFakeApiServer, type FakeApiServer } from '../kube-client/
 import { ManualTime } from '../kube-client/support/manual-time.ts';
 import { RecordingLogger } from '../kube-client/support/recorder.ts';
 import { bundle, configuration, stable } from './support/rotation.ts';
+import { webhookConfigurationPlace } from '../../../src/webhook/registration/webhook-configuration.ts';
 
 const [ours, theirs] = [bundle(await stable()), bundle(await stable())];
 
@@ -20,7 +21,12 @@ beforeEach(async () => {
   server = await startFakeApiServer();
   time = new ManualTime();
   logger = new RecordingLogger();
-  repair = new CaBundleRepair({ client: server.client, clock: time, logger });
+  repair = new CaBundleRepair({
+    client: server.client,
+    clock: time,
+    logger,
+    place: webhookConfigurationPlace,
+  });
 });
 
 afterEach(() => server.close());

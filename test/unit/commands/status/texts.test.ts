@@ -24,11 +24,8 @@ import {
   suspensionRoleBinding,
   suspensionRoleBindingPlace,
 } from '../../../../src/webhook/judge/suspension.ts';
-import {
-  heartbeatLeaseName,
-  noOpStandInObjects,
-  standInObjects,
-} from '../../../../src/features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../../../src/webhook/heartbeat/heartbeat-record.ts';
+import { noOpStandInObjects, standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { withApiServerReport } from '../../../../src/webhook/heartbeat/server-report.ts';
 import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';

@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { standInAdmissionPolicyNames } from '../../../../src/webhook/replica/names.ts';
 import {
   noOpStandInObjects,
   objectsValidateNothing,
-  standInAdmissionPolicyNames,
   standInObjects,
 } from '../../../../src/features/stand-in/policies.ts';
 import {

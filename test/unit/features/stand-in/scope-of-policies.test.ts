@@ -4,7 +4,8 @@ import {
   installedStandInScope,
   standInTheftPolicyAndBinding,
 } from '../../../../src/features/stand-in/installed.ts';
-import { standInAdmissionPolicyNames, standInObjects } from '../../../../src/features/stand-in/policies.ts';
+import { standInAdmissionPolicyNames } from '../../../../src/webhook/replica/names.ts';
+import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { metadataNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import {

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { canaryLeaseName } from '../../../../src/core/canary.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import { ownElectionLeaseName } from '../../../../src/webhook/replica/names.ts';
-import { heartbeatLeaseName } from '../../../../src/features/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { LockWatches } from '../../../../src/webhook/replica/lock-watch.ts';
 import { failure, type Asked } from '../../kube-client/support/fake-api-server.ts';
 import { context, logger, metric, server, time, renewFixture } from '../fixture.ts';
