@@ -1,10 +1,10 @@
 /** The text of `lint` and `test`, which need no cluster. A change of wording shows in the snapshot files. */
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { runLintCommand } from '../../../../src/commands/lint/lint.ts';
-import { runTestCommand as runTests } from '../../../../src/commands/test/test.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
-import { resultOf, type Result } from '../support/io.ts';
+import { runLintCommand } from '../../../src/commands/lint/lint.ts';
+import { runTestCommand as runTests } from '../../../src/commands/test/test.ts';
+import { monotonicMs } from '../../../src/core/time.ts';
+import { resultOf, type Result } from './support/io.ts';
 
 const head = 'apiVersion: lockwarden.dev/v1alpha1\nkind: ';
 
@@ -24,7 +24,7 @@ it('lint has a text for a good policy, a doubtful one and a wrong one', async ()
       input: `${head}LockPolicy\nmetadata: { name: orders, namespace: team }\nspec: ${spec}\n`,
     }),
   );
-  await expect(transcriptOf(await Promise.all(results))).toMatchFileSnapshot('../snapshots/lint.txt');
+  await expect(transcriptOf(await Promise.all(results))).toMatchFileSnapshot('./snapshots/lint.txt');
 });
 
 it('test has a text for a suite that passes, one that fails and a wrong one', async () => {
@@ -37,5 +37,5 @@ it('test has a text for a suite that passes, one that fails and a wrong one', as
       runTests(options, { ...io, ...fixed, stdin: Readable.from([Buffer.from(suite)]) }),
     );
   });
-  await expect(transcriptOf(await Promise.all(results))).toMatchFileSnapshot('../snapshots/test.txt');
+  await expect(transcriptOf(await Promise.all(results))).toMatchFileSnapshot('./snapshots/test.txt');
 });

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { evaluateCelCondition } from '../../../../src/inspect/admission/expressions.ts';
 import { matchingWebhooks } from '../../../../src/inspect/admission/webhooks.ts';
-import { policy, suiteOf, removeSuiteFiles } from './suites.ts';
+import { policy, suiteOf, removeSuiteFiles } from '../../commands/test/suites.ts';
 
 afterEach(removeSuiteFiles);
 
