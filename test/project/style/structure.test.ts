@@ -1,59 +1,97 @@
 /** The shape of the source: who may import whom, and what must not exist. */
+import { dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { files, imports, read } from './tree.ts';
 
 const sources = files('src/**/*.ts');
 
-const within = (folder: string, ...names: string[]): string[] => names.map((name) => `${folder}/${name}`);
+/** The parts of src, from the inside out. Each imports only from earlier lines. `*` stands for the files directly in a folder. */
+const layers = `
+  core/*
+  core/locks
+  runtime
+  text/input
+  text/print policy
+  kube-client
+  election
+  certificates
 
-const inCluster = within('replica', 'webhook', 'read-api', 'serve');
-const onMachine = within('commands', 'policy-tests', 'history', 'inspect');
+  webhook/registration webhook/log webhook/metrics
+  webhook/judge
+  webhook/https webhook/heartbeat
+  webhook/replica
+  webhook/canary webhook/facts webhook/policies
+  webhook/*
 
-/** The parts of src, from the inside out. Each imports only from those before it. */
-const order = [
-  'core',
-  'core/locks',
-  'runtime',
-  ...within('text', 'input', 'print'),
-  'api-server',
-  'election',
-  'policy',
-  'policy/lint',
-  ...within('enforcement', 'cel', 'fence', 'failover', 'judge', 'claims', 'stand-in'),
-  ...within('reports', 'records', 'history', 'diagnosis'),
-  'certificates',
-  'stored',
-  ...within('replica', 'config.ts', 'metrics', 'probe'),
-  ...inCluster,
-  ...onMachine,
-  ...within('commands', 'sandbox', 'cli', 'main.ts'),
-];
+  features/stand-in features/lint features/summary features/history features/lockouts features/read-api
+  features/protection features/fences
+  features/bypasses features/failover
+  features/diagnosis features/policy-conditions
+  features/*
 
-/** Policies are pure, and the logic of commands runs no replica. */
-function allowedFor(name: string): readonly string[] {
-  const impure = name === 'policy' ? ['text/print', 'api-server', 'election'] : [];
-  const barred = onMachine.includes(name) ? inCluster : impure;
-  return order.slice(0, order.indexOf(name) + 1).filter((each) => !barred.includes(each));
+  inspect/locks inspect/admission
+  inspect/cluster inspect/audit-logs
+  inspect/past-writes
+  inspect/logs
+
+  commands/cli
+  commands/output
+  commands/serve commands/certs commands/locks commands/review commands/explain commands/diagnose commands/release commands/fence
+  commands/lint commands/test commands/render commands/preflight commands/replay commands/completion
+  commands/status commands/ui
+  commands/suspend commands/start
+  commands/*
+`
+  .trim()
+  .split(/\n+/)
+  .map((line) => line.trim().split(' '));
+const parts = layers.flat();
+
+function partOf(path: string): string {
+  const holds = (part: string) => `src/${part}` === `${dirname(path)}/*` || path.startsWith(`src/${part}/`);
+  return parts.find(holds) ?? path;
 }
 
-function part(path: string): string {
-  return order.findLast((name) => `${path}/`.startsWith(`src/${name}/`)) ?? path;
+function allowedFor(part: string): readonly string[] {
+  const layer = layers.findIndex((each) => each.includes(part));
+  return [part, ...layers.slice(0, layer).flat()];
 }
+
+const graph = new Map(sources.map((path) => [path, imports(path).filter((each) => each.startsWith('src/'))]));
+
+/** The imports that lead from `entries`, through any number of files, to a barred file. Types count. */
+function importsInto(entries: readonly string[], isBarred: (path: string) => boolean): string[] {
+  const reached = new Set(entries);
+  const found: string[] = [];
+  for (const path of reached)
+    for (const next of graph.get(path) ?? [])
+      if (isBarred(next)) found.push(`${path} -> ${next}`);
+      else reached.add(next);
+  return found;
+}
+
+const isIn =
+  (...folders: string[]) =>
+  (path: string): boolean =>
+    folders.some((folder) => path.startsWith(`src/${folder}/`));
+
+/** The files that put a replica together. Only they see all of it. */
+const isWiring = (path: string): boolean =>
+  /^src\/(?:webhook\/(?:server|feature|replica\/context)|features\/(?:all|[^/]+\/plug-in))\.ts$/.test(path);
 
 it.each(['src', 'test'])('%s has at most twelve entries', (folder) =>
   expect(files(`${folder}/*`).length).toBeLessThanOrEqual(12),
 );
 
 describe('a component of a replica', () => {
-  const wiring = within('src/replica/serve', 'context.ts', 'server.ts', 'adapters.ts');
-  const components = files('src/replica/serve/**/*.ts').filter((path) => !wiring.includes(path));
+  const components = files('src/{webhook,features}/**/*.ts').filter((path) => !isWiring(path));
   const codeOf = (path: string): string =>
     read(path).replaceAll(/^import [^;]*;|\/\*.*?\*\/|\/\/ [^\n]*/gms, '');
   const declarations = /\bPickDependencies<[^>]*>/g;
 
-  it('takes neither the whole context nor the whole config', () => {
+  it('takes neither the whole context nor the whole config, unless it makes that', () => {
     const whole = /\bReplicaDependencies\b|(?<!Pick<)\bServeConfig\b|\bPickDependencies<[^>]*\bkeyof\b/;
-    expect(components.filter((path) => whole.test(codeOf(path)))).toEqual([]);
+    expect(components.filter((path) => whole.test(codeOf(path)))).toEqual(['src/webhook/replica/config.ts']);
   });
 
   it('names nothing that it does not read', () => {
@@ -76,50 +114,54 @@ describe('a component of a replica', () => {
   });
 
   it('is given the other components by name', () => {
-    const spread = codeOf('src/webhook/server.ts').match(/(?<=[{,]\s*\.\.\.)\w+/g);
-    expect(new Set(spread)).toEqual(new Set(['context', 'plain']));
+    const spread = sources
+      .filter((path) => isWiring(path) && path !== 'src/webhook/replica/context.ts')
+      .flatMap((path) => [...codeOf(path).matchAll(/[{,]\s*\.\.\.(?:\w+\.)*(\w+)/g)].map(([, name]) => name));
+    expect(spread).toContain('context');
+    expect(spread.filter((name) => name !== 'context' && name !== 'plain')).toEqual([]);
   });
 });
 
 describe('the source', () => {
   it('is there', () => expect(sources.length).toBeGreaterThan(40));
 
+  it('has the parts of the order, and no others', () =>
+    expect(new Set(sources.map(partOf))).toEqual(new Set(parts)));
+
   it.each(sources)('%s imports only from the folders further inside', (path) => {
-    expect(order).toContain(part(path));
-    const inside = allowedFor(part(path));
-    const ours = imports(path).filter((each) => each.startsWith('src/'));
-    expect(ours.filter((each) => !inside.includes(part(each)))).toEqual([]);
+    const inside = allowedFor(partOf(path));
+    expect(graph.get(path)?.filter((each) => !inside.includes(partOf(each)))).toEqual([]);
   });
 
-  it('keeps commands apart, and replicas out of them', () => {
-    const folderOf = (path: string): string => /^src\/commands\/cli\/([^/]+)\//.exec(path)?.[1] ?? 'shared';
-    // The program only declares each command.
-    const program = 'src/commands/program.ts';
-    const crossings = files('src/commands/cli/**/*.ts').flatMap((path) =>
-      imports(path)
-        // `start` shows its demo on the page.
-        .filter((next) => folderOf(path) !== 'serve' || next !== 'src/commands/ui/server.ts')
-        .filter((next) =>
-          next.startsWith('src/replica/serve/')
-            ? folderOf(path) !== 'serve'
-            : path !== program && ![folderOf(path), 'shared'].includes(folderOf(next)),
-        )
-        .map((next) => `${path} -> ${next}`),
+  it('keeps policies pure', () =>
+    expect(importsInto(files('src/policy/*.ts'), isIn('text/print', 'kube-client', 'election'))).toEqual([]));
+
+  it('keeps the webhook free of features', () =>
+    expect(importsInto(files('src/webhook/**/*.ts'), isIn('features'))).toEqual([]));
+
+  it('lets serve load nothing from inspect', () =>
+    expect(importsInto(files('src/commands/serve/serve.ts'), isIn('inspect'))).toEqual([]));
+
+  it('runs a replica in no command but serve and start', () => {
+    const runsReplica = isIn('commands/serve', 'commands/start');
+    const others = files('src/{commands,inspect}/*/**/*.ts').filter((path) => !runsReplica(path));
+    const inServer = isIn('webhook/https', 'features/read-api');
+    // `ui` opens a port too.
+    const serves = (path: string) => inServer(path) && path !== 'src/webhook/https/listen.ts';
+    expect(importsInto(others, (path) => isWiring(path) || serves(path))).toEqual([]);
+  });
+
+  it('is mirrored by the folders of test/unit', () => {
+    const folders = new Set(sources.map((path) => dirname(path).replace('src/', '')));
+    const tested = new Set(
+      files('test/unit/**/*.test.ts').map((path) => dirname(path).replace('test/unit/', '')),
     );
-    expect(crossings).toEqual([]);
-  });
-
-  it('keeps the folders of inspect apart, except for those that they share', () => {
-    const sharedByAll = ['cluster', 'logs', 'certs'];
-    const folderOf = (path: string): string => /^src\/commands\/inspect\/([^/]+)\//.exec(path)?.[1] ?? '';
-    const crossings = files('src/commands/inspect/**/*.ts').flatMap((path) => {
-      const own = folderOf(path);
-      const inside = sharedByAll.includes(own) ? sharedByAll.slice(0, sharedByAll.indexOf(own)) : sharedByAll;
-      return imports(path)
-        .filter((next) => !['', own, ...inside].includes(folderOf(next)))
-        .map((next) => `${path} -> ${next}`);
-    });
-    expect(crossings).toEqual([]);
+    // The core has three kinds of test that concern all of it.
+    expect([...tested].filter((folder) => !folders.has(folder))).toEqual([
+      'core/exhaustive',
+      'core/semantics',
+      'core/thefts',
+    ]);
   });
 
   it('has no import cycles, not even of types', () => {
@@ -132,7 +174,7 @@ describe('the source', () => {
         return;
       }
       state.set(path, 'open');
-      for (const next of imports(path)) if (next.startsWith('src/')) visit(next, [...trail, path]);
+      for (const next of graph.get(path) ?? []) visit(next, [...trail, path]);
       state.set(path, 'done');
     };
     for (const path of sources) visit(path, []);
