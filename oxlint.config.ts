@@ -102,12 +102,12 @@ export default defineConfig({
     },
     {
       // The code of a replica. The exceptions handle sockets and files, or make the real `sleep`.
-      files: [
-        'src/{api-server,certificates,enforcement,policy,reports,replica/metrics,replica/probe,replica/serve,runtime}/**/*.ts',
-      ],
+      files: ['src/{certificates,features,kube-client,policy,runtime,webhook}/**/*.ts'],
       excludeFiles: [
+        'src/features/read-api/{handler,rejection-stream}.ts',
         'src/kube-client/{client,deadline,login/exec-plugin,login/oidc,login/stored-login}.ts',
         'src/runtime/{ports,until}.ts',
+        'src/webhook/https/{app,body,health,https}.ts',
         'src/webhook/log/sink.ts',
       ],
       rules: {

@@ -130,7 +130,7 @@ export function commandReference(): string {
   ]);
   return `${[
     '# Commands',
-    generatedBy('src/commands/cli'),
+    generatedBy('src/commands'),
     'In a checkout, run them with `npm run -s lockwarden -- COMMAND`, or [install the command](install-options.md#on-your-own-machine).',
     table(['command', 'what it does'], index),
     ...commands.map(commandSection),

@@ -411,7 +411,7 @@ export interface CustomResourceObject<Status> {
 
 /**
  * The group version and plural name of a custom resource, and the type of its objects. The interface duplicates `Resource` in
- * api-server/paths.ts, which the policy folder may not import.
+ * src/kube-client/paths.ts, which the policy folder may not import.
  */
 export interface CustomResourceEndpoint<Status> {
   readonly apiVersion: string;

@@ -1,7 +1,7 @@
 /**
  * Annotations that stop Argo CD, Flux and Helm from deleting an object when lockwarden is uninstalled. The CRDs need them, because deleting
  * a CRD deletes all policies. So do the no-op admission policies that keep the API server's watch of Leases running
- * (enforcement/cel/anchors.ts).
+ * (src/webhook/registration/anchors.ts).
  *
  * SOURCE: https://argo-cd.readthedocs.io/en/stable/user-guide/sync-options/#no-prune-resources
  * SOURCE: https://fluxcd.io/flux/components/kustomize/kustomizations/#prune

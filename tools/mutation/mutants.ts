@@ -1,8 +1,9 @@
 /** Makes small bugs with Stryker's instrumenter, and builds them into the modules of this process, each behind a switch. */
-import { globSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { files as filesMatching } from '../../test/project/style/tree.ts';
 
 /** Lines count from zero. */
 interface Range {
@@ -61,8 +62,31 @@ export interface Line {
   readonly line: number;
 }
 
-export function linesIn(folders: readonly string[]): readonly Line[] {
-  const names = folders.flatMap((folder) => globSync(`src/{,enforcement/,replica/}${folder}/**/*.ts`)).sort();
+/** The code that the searches and the simulation run, by the names that `--in` takes. */
+export const areas: Readonly<Record<string, readonly string[]>> = {
+  core: ['src/core/**/*.ts'],
+  judge: ['src/webhook/judge/*.ts', 'src/features/{lint/policy-review,lockouts/lockout}.ts'],
+  claims: ['src/features/protection/*.ts'],
+  failover: ['src/features/failover/*.ts'],
+  'stand-in': ['src/{features/stand-in,webhook/heartbeat}/*.ts'],
+  election: ['src/election/*.ts'],
+  certificates: ['src/certificates/*.ts'],
+  serve: [
+    'src/webhook/*.ts',
+    'src/webhook/{canary,facts,policies,replica}/*.ts',
+    'src/features/{bypasses,diagnosis/incidents,diagnosis/warnings,policy-conditions,summary}/*.ts',
+    'src/features/{fences/fence-leases,lint/policy-checks,lint/service-accounts,lockouts/reporter}.ts',
+  ],
+};
+
+export function filesIn(chosen: readonly string[]): readonly string[] {
+  return chosen
+    .flatMap((area) => areas[area] ?? [])
+    .flatMap(filesMatching)
+    .sort();
+}
+
+export function linesIn(names: readonly string[]): readonly Line[] {
   return names.flatMap((name) =>
     readFileSync(name, 'utf8')
       .split('\n')

@@ -9,11 +9,12 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
 import { Random } from '../../test/simulation/random.ts';
-import { describeMutant, linesIn, placeOf, plantMutants, type Mutant } from './mutants.ts';
+import { areas, describeMutant, filesIn, linesIn, placeOf, plantMutants, type Mutant } from './mutants.ts';
 
-const folders = ['core', 'judge', 'claims', 'failover', 'stand-in', 'election', 'certificates', 'serve'];
+const areaNames = Object.keys(areas);
+const mutable = filesIn(areaNames);
 /** The searches run only this code. */
-const searched = /^src\/(core|enforcement\/judge)\//;
+const searched = new Set(filesIn(['core', 'judge']));
 const groupSize = 40;
 /** LIMIT: a whole run reaches no line this often, unless it is in an endless loop. */
 const hitsMax = 50_000_000;
@@ -23,18 +24,18 @@ function wholeNumber(text: string): number {
   return Number(text);
 }
 
-function folderList(text: string): readonly string[] {
+function areaList(text: string): readonly string[] {
   const chosen = text.split(',');
-  if (!chosen.every((each) => folders.includes(each)))
-    throw new InvalidArgumentError(`Give some of ${folders.join(',')}.`);
+  if (!chosen.every((each) => areaNames.includes(each)))
+    throw new InvalidArgumentError(`Give some of ${areaNames.join(',')}.`);
   return chosen;
 }
 
 function checkPlace(text: string): void {
-  const [, file = '', folder = ''] = /^(src\/(?:enforcement\/|replica\/)?([^/]+)\/.+):\d+$/.exec(text) ?? [];
-  if (!folders.includes(folder))
-    throw new InvalidArgumentError(`Give a place such as src/core/decide.ts:49, in ${folders.join(', ')}.`);
-  if (!existsSync(file)) throw new InvalidArgumentError('There is no such file.');
+  if (!mutable.includes(/^(.+):\d+$/.exec(text)?.[1] ?? ''))
+    throw new InvalidArgumentError(
+      'Give a place such as src/core/decide.ts:49, in a file of an area that tools/mutation/mutants.ts lists.',
+    );
 }
 
 process.chdir(join(import.meta.dirname, '../..'));
@@ -42,7 +43,7 @@ const command = new Command('node tools/mutation/simulation.ts')
   .argument('[FILE:LINE...]', 'plant the bugs of these lines, or choose these from the sample', checkPlace)
   .option('--sample <number>', 'which random sample to plant', wholeNumber)
   .option('--count <number>', 'the greatest size of the sample', wholeNumber, 100)
-  .option('--in <folders>', 'draw the sample from these folders of src, such as core,judge', folderList)
+  .option('--in <areas>', 'draw the sample from these areas of src, such as core,judge', areaList)
   .option('--list', 'only list the bugs')
   .parse();
 const options = command.opts<{ sample?: number; count: number; in?: readonly string[]; list?: true }>();
@@ -56,8 +57,8 @@ const random = new Random(sample ?? 0);
 // Most lines have no mutant. Instrumenting all of them would take longer than the runs.
 const lines =
   sample === undefined
-    ? linesIn(folders).filter(({ name, line }) => places.includes(`${name}:${line + 1}`))
-    : random.shuffled(linesIn(options.in ?? folders)).slice(0, 5 * count);
+    ? linesIn(mutable).filter(({ name, line }) => places.includes(`${name}:${line + 1}`))
+    : random.shuffled(linesIn(filesIn(options.in ?? areaNames))).slice(0, 5 * count);
 
 let active = new Set<string>();
 const hits = new Map<string, number>();
@@ -137,7 +138,7 @@ async function hunt(group: readonly Mutant[]): Promise<readonly Mutant[]> {
   let left = group;
   const apart: Mutant[] = [];
   for (const trial of [...fixedSearches, ...seeds]) {
-    if (!left.some(({ fileName }) => seeds.includes(trial) || searched.test(fileName))) continue;
+    if (!left.some(({ fileName }) => seeds.includes(trial) || searched.has(fileName))) continue;
     console.error(`${trial.name}, with ${left.length} mutants`);
     for (let broken = await run(trial, left); broken !== null; broken = await run(trial, left)) {
       const suspects = left.filter(({ id }) => hits.has(id));

@@ -1,4 +1,4 @@
-/** Validates and parses the options of `lockwarden serve`. Its flags and environment variables are declared in src/commands/cli. */
+/** Validates and parses the options of `lockwarden serve`. Its flags and environment variables are declared in src/commands/serve. */
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import {

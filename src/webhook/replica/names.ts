@@ -3,10 +3,7 @@
 /** The name of the leader election among lockwarden's own replicas, and of its Lease. */
 export const ownElectionLeaseName = 'lockwarden';
 
-/**
- * The names of the stand-in's two admission policies, and of their bindings: `locks` rejects thefts, and `heartbeat` protects lockwarden's own
- * heartbeat Lease.
- */
+/** The stand-in's admission policies and bindings: `locks` rejects thefts, and `heartbeat` protects the heartbeat. */
 export const standInAdmissionPolicyNames = {
   locks: 'lockwarden-switch',
   heartbeat: 'lockwarden-guard',

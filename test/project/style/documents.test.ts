@@ -65,14 +65,16 @@ it('docs/ARCHITECTURE.md names every file that writes to a cluster', () => {
     /import \{[^}]*\b(?:create|update|patch|remove)\b[^}]*\} from '[^']*\/requests\.ts'/,
     /patchConfigMap\(|new ObjectReconciler/,
   ];
-  const writers = files('src/**/*.ts')
-    // The client only declares the methods, and a login posts to its provider.
-    .filter((path) => !/^src\/api-server\/(?:client|requests|login\/oidc)\.ts$/.test(path))
-    .filter((path) => !/^src\/commands\/(?:policy-tests|sandbox)\//.test(path))
-    .filter((path) => writes.some((pattern) => pattern.test(read(path))))
-    .map((path) => path.replace('src/', ''));
+  // The client only declares the methods, and a login posts to its provider.
+  const exempt = files('src/kube-client/{client,requests,login/oidc}.ts');
+  const writers = files('src/**/*.ts').filter(
+    (path) => !exempt.includes(path) && writes.some((pattern) => pattern.test(read(path))),
+  );
+  const named = [...listed.matchAll(/`([^`]+)`/g)].flatMap(([, name = '']) =>
+    files(name.endsWith('.ts') ? `src/${name}` : `src/${name}/**/*.ts`),
+  );
   expect(writers.length).toBeGreaterThan(20);
-  expect(writers.filter((path) => !listed.includes(`\`${path}\``))).toEqual([]);
+  expect(writers.filter((path) => !named.includes(path))).toEqual([]);
 });
 
 it('the manual has one word for rejecting, checking, protecting and expiring', () => {

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { files, read, root } from './tree.ts';
 
-const pages = [...files('*.md'), ...files('{certs,charts,docs,manifests,packages,policies}/**/*.md')];
+const pages = [...files('*.md'), ...files('{certs,charts,docs,packages,policies}/**/*.md')];
 
 const withoutBlocks = (text: string): string => text.replaceAll(/^ *```[^]*?^ *```/gmu, '');
 

@@ -1,10 +1,8 @@
-import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import type { Role } from '../../../src/kube-client/objects.ts';
 import { lockKindApiInfo, lockKinds } from '../../../src/core/lock.ts';
-
-const read = (path: string): string => readFileSync(path, 'utf8');
+import { files, read } from './tree.ts';
 
 it.each(lockKinds)('lets lockwarden watch the kind %s, and register its webhook for it', (kind) => {
   const { group, resource } = lockKindApiInfo[kind];
@@ -19,6 +17,6 @@ it.each(lockKinds)('lets lockwarden watch the kind %s, and register its webhook 
 });
 
 it('spells out the kinds of lock in no pattern, where the compiler would miss a new one', () => {
-  const spelling = globSync('src/**/*.ts').filter((path) => /\|configmaps?\|endpoint/i.test(read(path)));
+  const spelling = files('src/**/*.ts').filter((path) => /\|configmaps?\|endpoint/i.test(read(path)));
   expect(spelling).toEqual([]);
 });

@@ -1,16 +1,31 @@
 /** The project's own files and what they import, read as text. */
 import { globSync, readFileSync } from 'node:fs';
-import { dirname, join, normalize } from 'node:path';
+import { dirname, join, matchesGlob, normalize } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const root = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** Paths below the root that match `pattern`, with forward slashes, sorted. */
+/**
+ * Paths below the root that match `pattern`, with forward slashes, sorted.
+ *
+ * @throws if the pattern or an alternative in its braces matches nothing, because a check of no files cannot fail
+ */
 export function files(pattern: string): string[] {
-  return globSync(pattern, {
+  const found = globSync(pattern, {
     cwd: root,
     exclude: (name) => name === 'node_modules' || name === 'dist',
   }).sort();
+  if (found.length === 0) throw new Error(`no file matches ${pattern}`);
+  const unused = alternativesOf(pattern).find((each) => !found.some((path) => matchesGlob(path, each)));
+  if (unused !== undefined) throw new Error(`no file matches ${unused}`);
+  return found;
+}
+
+/** The pattern once for each alternative, with its other braces left as they are. */
+function alternativesOf(pattern: string): string[] {
+  return [...pattern.matchAll(/\{([^{}]*)\}/g)].flatMap(({ 0: braces, 1: list = '', index }) =>
+    list.split(',').map((each) => pattern.slice(0, index) + each + pattern.slice(index + braces.length)),
+  );
 }
 
 export function read(path: string): string {

@@ -37,7 +37,7 @@ describe('the home of a release', () => {
 describe('a checkout', () => {
   const paths = [
     ...files('*.{md,json}'),
-    ...files('{src,docs,manifests,charts,policies,certs}/**/*.{ts,md,yaml,json,txt,tpl,html}'),
+    ...files('{src,docs,manifests,charts,policies,certs}/**/*.{ts,md,yaml,json,txt,tpl}'),
     ...files('packages/*/*.{md,json,mjs}'),
   ];
 
