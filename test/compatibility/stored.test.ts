@@ -26,6 +26,10 @@ import { parsePolicy } from '../../src/policy/policy.ts';
 import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
 import { readReplicaReports } from '../../src/webhook/replica/presence.ts';
 import { parseReplicaActivitySummary } from '../../src/features/summary/summary.ts';
+import {
+  lockUnderTestExpiriesByLabel,
+  lockUnderTestLabelKey,
+} from '../../src/webhook/policies/test-marks.ts';
 import { files, read } from '../project/style/tree.ts';
 import { releases } from '../support/releases.ts';
 
@@ -216,5 +220,16 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     const needed = splitBundle(storedText(secret, 'ca.crt')).map(({ fingerprint }) => fingerprint);
     const replicas = readReplicaReports(object('ConfigMap-lockwarden-replicas'));
     expect(replicas.map(({ needs }) => needs)).toEqual([needed, needed]);
+  });
+
+  if (format < 8) return;
+
+  it('the mark of a lock that a test uses', () => {
+    const stored = object('Namespace-lockwarden-system-testing');
+    const marks = lockUnderTestExpiriesByLabel(objectAt(stored, 'metadata', 'labels') as Labels);
+    const key = lockUnderTestLabelKey({ kind: 'Lease', namespace: 'kube-system', name: 'tested' });
+    expect([...marks.keys()]).toEqual([key]);
+    expect(marks.get(key)).toBeGreaterThan(recordedAtMs(stored));
+    expect(marks.get(key)).toBeLessThan(recordedAtMs(stored) + 900_000);
   });
 });
