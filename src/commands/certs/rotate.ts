@@ -8,7 +8,6 @@ import {
 import { installationCertsInfoOf, type InstallationCertsInfo } from './facts.ts';
 import { rotationFailedError, RotationTracker } from './rotation.ts';
 import type { RotationRequest } from '../../certificates/plan.ts';
-import { parseNamespace } from '../../webhook/replica/config.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
@@ -23,6 +22,7 @@ import { showProgress } from '../../text/print/progress.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
 import type { CertsOptions } from './status.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 interface CertsRotateOptions extends CertsOptions {
   readonly what: RotationRequest['what'];
@@ -46,7 +46,7 @@ export async function runCertsRotateCommand(
 ): Promise<number> {
   const { what, timeout, wait } = options;
   const timeoutMs = parseTimeoutFlagMs(timeout);
-  const namespace = parseNamespace(options.namespace);
+  const namespace = await ownNamespaceOf(options, options.namespace);
   return withKubeClient(kubeconfigOf(options), async (client) => {
     const installation = await readInstallationCertObjects(client, namespace);
     const facts = installationCertsInfoOf(installation);

@@ -4,12 +4,12 @@
  */
 import { findOtherInstallNamespace, readCertsStatus } from './read-status.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { parseNamespace } from '../../webhook/replica/config.ts';
 import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
 import { renderCertsStatusTables } from './table.ts';
 import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface CertsOptions extends KubeconfigFlags {
   /** The namespace in which lockwarden is installed. */
@@ -26,7 +26,7 @@ export async function runCertsStatusCommand(
   io: CommandIo = processIo(),
 ): Promise<number> {
   const { output } = options;
-  const namespace = parseNamespace(options.namespace);
+  const namespace = await ownNamespaceOf(options, options.namespace);
   return withKubeClient(kubeconfigOf(options), async (client) => {
     const status = await readCertsStatus(client, namespace);
     const found = output === 'table' ? await findOtherInstallNamespace(client, status) : null;

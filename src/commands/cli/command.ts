@@ -65,9 +65,12 @@ export class CliCommand extends Command {
     return this.action(async () => {
       const program = this.#program();
       program.running = this.fullName;
-      const [run] = await Promise.all([load(), this.#findOwnNamespace()]);
+      const run = await load();
       try {
-        program.exitCode = await run(this.given() as never);
+        program.exitCode = await run({
+          ...this.given(),
+          findsOwnNamespace: this.#findsOwnNamespace(),
+        } as never);
       } catch (error) {
         throw replaceFlagsWithEnvVariablesInError(error, this);
       }
@@ -163,15 +166,10 @@ export class CliCommand extends Command {
     return this.addOption(option.default(defaultLockwardenNamespace, description));
   }
 
-  /** Unless the user has named lockwarden's namespace, looks it up in the cluster and sets the flag to it. */
-  async #findOwnNamespace(): Promise<void> {
-    if (this.#ownNamespace === null) return;
+  #findsOwnNamespace(): boolean {
+    if (this.#ownNamespace === null) return false;
     const { key, readsCluster } = this.#ownNamespace;
-    if (this.getOptionValueSource(key) !== 'default' || !readsCluster(this.given())) return;
-    const { findOwnNamespaceIfReachable: ownNamespaceFor } =
-      await import('../../inspect/cluster/own-namespace.ts');
-    const found = await ownNamespaceFor(this.opts());
-    if (found !== null) this.setOptionValueWithSource(key, found, 'implied');
+    return this.getOptionValueSource(key) === 'default' && readsCluster(this.given());
   }
 
   /** Adds the flag `-o`. The first of the output formats is the default. */

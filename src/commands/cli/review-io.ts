@@ -2,10 +2,12 @@
 import { addAbortSignal } from 'node:stream';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { usageError } from '../../runtime/errors.ts';
-import type { LogSourceOptions, LogReaderIo } from '../../inspect/logs/source.ts';
+import { checkReadApiFlags } from '../../inspect/logs/read-api.ts';
+import { requireOneSource, type LogSourceOptions, type LogReaderIo } from '../../inspect/logs/source.ts';
 import { parseDurationToMs } from '../../policy/duration.ts';
 import { printable } from '../../text/print/text.ts';
 import { processIo, type CommandIo } from './io.ts';
+import { ownNamespaceOf } from './own-namespace.ts';
 
 /** The flags that choose where `lockwarden review` reads rejections: log files, pod logs, or the replicas' HTTP API. */
 export interface ReviewCommandSourceFlags extends Omit<LogSourceOptions, 'sinceMs'> {
@@ -46,6 +48,14 @@ export function logSourcesFromFlags({ since, ...options }: ReviewCommandSourceFl
   const namespace = options.namespace === undefined ? undefined : parseNamespace(options.namespace);
   const lockwardenNamespace = parseNamespace(options.lockwardenNamespace);
   return { ...options, namespace, lockwardenNamespace, sinceMs: parseSince(since) };
+}
+
+/** Like `logSourcesFromFlags`, but also finds lockwarden's namespace. So it comes after a command's other checks. */
+export async function locateLogSources(flags: ReviewCommandSourceFlags): Promise<LogSourceOptions> {
+  const sources = logSourcesFromFlags(flags);
+  requireOneSource(sources);
+  if (sources.live === true) checkReadApiFlags(sources);
+  return { ...sources, lockwardenNamespace: await ownNamespaceOf(flags, flags.lockwardenNamespace) };
 }
 
 /** Warnings about incomplete logs go to standard error, so that users see them with every output format. */

@@ -17,6 +17,7 @@ import { auditLogSourceWithProgress } from '../output/audit-logs.ts';
 import { renderDiagnosisReport } from './diagnosis-text.ts';
 import { parseSince } from '../cli/review-io.ts';
 import { diagnoseNeedsCluster } from './sources.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface DiagnoseOptions extends KubeconfigFlags {
   readonly lock?: string;
@@ -44,13 +45,16 @@ export async function runDiagnoseCommand(
   const namespace =
     asked.namespace ??
     (config === null || options.allNamespaces ? null : parseNamespace(contextNamespace(config)));
+  if ([...options.log, ...options.auditLog].filter((file) => file === '-').length > 1)
+    throw usageError('give `-` once only');
+  const ownNamespace = await ownNamespaceOf(options, options.lockwardenNamespace);
   const client = config && createKubeClient(config);
   const report = await buildDiagnosisReport({
     scope: { ...asked, namespace: namespace ?? unknownLockName.namespace },
     logs: options.log,
     audit: auditLogSourceWithProgress(options.auditLog, io),
     cluster: client && { client, namespace },
-    ownNamespace: parseNamespace(options.lockwardenNamespace),
+    ownNamespace,
     sinceAgoMs,
     clock: io.clock,
     progress: new ProgressLine(io.stderr, 'reading the cluster'),

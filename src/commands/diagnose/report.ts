@@ -29,7 +29,7 @@ import {
   type TimePeriod,
 } from '../../features/summary/coverage.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { LockwardenError, usageError } from '../../runtime/errors.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
 import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
@@ -171,9 +171,7 @@ async function readFilesInto(
   question: DiagnoseCommandOptions,
   isWanted: (lock: string) => boolean,
 ): Promise<LogFileReadResult> {
-  const { logs, audit, clock } = question;
-  if ([...logs, ...audit.files].filter((file) => file === '-').length > 1)
-    throw usageError('give `-` once only');
+  const { audit, clock } = question;
   const files = await readEvidenceFromLogFiles({ ...question, nowMs: clock.wallMs(), isWanted }, evidence);
   const isUsable =
     audit.files.length > 0 || files.sources.some((each) => each.electionLines + each.otherLines > 0);

@@ -5,6 +5,7 @@ import { terminalWidthOrDefault } from '../../text/print/terminal.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../cli/lock-name.ts';
 import { renderExplanation, type OutputFormat } from './render.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface ExplainOptions extends LockArgumentOptions {
   /** The namespace in which lockwarden is installed. No policy applies to its locks. */
@@ -17,13 +18,9 @@ export async function runExplainCommand(
   io: CommandIo = processIo(),
 ): Promise<number> {
   const { lock, config } = parseLockAndLoadKubeconfig(options);
+  const ownNamespace = await ownNamespaceOf(options, options.lockwardenNamespace);
   return withKubeClient(config, async (client) => {
-    const scope = {
-      client,
-      clock: io.clock,
-      namespace: lock.namespace,
-      ownNamespace: options.lockwardenNamespace,
-    };
+    const scope = { client, clock: io.clock, namespace: lock.namespace, ownNamespace };
     io.stdout.write(
       renderExplanation(
         await readLockExplanation(scope, lock),

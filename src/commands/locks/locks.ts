@@ -13,6 +13,7 @@ import { lockListingOf, type LockListing } from './lock-listing.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
 import { LocksPrinter, type LocksPrinterOptions } from './locks-table.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface LocksCommandOptions extends LocksPrinterOptions, KubeconfigFlags {
   /** The namespace whose locks are listed. The default is the namespace of the kubeconfig's context, or else `default`. */
@@ -39,11 +40,11 @@ export async function runLocksCommand(
 ): Promise<number> {
   const any = findingCodes.filter(findingNeedsAttention);
   const failOn = parseFlagChoiceList('--fail-on', options.failOn, ['any', ...findingCodes], any);
-  const ownNamespace = parseNamespace(options.lockwardenNamespace);
   const config = kubeconfigOf(options);
   const namespace = options.allNamespaces
     ? null
     : parseNamespace(options.namespace ?? contextNamespace(config));
+  const ownNamespace = await ownNamespaceOf(options, options.lockwardenNamespace);
   return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace, ownNamespace };
     const read = await readClusterSnapshot(scope);

@@ -21,6 +21,7 @@ import { ProgressLine } from '../cli/progress.ts';
 import { printUncheckedWritesAndCaveats, auditLogSourceWarningIfMetadataOnly } from '../output/audit-logs.ts';
 import { throwIfOutputFolderExists, writeRecommendedPolicyFiles } from './policy-files.ts';
 import { renderPreflightReport } from './table.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface PreflightOptions extends KubeconfigFlags {
   /** The only namespace whose locks are checked. By default, all namespaces are checked. */
@@ -52,9 +53,10 @@ export async function runPreflightCommand(
     options.allNamespaces === true || options.namespace === undefined
       ? null
       : parseNamespace(options.namespace);
-  const scope = { namespace, ownNamespace: parseNamespace(options.lockwardenNamespace) };
+  const forMs = watchTimeOf(options.for);
+  const scope = { namespace, ownNamespace: await ownNamespaceOf(options, options.lockwardenNamespace) };
   const report = await (auditLog === undefined
-    ? fromCluster(options, scope, io)
+    ? fromCluster(options, forMs, scope, io)
     : fromLogs([auditLog].flat(), output, scope, io));
   if (output === 'policies') io.stdout.write(await writeRecommendedPolicyFiles(report));
   else if (isData(output)) io.stdout.write(formatAsJsonOrYaml(report, output));
@@ -75,10 +77,10 @@ function isData(output: PreflightOptions['output']): output is DataFormat {
 
 async function fromCluster(
   options: PreflightOptions,
+  forMs: number,
   scope: Namespaces,
   io: CommandIo,
 ): Promise<PreflightReport> {
-  const forMs = watchTimeOf(options.for);
   const client = createKubeClient(kubeconfigOf(options));
   const timer = new AbortController();
   const startMs = io.clock.monotonicMs();

@@ -11,6 +11,7 @@ import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../cli/loc
 import { freeLock, type ReleaseMessageForUser, type ReleaseOutcome } from './free-lock.ts';
 import { describeHolderStatus, type HolderStatus } from './holding.ts';
 import type { ReleaseRequest } from './write.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface ReleaseOptions extends LockArgumentOptions {
   readonly reason: string;
@@ -32,10 +33,11 @@ export async function runReleaseCommand(
   options: ReleaseOptions,
   io: CommandIo = processIo(),
 ): Promise<number> {
-  const { output, force, dryRun, lockwardenNamespace: ownNamespace } = options;
+  const { output, force, dryRun } = options;
   const reason = options.reason.trim();
   if (reason === '') throw usageError('--reason is empty: say why the lock is freed');
   const { lock, config } = parseLockAndLoadKubeconfig(options);
+  const ownNamespace = await ownNamespaceOf(options, options.lockwardenNamespace);
   return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace: lock.namespace, ownNamespace };
     const task = { scope, config, lock, user: await readOwnUserInfo(client), reason, force, dryRun };

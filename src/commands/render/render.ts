@@ -13,6 +13,7 @@ import { readPolicies } from '../../inspect/cluster/policies.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { manifestFormatters } from '../output/object-printers.ts';
 import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface RenderCommandOptions extends KubeconfigFlags {
   /** The policy files or folders for the stand-in; `-` is standard input. If empty, the policies are read from the cluster. */
@@ -26,13 +27,14 @@ export interface RenderCommandOptions extends KubeconfigFlags {
 
 /** Prints the stand-in's admission policies and bindings. @throws LockwardenError or KubeError for invalid or unreadable policies */
 export async function runRenderCommand(
-  options: RenderCommandOptions,
+  given: RenderCommandOptions,
   io: CommandIo = processIo(),
 ): Promise<number> {
-  const { namespace: ownNamespace, serviceAccount } = options;
-  const print = manifestFormatters[parseFlagChoice('--output', options.output, ['yaml', 'json'])];
+  const print = manifestFormatters[parseFlagChoice('--output', given.output, ['yaml', 'json'])];
+  const ownNamespace = await ownNamespaceOf(given, given.namespace);
+  const options = { ...given, namespace: ownNamespace };
   const store = await (options.files.length > 0 ? storeOfFiles(options, io) : storeOfCluster(options));
-  const username = `system:serviceaccount:${ownNamespace}:${serviceAccount}`;
+  const username = `system:serviceaccount:${ownNamespace}:${options.serviceAccount}`;
   const objects = standInObjects({
     scope: standInScopeFromPolicies(store, ownNamespace),
     ownNamespace,

@@ -31,6 +31,7 @@ import {
 import {
   processIoForReviewCommand,
   logReaderIoPrintingCaveats,
+  locateLogSources,
   logSourcesFromFlags,
   type ReviewCommandIo,
   type ReviewCommandSourceFlags,
@@ -103,7 +104,7 @@ async function list(
     if (!record.dryRun) found.add(record.enforcement);
   };
   // `--fail-on` also reads the logs of previous containers, so that a CI check does not miss rejections from before a restart.
-  const sources = { ...logSourcesFromFlags(options), previous: options.previous || failOn.length > 0 };
+  const sources = await locateLogSources({ ...options, previous: options.previous || failOn.length > 0 });
   const reading = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {
     onEntry(entry) {
       if (entry.kind !== 'rejection' || !isMatch(entry)) return;
@@ -163,7 +164,7 @@ async function answer(options: ReviewCommandOptions, io: ReviewCommandIo): Promi
   const { output, since = evidenceDefault } = options;
   if (output === 'csv') throw usageError('--may-enforce has no CSV: give -o json');
   if (options.files.length > 0) throw usageError('--may-enforce asks a cluster: give no files');
-  const sources = logSourcesFromFlags({ ...options, since, cluster: true });
+  const sources = await locateLogSources({ ...options, since, cluster: true });
   const result = await checkEnforcementReadiness(sources, logReaderIoPrintingCaveats(io));
   if (output === 'policies') {
     io.stdout.write(result.policies);
@@ -183,6 +184,7 @@ async function answer(options: ReviewCommandOptions, io: ReviewCommandIo): Promi
 }
 
 async function follow(options: ListOptions, matches: Filter, io: ReviewCommandIo): Promise<void> {
+  const sources = await locateLogSources(options);
   const { header, row } = rejectionPrinterForFollow(options.output, supportsColour(io.stdout, io.env));
   const seen = new Map<string, true>();
   const batch: LoggedViolation[] = [];
@@ -203,7 +205,7 @@ async function follow(options: ListOptions, matches: Filter, io: ReviewCommandIo
   io.stdout.write(header);
   const timer = setInterval(flush, batchMs);
   await followLogs(
-    logSourcesFromFlags(options),
+    sources,
     logReaderIoPrintingCaveats(io),
     new LogCollector({ onEntry }),
     stop.signal,

@@ -8,7 +8,7 @@ import { capitalised } from '../../text/print/words.ts';
 import {
   processIoForReviewCommand,
   logReaderIoPrintingCaveats,
-  logSourcesFromFlags,
+  locateLogSources,
   type ReviewCommandIo,
   type ReviewCommandSourceFlags,
 } from '../cli/review-io.ts';
@@ -47,7 +47,7 @@ export async function runReviewShowCommand(
   }
   const { rejection, ofLock, ...wayOut } = await findRejectionByUid(
     uid,
-    logSourcesFromFlags(options),
+    await locateLogSources(options),
     logReaderIoPrintingCaveats(io),
   );
   const found = { ...explainRejection(rejection, ofLock), ...wayOut };

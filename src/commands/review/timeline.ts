@@ -9,7 +9,7 @@ import { renderTimelineForTerminal } from './drawing/text.ts';
 import {
   processIoForReviewCommand,
   logReaderIoPrintingCaveats,
-  logSourcesFromFlags,
+  locateLogSources,
   type ReviewCommandSourceFlags,
 } from '../cli/review-io.ts';
 import type { LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
@@ -38,7 +38,7 @@ export async function runReviewTimelineCommand(
 ): Promise<number> {
   const { kind, namespace, name } = parseLockArgument(options.lock, options.namespace);
   const lock = { lockKind: kind ?? 'Lease', namespace: namespace ?? 'default', name };
-  const sources = logSourcesFromFlags({ ...options, namespace: lock.namespace });
+  const sources = await locateLogSources({ ...options, namespace: lock.namespace });
   const newest = new NewestLogEntries();
   const observed: LockLossWithFacts[] = [];
   const { coverage, rejections } = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {

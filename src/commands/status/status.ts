@@ -1,6 +1,5 @@
 /** `lockwarden status`: reports whether a cluster's locks are protected, and what is wrong. It changes nothing in the cluster. */
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
-import { parseNamespace } from '../../webhook/replica/config.ts';
 import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
@@ -11,6 +10,7 @@ import { processIo, type CommandIo } from '../cli/io.ts';
 import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
 import { statusTable } from './table.ts';
 import { detectTeamNamespaceScope, printTeamNamespaceStatus } from './team.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface StatusOptions extends KubeconfigFlags {
   /** `-n`: the namespace in which lockwarden is installed, or a team's namespace, whose locks are then shown instead. */
@@ -27,7 +27,7 @@ export interface StatusOptions extends KubeconfigFlags {
 export async function runStatusCommand(options: StatusOptions, io: CommandIo = processIo()): Promise<number> {
   const { output, enforcing = false } = options;
   const timeoutMs = parseTimeoutFlagMs(options.timeout);
-  const ownNamespace = parseNamespace(options.namespace);
+  const ownNamespace = await ownNamespaceOf(options, options.namespace);
   const config = kubeconfigOf(options);
   return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace: null, ownNamespace };

@@ -1,5 +1,4 @@
 /** `lockwarden resume`: undoes `lockwarden suspend`, and waits until dry-run writes show that locks are protected again. */
-import { parseNamespace } from '../../webhook/replica/config.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { readStatusReport } from '../status/read-status.ts';
 import { endSuspension, readWhatResumeWaitsFor } from './suspension.ts';
@@ -7,6 +6,7 @@ import { showProgress } from '../../text/print/progress.ts';
 import { printable } from '../../text/print/text.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface ResumeOptions extends KubeconfigFlags {
   /** The namespace in which lockwarden is installed. */
@@ -19,7 +19,7 @@ const lineMax = 1_024;
 /** Resolves to the exit code: 0 once dry-run writes show that locks are protected, 1 at the timeout or without an installation. */
 export async function runResumeCommand(options: ResumeOptions, io: CommandIo = processIo()): Promise<number> {
   const timeoutMs = parseTimeoutFlagMs(options.timeout);
-  const namespace = parseNamespace(options.namespace);
+  const namespace = await ownNamespaceOf(options, options.namespace);
   const say = (line: string): unknown => io.stdout.write(`${printable(line, lineMax)}\n`);
   return withKubeClient(kubeconfigOf(options), async (client) => {
     const scope = { client, clock: io.clock, namespace: null, ownNamespace: namespace };

@@ -1,5 +1,4 @@
 /** `lockwarden suspend`: turns off all of lockwarden's rejections in an emergency, and confirms that with dry-run writes. */
-import { parseNamespace } from '../../webhook/replica/config.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { verifySuspensionTookEffect, recordSuspensionEvent, storeSuspension } from './suspension.ts';
@@ -8,6 +7,7 @@ import { parseDurationToMs } from '../../policy/duration.ts';
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface SuspendOptions extends KubeconfigFlags {
   /** The namespace in which lockwarden is installed. */
@@ -25,9 +25,9 @@ export async function runSuspendCommand(
   options: SuspendOptions,
   io: CommandIo = processIo(),
 ): Promise<number> {
-  const namespace = parseNamespace(options.namespace);
   const reason = reasonOf(options.reason);
   const forMs = options.for === undefined ? null : lengthOf(options.for);
+  const namespace = await ownNamespaceOf(options, options.namespace);
   const say = (line: string): unknown => io.stdout.write(`${printable(line, lineMax)}\n`);
   return withKubeClient(kubeconfigOf(options), async (client) => {
     const suspension = await storeSuspension(client, namespace, reason, forMs);

@@ -6,7 +6,7 @@ import { printable } from '../../text/print/text.ts';
 import { listenOn } from '../../webhook/https/listen.ts';
 import {
   logReaderIoPrintingCaveats,
-  logSourcesFromFlags,
+  locateLogSources,
   type ReviewCommandIo,
   type ReviewCommandSourceFlags,
 } from '../cli/review-io.ts';
@@ -33,7 +33,7 @@ export async function serveUi(
   const portNumber = parsePort('--port', port);
   const cluster = options.files.length === 0 && options.live !== true;
   const locks = await LiveUiDataSource.start(
-    logSourcesFromFlags({ ...options, cluster, previous: false }),
+    await locateLogSources({ ...options, cluster, previous: false }),
     logReaderIoPrintingCaveats(io),
   );
   const server = createServer((request, response) => {

@@ -94,8 +94,7 @@ export function ownNamespaceInWebhookSelector(configuration: WebhookConfiguratio
 }
 
 /**
- * Finds lockwarden's namespace before a command starts. Resolves to null if the cluster is not usable, so that the command can check its
- * flags first, and then report the failure in its own way.
+ * Finds lockwarden's namespace for a command. Resolves to null if the cluster is not usable, so that the command can report the failure in its own way.
  *
  * @throws KubeError if the API server is overloaded: the command's next request may succeed, and must not go to a guessed namespace
  */

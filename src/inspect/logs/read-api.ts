@@ -32,11 +32,22 @@ const countsMax = 10_000;
 /** LIMIT: longer than a replica keeps a watch open, so that the token does not expire first. */
 const expirationSeconds = 3_600;
 
+export function checkReadApiFlags({
+  serviceAccount,
+  tokenFile,
+  server,
+  readPort,
+}: LogSession['options']): void {
+  if (serviceAccount === undefined && tokenFile === undefined)
+    throw usageError('--live needs a token: give --service-account NAME (with -n), or --token-file');
+  if (server !== undefined) parseServer(server);
+  if (readPort !== undefined) parseReadPort(readPort);
+}
+
 export function readApiSource(session: LogSession, collector: LogCollector): ReplicaSource<Replica> {
   const { options, io } = session;
   const { namespace } = options;
-  if (options.serviceAccount === undefined && options.tokenFile === undefined)
-    throw usageError('--live needs a token: give --service-account NAME (with -n), or --token-file');
+  checkReadApiFlags(options);
   const counts = new Map<string, number>();
 
   function onRecord(raw: JsonObject): void {
@@ -169,7 +180,10 @@ function isReady(pod: Pod): boolean {
 function readPortOf(pod: Pod, flag = '9444'): number {
   const ports = pod.spec?.containers?.flatMap((each) => each.ports ?? []);
   const named = ports?.find(({ name }) => name === 'review')?.containerPort;
-  if (named !== undefined) return named;
+  return named ?? parseReadPort(flag);
+}
+
+function parseReadPort(flag: string): number {
   const port = /^\d{1,5}$/.test(flag) ? Number(flag) : 0;
   if (port >= 1 && port <= 65_535) return port;
   throw usageError(`--read-port does not take \`${flag}\`: give a port`);

@@ -47,6 +47,12 @@ export function logPeriodStartMs(
   return sinceMs === null ? null : io.clock.wallMs() - sinceMs;
 }
 
+export function requireOneSource({ live, cluster, files }: LogSourceOptions): void {
+  if (live && (cluster || files.length > 0))
+    throw usageError('--live reads no logs: give neither files nor --cluster');
+  if (cluster && files.length > 0) throw usageError('give files or --cluster, not both');
+}
+
 /** One reading of logs. It connects on first use, because files need no kubeconfig, nor does `--server` with a CA and a token. */
 export class LogSession {
   readonly options: LogSourceOptions;
@@ -54,12 +60,8 @@ export class LogSession {
   #config?: KubeConfig;
   #client?: KubeClient;
 
-  /** @throws LockwardenError if more than one of files, --cluster and --live is given */
   constructor(options: LogSourceOptions, io: LogReaderIo) {
-    const { live, cluster, files } = options;
-    if (live && (cluster || files.length > 0))
-      throw usageError('--live reads no logs: give neither files nor --cluster');
-    if (cluster && files.length > 0) throw usageError('give files or --cluster, not both');
+    requireOneSource(options);
     this.options = options;
     this.io = io;
   }

@@ -1,0 +1,15 @@
+/** A command looks for lockwarden's namespace only after it has checked its arguments, because that is its first request. */
+import { findOwnNamespaceIfReachable } from '../../inspect/cluster/own-namespace.ts';
+import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+
+export interface OwnNamespaceFlags extends KubeconfigFlags {
+  /** Set if the user has not named the namespace, and the command reads a cluster. */
+  readonly findsOwnNamespace?: boolean;
+}
+
+/** The namespace of the installation, or else `flagged`, which is the flag's value or default. @throws LockwardenError or KubeError */
+export async function ownNamespaceOf(flags: OwnNamespaceFlags, flagged: string): Promise<string> {
+  const namespace = parseNamespace(flagged);
+  return (flags.findsOwnNamespace === true ? await findOwnNamespaceIfReachable(flags) : null) ?? namespace;
+}
