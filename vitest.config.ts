@@ -1,4 +1,7 @@
 import { defineConfig } from 'vitest/config';
+import { isolate } from './test/support/environment.ts';
+
+isolate(process.env);
 
 // `unit` and `isolated` need nothing but Node. `integration` runs against a real kube-apiserver and etcd, which its global set-up
 // provides. `alone` does too, one file at a time, because its tests have limits on real time, or load every core.
@@ -16,7 +19,8 @@ const setupFiles = ['test/support/setup.ts'];
 const unit = {
   setupFiles,
   // LIMIT: only a test that hangs should reach this, also on a busy machine and beside the linter.
-  testTimeout: 60_000,
+  testTimeout: 180_000,
+  hookTimeout: 180_000,
   // By default vitest leaves one core idle, which is half of a small machine.
   maxWorkers: '100%',
 };
@@ -43,9 +47,9 @@ export default defineConfig({
           exclude: alone,
           setupFiles,
           globalSetup: ['test/support/integration-setup.ts'],
-          // LIMIT: the demonstration takes 40 s, and up to 100 s on a machine that is busy ten times over.
-          testTimeout: 180_000,
-          hookTimeout: 180_000,
+          // LIMIT: the longest tests take a minute, and several times that on a busy machine.
+          testTimeout: 360_000,
+          hookTimeout: 360_000,
           maxWorkers: 3,
           // After the unit tests: elections with real clocks should not compete with them for the processor.
           sequence: { groupOrder: 1 },

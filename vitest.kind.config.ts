@@ -1,4 +1,7 @@
 import { defineConfig } from 'vitest/config';
+import { isolate } from './test/support/environment.ts';
+
+isolate(process.env);
 
 // A project of its own, since it needs a cluster that `npm run kind:up` has made. One test after another: they share it.
 export default defineConfig({

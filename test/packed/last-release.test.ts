@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import ts from 'typescript';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 import { isObject } from '../../src/core/locks/json.ts';
 import {
@@ -97,7 +97,6 @@ describe.skipIf(!isInHistory(lastRelease))(`compared with ${lastRelease.name}`, 
     await writeFile(join(folder, 'records.log'), stdout);
   }, 240_000);
 
-  afterAll(() => vi.unstubAllEnvs());
   afterAll(() => rm(folder, { recursive: true, force: true }));
 
   it.each<[string, number, keyof typeof readers]>([
@@ -116,8 +115,6 @@ describe.skipIf(!isInHistory(lastRelease))(`compared with ${lastRelease.name}`, 
     ['review records.log -o json', 0, 'json'],
     ['review timeline lease/lock records.log -n el-go-lease-453f -o json', 0, 'json'],
   ])('`lockwarden %s` ends with %d and prints the same values', async (command, code, reader) => {
-    // `fence` would ask the developer's cluster for its anchor.
-    vi.stubEnv('KUBECONFIG', join(folder, 'missing'));
     const resultOf = (program: string): ReturnType<typeof run> =>
       run(process.execPath, [program, ...command.split(' ')], folder);
     const [was, is] = await Promise.all([

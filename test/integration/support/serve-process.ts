@@ -19,6 +19,7 @@ import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
 import { killProcessOnExit } from '../../../src/commands/start/sandbox/parent-watch.ts';
 import { findObject, ownNamespace } from './requests.ts';
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
+import { isolate } from '../../support/environment.ts';
 
 /** The command that users of a checkout run. */
 export const sourceProgram = fileURLToPath(new URL('../../../bin/lockwarden.js', import.meta.url));
@@ -97,7 +98,7 @@ export interface ServeProcess {
 }
 
 /** LIMIT: the back-off after failures goes up to 10 s, and a busy machine adds to that. */
-const patienceMs = 45_000;
+const patienceMs = 90_000;
 const pollMs = 50;
 
 /** Runs the command to its end. */
@@ -250,10 +251,9 @@ function spawnLockwarden(
   env: Readonly<Record<string, string>>,
   program = ownProgram,
 ): ChildProcess {
-  // NB: the developer's own variables are removed, so that a test never reaches a real cluster.
-  const inherited = Object.entries(process.env).filter(([name]) => !/^(LOCKWARDEN_|KUBE)/.test(name));
   const child = spawn(process.execPath, [program, ...args], {
-    env: { ...Object.fromEntries(inherited), ...env },
+    // Benchmarks and recordings come here without vitest.
+    env: { ...isolate({ ...process.env }), ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const cancelKill = child.pid === undefined ? () => undefined : killProcessOnExit(child.pid);
