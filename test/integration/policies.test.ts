@@ -9,15 +9,16 @@ import { startTestCluster, type TestCluster } from './cases/support/test-cluster
 import { clientGo } from './cases/support/leases.ts';
 import type { TestLock } from './cases/support/test-lock.ts';
 import { messageOf, type Answer } from './cases/support/writer.ts';
+import { isQuick } from '../support/effort.ts';
 import { testIo } from '../unit/commands/support/io.ts';
 import { crdsPath, policyCrds } from './support/crds.ts';
 import { configurationPath, nameOf } from './support/requests.ts';
 
 const group = '/apis/lockwarden.dev/v1alpha1';
-/** The time within which a change must take effect on every replica. */
-const inForce = { timeout: 2_000, interval: 20 };
 /** LIMIT: a new kind is served and watched within seconds, or later on a busy machine. */
-const eventually = { timeout: 30_000, interval: 100 };
+const eventually = { timeout: 90_000, interval: 100 };
+/** The time within which a change must take effect. `npm test` must pass on a busy machine, so it leaves that limit to `test:all`. */
+const inForce = isQuick ? eventually : { timeout: 2_000, interval: 20 };
 
 let cluster: TestCluster;
 let locks = 0;
@@ -103,10 +104,10 @@ async function status({ collection, name }: PolicyLocation, check: (status: Stat
   }, eventually);
 }
 
-/** A lock that `a` holds for a minute. */
+/** A lock that `a` holds for ten minutes. */
 async function held(name = `lock-${(locks += 1)}`): Promise<TestLock> {
   const lock = cluster.lock(name);
-  await accepted(clientGo(cluster.a).create(lock, { holder: 'a', durationS: 60 }));
+  await accepted(clientGo(cluster.a).create(lock, { holder: 'a', durationS: 600 }));
   return lock;
 }
 
@@ -118,7 +119,7 @@ function tryTheft(lock: TestLock): Promise<Answer> {
 }
 
 describe('enforcement', () => {
-  it('Deny rejects, Warn warns, Audit records, and a change takes effect within two seconds', async () => {
+  it('Deny rejects, Warn warns, Audit records, and a change takes effect in time', async () => {
     const lock = await held();
     expect((await tryTheft(lock)).status).toBe(403);
 

@@ -14,7 +14,7 @@ import { createOwnNamespace } from './support/requests.ts';
 import { runLockwarden, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
 /** LIMIT: the heartbeat lasts ten seconds, and a busy machine adds to that. */
-const patience = { timeout: 45_000, interval: 250 };
+const patience = { timeout: 90_000, interval: 250 };
 const standInMessage = 'lockwarden is down';
 const webhookMessage = 'admission webhook "leases.lockwarden.dev" denied the request';
 
@@ -91,45 +91,37 @@ test('while lockwarden runs, the webhook rejects, and `explain` names the stand-
   expect(await explained()).toBe('Switch');
 });
 
-test(
-  'after a kill, the stand-in rejects thefts and allows legitimate writes',
-  { timeout: 120_000 },
-  async () => {
-    expect(await alice.create('due', 2)).toBeNull();
-    await lockwarden.kill();
-    const { tookMs, passed } = await untilRejected(standInMessage);
-    console.log(
-      `stand-in: awake ${(tookMs / 1_000).toFixed(1)} s after kill -9; ${passed} thefts passed before`,
-    );
-    expect(passed).toBeGreaterThan(0);
-    expect(await bob.take('due')).toBeNull();
-    const released = { holderIdentity: '', leaseDurationSeconds: 1 };
-    expect(
-      await failureOf(bob.locks.put('leases', 'due', (object) => withSpec(object, released), 'elector')),
-    ).toBeNull();
-    expect(await alice.take('due')).toBeNull();
-    expect(await alice.renew('due')).toBeNull();
-  },
-);
+test('after a kill, the stand-in rejects thefts and allows legitimate writes', async () => {
+  expect(await alice.create('due', 2)).toBeNull();
+  await lockwarden.kill();
+  const { tookMs, passed } = await untilRejected(standInMessage);
+  console.log(
+    `stand-in: awake ${(tookMs / 1_000).toFixed(1)} s after kill -9; ${passed} thefts passed before`,
+  );
+  expect(passed).toBeGreaterThan(0);
+  expect(await bob.take('due')).toBeNull();
+  const released = { holderIdentity: '', leaseDurationSeconds: 1 };
+  expect(
+    await failureOf(bob.locks.put('leases', 'due', (object) => withSpec(object, released), 'elector')),
+  ).toBeNull();
+  expect(await alice.take('due')).toBeNull();
+  expect(await alice.renew('due')).toBeNull();
+});
 
-test(
-  'after a restart, the webhook rejects again, and the outage is logged',
-  { timeout: 120_000 },
-  async () => {
-    // A legitimate takeover during the outage.
-    expect(await alice.create('meanwhile', 1)).toBeNull();
-    await sleep(2_500);
-    expect(await bob.take('meanwhile')).toBeNull();
-    lockwarden = startServe({ kubeconfig: controlPlane.kubeconfig });
-    await untilCalled(client);
-    const { seconds, locks: acquired } = await lockwarden.untilLine('switch stood watch');
-    expect(seconds).toBeGreaterThan(0);
-    expect(JSON.stringify(acquired)).toContain('meanwhile');
-    expect((await theft())?.message).toContain(webhookMessage);
-  },
-);
+test('after a restart, the webhook rejects again, and the outage is logged', async () => {
+  // A legitimate takeover during the outage.
+  expect(await alice.create('meanwhile', 1)).toBeNull();
+  await sleep(2_500);
+  expect(await bob.take('meanwhile')).toBeNull();
+  lockwarden = startServe({ kubeconfig: controlPlane.kubeconfig });
+  await untilCalled(client);
+  const { seconds, locks: acquired } = await lockwarden.untilLine('switch stood watch');
+  expect(seconds).toBeGreaterThan(0);
+  expect(JSON.stringify(acquired)).toContain('meanwhile');
+  expect((await theft())?.message).toContain(webhookMessage);
+});
 
-test('while lockwarden is frozen, the stand-in rejects thefts', { timeout: 120_000 }, async () => {
+test('while lockwarden is frozen, the stand-in rejects thefts', async () => {
   lockwarden.signal('SIGSTOP');
   const { tookMs, passed } = await untilRejected(standInMessage);
   console.log(
@@ -139,7 +131,7 @@ test('while lockwarden is frozen, the stand-in rejects thefts', { timeout: 120_0
   await untilRejected(webhookMessage);
 });
 
-test('after a graceful shutdown of a standalone process, nothing rejects', { timeout: 120_000 }, async () => {
+test('after a graceful shutdown of a standalone process, nothing rejects', async () => {
   lockwarden.signal('SIGTERM');
   expect(await lockwarden.exit).toMatchObject({ code: 0 });
   await vi.waitFor(async () => expect(await theft()).toBeNull(), patience);

@@ -16,8 +16,8 @@ import { configurationPath, clientFor } from './support/requests.ts';
 import { runLockwarden, startServe, sourceProgram, type ServeProcess } from './support/serve-process.ts';
 
 const binaries = inject('binaries');
-/** LIMIT: a control plane starts within seconds; a busy machine takes several times that. */
-const patience = { timeout: 50_000, interval: 100 };
+/** LIMIT: the demonstration takes less than a minute; a busy machine takes several times that. */
+const patience = { timeout: 300_000, interval: 100 };
 
 /** A decoy cluster in the default kubeconfig, which counts connections. */
 interface Decoy {
@@ -70,7 +70,7 @@ afterAll(() => decoy.close());
 
 const hasTools = ['kubectl', 'jq'].every((tool) => spawnSync(tool, ['--help']).error === undefined);
 
-describe('lockwarden start, kept running', { timeout: 180_000 }, () => {
+describe('lockwarden start, kept running', () => {
   let demo: ServeProcess;
   const printed = (pattern: RegExp): string => pattern.exec(demo.output)?.[1] ?? '';
   const kubeconfig = (): string => printed(/export KUBECONFIG=(\S+)/);
@@ -84,7 +84,7 @@ describe('lockwarden start, kept running', { timeout: 180_000 }, () => {
 
   it('runs the whole demonstration, and ends with what to try next', async () => {
     const ended = /^lockwarden:|lockwarden diagnose/m;
-    await vi.waitFor(() => expect(demo.output).toMatch(ended), { ...patience, timeout: 170_000 });
+    await vi.waitFor(() => expect(demo.output).toMatch(ended), patience);
     const { output } = demo;
     expect(output).not.toMatch(/^(lockwarden:|\{)/m);
     expect(output.match(/^\d(?=\.)/gm)?.join('')).toBe('01234567');

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import { microTime } from '../../unit/kube-client/support/cluster.ts';
 import { startTestCluster, type TestCluster } from './support/test-cluster.ts';
-import { heldByA } from './support/held.ts';
+import { heldByA, liveS } from './support/held.ts';
 import { clientGo, kubeLeaderElection, kubeLeaseManager } from './support/leases.ts';
 import { rejectedByStamps } from './support/rejected-by-stamps.ts';
 import type { TestLock } from './support/test-lock.ts';
@@ -31,7 +31,7 @@ describe.concurrent('releases by former holders', () =>
   it('case 44: client-go from 0.34 on, frozen beyond its lease, releases its successor’s', async () => {
     const lock = await heldByA(cluster, 'case-44', 2);
     await lock.untilExpired(2);
-    await lock.allows(() => clientGo(cluster.b).take(lock, { holder: 'b', durationS: 15 }));
+    await lock.allows(() => clientGo(cluster.b).take(lock, { holder: 'b', durationS: liveS }));
     await lock.seen();
     await lock.rejects(() => clientGo(cluster.a).release(lock), 'U11 ForeignRelease');
     await lock.allows(() => clientGo(cluster.b).release(lock));
@@ -73,7 +73,7 @@ describe('a server that has just started', () => {
 
   beforeAll(async () => {
     heldFrom = performance.now();
-    early = await heldByA(cluster, 'case-56-stamps', 30);
+    early = await heldByA(cluster, 'case-56-stamps', 300);
     due = await heldByA(cluster, 'case-56-stamps-due', 4);
     heldAt = performance.now();
     await cluster.restartServer({ inspectRenewals: true });
@@ -81,7 +81,7 @@ describe('a server that has just started', () => {
 
   it('case 56: rejects an early takeover by the API server’s stamps alone', async () => {
     const triedAt = performance.now();
-    const take = () => clientGo(cluster.b).take(early, { holder: 'b', durationS: 30 });
+    const take = () => clientGo(cluster.b).take(early, { holder: 'b', durationS: 300 });
     await early.rejects(take, 'U15 PrematureTakeover');
     const [{ elapsedMinMs, elapsedMaxMs } = {}] = early.rejections();
     expect(elapsedMinMs).toBeLessThanOrEqual(performance.now() - heldFrom);
@@ -99,7 +99,9 @@ describe('a server that has just started', () => {
     it('case 49: kube-leader-election renews what another has taken over meanwhile', async () => {
       const lock = await heldByA(cluster, 'case-49', 2);
       await lock.untilExpired(2);
-      await lock.allows(() => kubeLeaderElection(cluster.b, 'b').take(lock, { holder: 'b', durationS: 15 }));
+      await lock.allows(() =>
+        kubeLeaderElection(cluster.b, 'b').take(lock, { holder: 'b', durationS: liveS }),
+      );
       await lock.seen();
       await lock.rejects(() => kubeLeaderElection(cluster.a, 'a').renew(lock), 'U8 ForeignRenewal');
       await lock.allows(() => kubeLeaderElection(cluster.b, 'b').renew(lock));
@@ -107,7 +109,7 @@ describe('a server that has just started', () => {
 
     it('case 50: two pods use one identity that names neither, and renew in turns: a warning', async () => {
       const lock = cluster.lock('case-50');
-      await lock.allows(() => clientGo(cluster.a).create(lock, { holder: 'same', durationS: 15 }));
+      await lock.allows(() => clientGo(cluster.a).create(lock, { holder: 'same', durationS: liveS }));
       await lock.seen();
       await lock.allows(() => clientGo(cluster.b).renew(lock));
       await lock.seen();
@@ -117,7 +119,7 @@ describe('a server that has just started', () => {
     it('case 6: a StatefulSet’s pod that comes back renews at once', async () => {
       const lock = cluster.lock('case-6-inspected');
       const before = await cluster.pod('web-0');
-      await lock.allows(() => clientGo(before).create(lock, { holder: 'web-0', durationS: 15 }));
+      await lock.allows(() => clientGo(before).create(lock, { holder: 'web-0', durationS: liveS }));
       await lock.seen();
       const after = await cluster.pod('web-0');
       await lock.allows(() => clientGo(after).renew(lock));

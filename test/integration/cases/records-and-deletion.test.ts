@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { objectAt, textAt } from '../../../src/core/locks/json.ts';
 import { leaderAnnotation, microTime } from '../../unit/kube-client/support/cluster.ts';
 import { startTestCluster, type TestCluster } from './support/test-cluster.ts';
-import { heldByA } from './support/held.ts';
+import { awaitedS, heldByA, liveS } from './support/held.ts';
 import { clientGo, ruby } from './support/leases.ts';
 import { clientGo23, fabric8ConfigMap, pythonConfigMap, withAnnotations } from './support/records.ts';
 import type { TestLock } from './support/test-lock.ts';
@@ -26,7 +26,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.stop());
 
-const claim = (holder: string, durationS = 15) => ({ holder, durationS });
+const claim = (holder: string, durationS = liveS) => ({ holder, durationS });
 
 /** Deletes with a uid precondition, as controllers do. */
 async function deleteAs(writer: Writer, lock: TestLock): Promise<void> {
@@ -41,16 +41,16 @@ describe.concurrent('records in annotations', () => {
     const lock = cluster.lock('case-17', { plural: 'configmaps' });
     const python = { a: pythonConfigMap(cluster.a), b: pythonConfigMap(cluster.b) };
     await lock.allows(() => cluster.admin.post(lock, objectOf(lock, { annotations: { note: 'mine' } })));
-    await lock.allows(() => python.a.take(lock, claim('a', 6)), {
-      record: { holderIdentity: 'a', leaseDurationSeconds: '6', leaseTransitions: null },
+    await lock.allows(() => python.a.take(lock, claim('a', awaitedS)), {
+      record: { holderIdentity: 'a', leaseDurationSeconds: String(awaitedS), leaseTransitions: null },
     });
     const annotations = objectAt(objectAt(await lock.stored(), 'metadata'), 'annotations');
     expect(Object.keys(annotations)).toEqual([leaderAnnotation]);
     await lock.seen();
-    await lock.rejects(() => python.b.take(lock, claim('b', 6)), 'U15 PrematureTakeover');
+    await lock.rejects(() => python.b.take(lock, claim('b', awaitedS)), 'U15 PrematureTakeover');
     await lock.allows(() => python.a.renew(lock));
-    await lock.untilExpired(6);
-    await lock.allows(() => python.b.take(lock, claim('b', 6)), { record: { holderIdentity: 'b' } });
+    await lock.untilExpired(awaitedS);
+    await lock.allows(() => python.b.take(lock, claim('b', awaitedS)), { record: { holderIdentity: 'b' } });
   });
 
   it('case 16: a renew time without a zone goes back at the change to winter time, without a warning', async () => {
@@ -167,11 +167,11 @@ describe('deletions of live locks', () => {
   });
 
   it('case 52: another replica deletes it and creates its own, which it may when the lease has expired', async () => {
-    const lock = await heldByA(cluster, 'case-52', 7);
+    const lock = await heldByA(cluster, 'case-52', awaitedS);
     const heldAt = performance.now();
     await deleteAs(cluster.b, lock);
     await lock.rejects(() => clientGo(cluster.b).create(lock, claim('b')), 'C3 PrematureRecreation');
-    await sleep(Math.max(0, heldAt + 7_000 - performance.now()));
+    await sleep(Math.max(0, heldAt + awaitedS * 1_000 - performance.now()));
     await lock.allows(() => clientGo(cluster.b).create(lock, claim('b')), {
       record: { holderIdentity: 'b' },
     });

@@ -29,7 +29,7 @@ export interface InProcessServer {
 }
 
 /** LIMIT: an API server applies a new configuration within a second, or later on a busy machine. */
-const patienceMs = 20_000;
+const patienceMs = 90_000;
 const pollMs = 50;
 
 /** Starts a server for the cluster of `kubeconfig`, and waits until the API server calls it for every kind of lock. */

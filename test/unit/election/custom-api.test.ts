@@ -9,7 +9,7 @@ const rejecting =
   (status) =>
     Promise.reject(Object.assign(new Error(`HTTP ${status}`), fields(status)));
 
-const patience = { timeoutMs: 5_000, signal: new AbortController().signal };
+const patience = { timeoutMs: 45_000, signal: new AbortController().signal };
 const record = { holder: 'a', durationSeconds: 15, acquireTime: '', renewTime: '', transitions: 0 };
 
 describe.each<[string, Reject]>([

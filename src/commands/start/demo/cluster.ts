@@ -27,7 +27,7 @@ export const rogueClientName = 'rogue';
 export const leaderCounterConfigMapName = 'numbers';
 
 /** LIMIT: the demo's longest wait for a new policy to take effect. That takes a second or two, or longer on a busy machine. */
-const policyTimeoutMs = 30_000;
+const policyTimeoutMs = 60_000;
 
 /**
  * Creates the demo's namespace, its ServiceAccounts, the ConfigMap that the leader writes, and a fence that rejects ConfigMap writes by

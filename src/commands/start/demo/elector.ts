@@ -42,7 +42,7 @@ export interface CandidateProcessOptions {
  * LIMIT: the longest wait for a candidate process to print an election event. It is several times the longest lease duration in the demo
  * and the tests.
  */
-const eventTimeoutMs = 30_000;
+const eventTimeoutMs = 60_000;
 
 /**
  * A child process that takes part in a leader election: the demo's candidate (candidate.ts), or a client-go program

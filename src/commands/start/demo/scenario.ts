@@ -27,16 +27,20 @@ interface ScenarioOptions {
 type Lease = Readonly<Record<'holder' | 'acquireTime' | 'renewTime', string>>;
 
 /**
- * LIMIT: the demo's lease duration, renew deadline and retry period are long enough to see what happens, and short enough to wait for.
- * client-go's defaults are 15, 10 and 2 s.
+ * LIMIT: the demo's lease duration, renew deadline and retry period are short enough to wait for, and leave a leader on a busy machine time
+ * for writes that take seconds. client-go's defaults are 15, 10 and 2 s.
  */
-export const demoElectionDurations = { leaseDurationMs: 6_000, renewDeadlineMs: 4_000, retryPeriodMs: 1_000 };
+export const demoElectionDurations = {
+  leaseDurationMs: 10_000,
+  renewDeadlineMs: 8_000,
+  retryPeriodMs: 1_000,
+};
 /** LIMIT: the demo accepts an ordinary takeover up to one second before the lease expires, as lockwarden does by default. */
 const earliestTakeoverMs = demoElectionDurations.leaseDurationMs - 1_000;
 /** LIMIT: the demo's longest wait for a renewal. Even a takeover and the renewal after it need little more than one lease. */
 const renewalTimeoutMs = 5 * demoElectionDurations.leaseDurationMs;
 /** LIMIT: the demo's longest wait for lockwarden to protect the lock. That takes seconds, or longer on a busy machine. */
-const guardedTimeoutMs = 60_000;
+const guardedTimeoutMs = 120_000;
 
 const place = { ...leases, namespace, name: lockName };
 

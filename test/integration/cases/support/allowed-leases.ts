@@ -7,8 +7,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
 import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { isQuick } from '../../../support/effort.ts';
 import { microTime } from '../../../unit/kube-client/support/cluster.ts';
 import { gateLabel, startGate } from './gate.ts';
+import { awaitedS, liveS } from './held.ts';
 import type { TestCluster, startTestCluster } from './test-cluster.ts';
 import {
   bonny,
@@ -29,7 +31,7 @@ import { rulesIn, type TestLock } from './test-lock.ts';
 import { objectOf } from './writer.ts';
 
 const hourMs = 3_600_000;
-const timeoutMs = 30_000;
+const timeoutMs = 90_000;
 
 /** Declares the cases for the cluster that `open` starts. */
 export function allowedLeases(open: typeof startTestCluster): void {
@@ -99,7 +101,8 @@ export function allowedLeases(open: typeof startTestCluster): void {
       }
     }
 
-    it.runIf(isCoordinated)(
+    // The API server fixes the times of this election: a candidate has five seconds to answer.
+    it.runIf(isCoordinated && !isQuick)(
       'case 21: it elects, names a better candidate, and replaces a holder that has gone',
       async () => {
         const lock = cluster.lock('case-21');
@@ -121,7 +124,7 @@ export function allowedLeases(open: typeof startTestCluster): void {
     it.runIf(isCoordinated)('case 21: it may take a live lock, with a warning', async () => {
       const lock = cluster.lock('case-21-live');
       const apiServer = cluster.admin.actingAs('system:apiserver', ['system:masters']);
-      await lock.allows(() => clientGo(cluster.a).create(lock, { holder: 'a', durationS: 15 }));
+      await lock.allows(() => clientGo(cluster.a).create(lock, { holder: 'a', durationS: liveS }));
       await lock.allows(
         () =>
           apiServer.patch(lock, 'merge', {
@@ -148,7 +151,7 @@ export function allowedLeases(open: typeof startTestCluster): void {
 
         const held = gate.hold();
         const before = gate.reviews.length;
-        const patched = elector.take(lock, { holder: 'b', durationS: 15 });
+        const patched = elector.take(lock, { holder: 'b', durationS: liveS });
         const pass = await held;
         await lock.allows(label);
         pass();
@@ -177,8 +180,8 @@ export function allowedLeases(open: typeof startTestCluster): void {
 
     it('case 35: a dry run leaves nothing behind', async () => {
       const lock = cluster.lock('case-35');
-      await lock.allows(() => clientGo(cluster.a).create(lock, { holder: 'a', durationS: 6 }));
-      await lock.untilExpired(6);
+      await lock.allows(() => clientGo(cluster.a).create(lock, { holder: 'a', durationS: awaitedS }));
+      await lock.untilExpired(awaitedS);
       const stored = await lock.stored();
       const taken = {
         spec: { holderIdentity: 'b', acquireTime: microTime(), renewTime: microTime(), leaseTransitions: 1 },
@@ -190,7 +193,7 @@ export function allowedLeases(open: typeof startTestCluster): void {
       await lock.allows(() => clientGo(cluster.a).renew(lock), { record: { holderIdentity: 'a' } });
       await lock.seen();
       await lock.rejects(
-        () => clientGo(cluster.b).take(lock, { holder: 'b', durationS: 6 }),
+        () => clientGo(cluster.b).take(lock, { holder: 'b', durationS: awaitedS }),
         'U15 PrematureTakeover',
       );
     });

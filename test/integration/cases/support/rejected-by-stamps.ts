@@ -7,9 +7,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 
 import { isObject, listAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { isQuick } from '../../../support/effort.ts';
 import { microTime } from '../../../unit/kube-client/support/cluster.ts';
 import type { TestCluster } from './test-cluster.ts';
-import { heldByA } from './held.ts';
+import { heldByA, liveS } from './held.ts';
 import {
   camel,
   clientGo,
@@ -39,7 +40,7 @@ async function race(lock: TestLock, writes: readonly (() => Promise<Answer>)[]):
 /** Declares the cases. `earlyMaxMs`: how long before the end of a lease a takeover may pass. */
 export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number): void {
   describe.concurrent('takeovers by a wrong clock', () => {
-    const fast = { holder: 'b', durationS: 15, clockMs: 20_000 };
+    const fast = { holder: 'b', durationS: liveS, clockMs: 50_000 };
     const fastClients: Readonly<Record<string, () => Pick<Client, 'take'>>> = {
       fabric8: () => fabric8(cluster().b),
       JavaScript: () => codedependant(cluster().b),
@@ -47,7 +48,7 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
     };
 
     for (const [client, writes] of Object.entries(fastClients)) {
-      it(`case 37: ${client} with a clock twenty seconds fast takes what it believes expired`, async () => {
+      it(`case 37: ${client} with a clock fifty seconds fast takes what it believes expired`, async () => {
         const lock = await heldByA(cluster(), `case-37-${client.toLowerCase()}`);
         await lock.rejects(() => writes().take(lock, fast), 'U15 PrematureTakeover');
       });
@@ -59,14 +60,14 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
         warns: ['W2 RenewTimeBackward'],
       });
       await lock.rejects(
-        () => fabric8(cluster().b).take(lock, { holder: 'b', durationS: 15 }),
+        () => fabric8(cluster().b).take(lock, { holder: 'b', durationS: liveS }),
         'U15 PrematureTakeover',
       );
     });
 
     it('case 39: medik8s with a slow clock treats a renew time in the future as absent', async () => {
       const lock = await heldByA(cluster(), 'case-39');
-      const slow = { holder: 'b', durationS: 15, clockMs: -10_000 };
+      const slow = { holder: 'b', durationS: liveS, clockMs: -10_000 };
       await lock.rejects(() => clientGo(cluster().b).take(lock, slow), 'U15 PrematureTakeover');
     });
 
@@ -81,7 +82,7 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
 
     it('case 43: a candidate whose clock is set forward by an hour (Java, Python)', async () => {
       const lock = await heldByA(cluster(), 'case-43');
-      const stepped = { holder: 'b', durationS: 15, clockMs: 3_600_000 };
+      const stepped = { holder: 'b', durationS: liveS, clockMs: 3_600_000 };
       for (const client of [java, python]) {
         await lock.rejects(() => client(cluster().b).take(lock, stepped), 'U15 PrematureTakeover');
       }
@@ -93,9 +94,9 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
   describe.concurrent('takeovers without a precondition, or on purpose', () => {
     it('case 31: Camel takes a live lock whose holder’s pod is not ready; its label exempts nobody', async () => {
       const lock = cluster().lock('case-31');
-      await lock.allows(() => camel(cluster().a).create(lock, { holder: 'a', durationS: 30 }));
+      await lock.allows(() => camel(cluster().a).create(lock, { holder: 'a', durationS: liveS }));
       await lock.rejects(
-        () => camel(cluster().b).take(lock, { holder: 'b', durationS: 30 }),
+        () => camel(cluster().b).take(lock, { holder: 'b', durationS: liveS }),
         'U15 PrematureTakeover',
       );
     });
@@ -104,8 +105,8 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
       const lock = await heldByA(cluster(), 'case-40', 2);
       await lock.untilExpired(2);
       await race(lock, [
-        () => kubeLeaderElection(cluster().b, 'b').take(lock, { holder: 'b', durationS: 15 }),
-        () => kubeLeaderElection(cluster().c, 'c').take(lock, { holder: 'c', durationS: 15 }),
+        () => kubeLeaderElection(cluster().b, 'b').take(lock, { holder: 'b', durationS: liveS }),
+        () => kubeLeaderElection(cluster().c, 'c').take(lock, { holder: 'c', durationS: liveS }),
       ]);
     });
 
@@ -113,8 +114,8 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
       const lock = cluster().lock('case-41');
       await lock.allows(() => cluster().a.post(lock, { ...objectOf(lock), spec: { holderIdentity: '' } }));
       await race(lock, [
-        () => kubeCoordinate(cluster().b).take(lock, { holder: 'b', durationS: 15 }),
-        () => kubeCoordinate(cluster().c).take(lock, { holder: 'c', durationS: 15 }),
+        () => kubeCoordinate(cluster().b).take(lock, { holder: 'b', durationS: liveS }),
+        () => kubeCoordinate(cluster().c).take(lock, { holder: 'c', durationS: liveS }),
       ]);
     });
   });
@@ -152,7 +153,7 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
       const lock = await heldByA(cluster(), 'case-55');
       const thief = codedependant(cluster().b);
       await lock.rejects(() => strip(cluster().b, lock, { renewTime: null }), 'U7 StrippedTiming');
-      await lock.rejects(() => thief.take(lock, { holder: 'b', durationS: 15 }), 'U15 PrematureTakeover');
+      await lock.rejects(() => thief.take(lock, { holder: 'b', durationS: liveS }), 'U15 PrematureTakeover');
     });
 
     it('case 54: stamps are back-dated beside a label, and then the lock is taken', async () => {
@@ -172,7 +173,7 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
           metadata: { ...metadata, labels: { harmless: 'no' }, managedFields },
         });
       };
-      const take = () => clientGo(thief).take(lock, { holder: 'b', durationS: 15 });
+      const take = () => clientGo(thief).take(lock, { holder: 'b', durationS: liveS });
       // With a first label the thief's entry is new beside a changed one, which could as well be planted.
       await lock.rejects(backdate, 'U19 EvidenceTampered');
       await lock.allows(() => label('yes'));
@@ -186,32 +187,36 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
   describe.concurrent('the end of a lease', () => {
     const durationS = 4;
 
-    it('case 56: repeated takeovers are rejected for as long as they are certainly early', async () => {
-      const lock = cluster().lock('case-56');
-      const patch = () => ({
-        spec: { holderIdentity: 'b', renewTime: microTime(), acquireTime: microTime() },
-      });
-      const sentAt = performance.now();
-      await lock.allows(() => clientGo(cluster().a).create(lock, { holder: 'a', durationS }));
-      const storedAt = performance.now();
-      const early: number[] = [];
-      for (;;) {
-        const triedAt = performance.now();
-        const { status } = await cluster().b.patch(lock, 'merge', patch());
-        if (status === 200) break;
-        expect(status).toBe(403);
-        early.push(performance.now());
-        // A rejected attempt must have started before the lease expired.
-        expect(triedAt - storedAt).toBeLessThan(durationS * 1000);
-        await sleep(50);
-      }
-      // The allowed write was at most `earlyMaxMs` early.
-      expect(performance.now() - sentAt).toBeGreaterThanOrEqual(durationS * 1000 - earlyMaxMs);
-      expect(early.length).toBeGreaterThan(5);
-      // Only the first rejection is logged at once. The count of the others follows later.
-      lock.logged({ rule: 'U15', wouldBeHolder: 'b', count: 1 });
-      expect(await lock.record()).toMatchObject({ holderIdentity: 'b' });
-    });
+    // This measures real time.
+    it.skipIf(isQuick)(
+      'case 56: repeated takeovers are rejected for as long as they are certainly early',
+      async () => {
+        const lock = cluster().lock('case-56');
+        const patch = () => ({
+          spec: { holderIdentity: 'b', renewTime: microTime(), acquireTime: microTime() },
+        });
+        const sentAt = performance.now();
+        await lock.allows(() => clientGo(cluster().a).create(lock, { holder: 'a', durationS }));
+        const storedAt = performance.now();
+        const early: number[] = [];
+        for (;;) {
+          const triedAt = performance.now();
+          const { status } = await cluster().b.patch(lock, 'merge', patch());
+          if (status === 200) break;
+          expect(status).toBe(403);
+          early.push(performance.now());
+          // A rejected attempt must have started before the lease expired.
+          expect(triedAt - storedAt).toBeLessThan(durationS * 1000);
+          await sleep(50);
+        }
+        // The allowed write was at most `earlyMaxMs` early.
+        expect(performance.now() - sentAt).toBeGreaterThanOrEqual(durationS * 1000 - earlyMaxMs);
+        expect(early.length).toBeGreaterThan(5);
+        // Only the first rejection is logged at once. The count of the others follows later.
+        lock.logged({ rule: 'U15', wouldBeHolder: 'b', count: 1 });
+        expect(await lock.record()).toMatchObject({ holderIdentity: 'b' });
+      },
+    );
 
     it('case 56: anybody may take the lock at the end of the lease, without a warning', async () => {
       const lock = await heldByA(cluster(), 'case-56-end', durationS);

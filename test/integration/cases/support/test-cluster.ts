@@ -9,6 +9,7 @@ import {
 } from '../../../../src/commands/start/sandbox/control-plane.ts';
 import type { Plural } from '../../../unit/kube-client/support/cluster.ts';
 import { createTestNamespace } from '../../../support/identities.ts';
+import { patience } from '../../../support/patience.ts';
 import { startInProcessServer, type InProcessServer, type LogLine } from '../../support/in-process-server.ts';
 import { TestLock, type TestLockPorts } from './test-lock.ts';
 import { Writer, type Place } from './writer.ts';
@@ -111,7 +112,7 @@ export async function startTestCluster(
         await admin.send('POST', `${rbac}/rolebindings`, { body: { metadata, roleRef, subjects } });
         // The authorizer learns of the binding through a watch.
         const leases = `/apis/coordination.k8s.io/v1/namespaces/${name}/leases`;
-        await vi.waitUntil(async () => (await a.send('GET', leases)).status === 200, 10_000);
+        await vi.waitUntil(async () => (await a.send('GET', leases)).status === 200, patience);
       },
       restartServer: async (options) => {
         await server?.stop();

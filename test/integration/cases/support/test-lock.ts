@@ -13,6 +13,7 @@ import { readLock } from '../../../../src/core/locks/registry.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import type { RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
 import { requestLimits } from '../../../../src/webhook/https/limits.ts';
+import { patience } from '../../../support/patience.ts';
 import { leaderAnnotation, type Plural } from '../../../unit/kube-client/support/cluster.ts';
 import { messageOf, type Answer, type Place, type Writer } from './writer.ts';
 
@@ -33,8 +34,6 @@ export interface TestLockPorts {
   readonly shown: (lock: LockRef) => ObservedLock | null;
 }
 
-/** LIMIT: the watch delivers within milliseconds, but takes much longer on a busy machine. */
-const timeoutMs = 10_000;
 const pollMs = 20;
 
 const absent = {
@@ -151,8 +150,7 @@ export class TestLock implements Place {
     const lock = { kind: kinds[this.plural], namespace: this.namespace, name: this.name };
     const stored = readLock(lock.kind, (await this.stored()) ?? {});
     const isShown = (): boolean => (this.#ports.shown(lock)?.state.version ?? 0) >= (stored.version ?? 0);
-    if (lockRecordOf(stored)?.holder != null)
-      await vi.waitUntil(isShown, { timeout: timeoutMs, interval: pollMs });
+    if (lockRecordOf(stored)?.holder != null) await vi.waitUntil(isShown, { ...patience, interval: pollMs });
     this.#knownAt = performance.now();
   }
 

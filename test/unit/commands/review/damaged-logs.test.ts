@@ -22,7 +22,7 @@ it('does not pass, wherever a rejection is cut', async () => {
     for (const rest of [[head], [head, ...after], [head + quiet('03:02:00')], [tail, ...after]])
       await expect(gate([...before, ...rest]), rest[0]).rejects.toThrow(unreadable);
   }
-}, 60_000);
+});
 
 it.each([
   ['has a comma before its end', rejection.replace(/\}$/, ',}')],

@@ -119,7 +119,7 @@ describe('lockwarden review', () => {
   });
 });
 
-describe('lockwarden review -f', { timeout: 60_000 }, () => {
+describe('lockwarden review -f', () => {
   it('follows a file as it grows and is replaced', async () => {
     const path = tempFile(first);
     const printed = follow({ files: [path] });

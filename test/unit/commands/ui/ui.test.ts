@@ -53,7 +53,7 @@ beforeAll(async () => {
   await writeFile(join(folder, 'kubeconfig'), kubeconfigText(cluster.server.url, 'team'));
   served = await serve();
   while (!(await get('/?problem=rejected')).body.includes('href="/lease/team/deleted')) await setTimeout(100);
-}, 60_000);
+});
 
 afterAll(async () => {
   await served.stop();
