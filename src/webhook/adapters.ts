@@ -46,11 +46,9 @@ export function createFailoverAndRenewalTracker(
   const { memories, clock, metrics } = context;
   const deadHolderFor = (lock: LockRef) =>
     (stopOf(context) === null ? store.effectiveFor(lock)?.deadHolder : null) ?? defaultDeadHolderSettings;
-  const isCovered = (lock: LockRef) => deadHolderFor(lock).action !== 'Wait';
-  const renewals = new RenewalTracker({ ...context, isCovered, isTested: (lock) => tested.has(lock) });
+  const renewals = new RenewalTracker({ ...context, isTested: (lock) => tested.has(lock) });
   const failover = new EarlyReleaseController({
     ...context,
-    renewals,
     namespace: context.ownNamespace,
     deadHolderFor,
     holderPodOf: (lock) => memories.holderPod(lock),
@@ -60,7 +58,7 @@ export function createFailoverAndRenewalTracker(
     count: (outcome) => metrics.deadHolders.inc({ outcome }),
   });
   memories.onShown((lock, before, after) => renewals.shown(lock, before, after));
-  renewals.onChange(({ tracked, before }) => failover.changed(tracked, before));
+  memories.onShown((lock, before, after) => failover.shown(lock, before, after));
   return { renewals, failover };
 }
 

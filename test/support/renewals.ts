@@ -5,12 +5,12 @@ import {
 } from '../../src/features/diagnosis/incidents/renewal-tracker.ts';
 import type { TrackedLock } from '../../src/features/diagnosis/incidents/tracked-lock.ts';
 
-/** A tracker that follows `memories`, as in a replica. By default no lock is released early. */
+/** A tracker that follows `memories`, as in a replica. */
 export function trackerOf(
   memories: LockMemories<TrackedLock>,
   options: Partial<RenewalTrackerOptions>,
 ): RenewalTracker {
-  const defaults = { ownNamespace: 'own', nowMs: () => 0, memories, isCovered: () => false };
+  const defaults = { ownNamespace: 'own', nowMs: () => 0, memories };
   const tracker = new RenewalTracker({ ...defaults, ...options });
   memories.onShown((lock, before, after) => tracker.shown(lock, before, after));
   return tracker;

@@ -12,11 +12,8 @@ import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import { HolderFenceChecker } from './fences.ts';
-import {
-  LateHolderInvestigation,
-  type LockTrackedForEarlyRelease,
-  type LocksTrackedForEarlyRelease,
-} from './holding.ts';
+import { CoveredLocks } from './covered-locks.ts';
+import { LateHolderInvestigation, type CoveredLock } from './holding.ts';
 import { DeadHolderEvidenceCollector } from './inquiries.ts';
 import { EarlyReleaseBlockers } from './blockers.ts';
 import { forecastFailoverIfHolderDies, type FailoverForecast } from './outlook.ts';
@@ -32,10 +29,6 @@ import { DeadHolderLockReleaser, type DeadHolderLockReleaserOptions } from './re
 import { missedRenewalDeadlinesOf } from './rhythm.ts';
 import { HolderPodAndFenceCache } from './holder-cache.ts';
 
-export interface EarlyReleaseControllerOptions extends DeadHolderLockReleaserOptions {
-  readonly renewals: LocksTrackedForEarlyRelease;
-}
-
 /** LIMIT: the shortest pause between scans for late renewals. Scanning 10,000 locks takes a fraction of a millisecond. */
 const sweepMs = 100;
 /** LIMIT: the longest pause between two scans for late renewals, and so the longest time for which one goes unnoticed. */
@@ -46,7 +39,8 @@ const idleMs = 1_000;
  * leader already knows how often each holder renews.
  */
 export class EarlyReleaseController implements LeaderTask {
-  readonly #options: EarlyReleaseControllerOptions;
+  readonly #options: DeadHolderLockReleaserOptions;
+  readonly #covered = new CoveredLocks((lock) => this.#options.deadHolderFor(lock).action !== 'Wait');
   /** The locks whose renewal is late and whose holder a fence would stop, so that a release needs no proof of its death. */
   readonly #fencedAndLate = new Map<LateHolderInvestigation, RenewalsStoppedWindow>();
   readonly #obstacles: EarlyReleaseBlockers;
@@ -56,7 +50,7 @@ export class EarlyReleaseController implements LeaderTask {
   readonly #loop: Loop;
   #isLeading = false;
 
-  constructor(options: EarlyReleaseControllerOptions) {
+  constructor(options: DeadHolderLockReleaserOptions) {
     const { logger, sleep } = options;
     const fences = new HolderFenceChecker(options);
     const obstacles = new EarlyReleaseBlockers(options);
@@ -72,7 +66,7 @@ export class EarlyReleaseController implements LeaderTask {
     this.#inquiries = new DeadHolderEvidenceCollector({
       ...options,
       fences,
-      lastWriteAt: () => options.renewals.lastLeaseWriteAt,
+      lastWriteAt: () => this.#covered.lastWriteAt,
       onEvidence: (holding, evidence) => this.#takeEvidence(holding, evidence),
       onError: (holding, error) => {
         if (isKubeErrorOfKind(error, 'forbidden')) holding.rejection = error.message;
@@ -86,7 +80,7 @@ export class EarlyReleaseController implements LeaderTask {
     this.#isLeading = true;
     await this.#loop.run(term.signal);
     this.#isLeading = false;
-    for (const { holding } of this.#options.renewals.covered) holding?.pause();
+    for (const { holding } of this.#covered.all()) holding?.pause();
     this.#surveys.clear();
   }
 
@@ -96,7 +90,7 @@ export class EarlyReleaseController implements LeaderTask {
 
   /** Whether the lock would be released early if its holder died now, and why; null if nobody holds it. */
   outlook(lock: LockRef): FailoverForecast | null {
-    const renewed = this.#options.renewals.get(lock)?.pace?.renewed;
+    const renewed = this.#covered.get(lock)?.pace?.renewed;
     if (renewed?.holder == null) return null;
     const [pod, deadHolder] = [this.#options.holderPodOf(lock), this.#options.deadHolderFor(lock)];
     const survey =
@@ -120,12 +114,11 @@ export class EarlyReleaseController implements LeaderTask {
     return this.#obstacles.lacksPermission(namespace);
   }
 
-  /**
-   * Handles a change of a watched lock; a renewal ends the investigation of whether its holder has died. `before` is null if the lock was
-   * unknown or deleted.
-   */
-  changed(covered: LockTrackedForEarlyRelease, before: ObservedStoredLock | null): void {
-    const { lock, latest, pace, holding } = covered;
+  /** Takes in a change that the watch shows. A renewal ends the investigation of whether the holder has died. */
+  shown(lock: LockRef, before: ObservedStoredLock | null, latest: ObservedStoredLock | null): void {
+    const covered = this.#covered.shown(lock, before, latest);
+    if (covered === undefined) return;
+    const { pace, holding } = covered;
     if (before !== null && latest !== null && isSameRenewal(before, latest)) {
       if (holding === null) return;
       holding.state = latest.state;
@@ -134,7 +127,6 @@ export class EarlyReleaseController implements LeaderTask {
     }
     if (holding !== null) this.#end(holding);
     covered.holding = null;
-    if (latest === null) covered.declaration = null;
     if (pace === null) this.#surveys.forget(lock);
     else this.#releaser.checkWrite(covered, pace.renewed.state);
   }
@@ -143,7 +135,7 @@ export class EarlyReleaseController implements LeaderTask {
   #sweep(): number {
     const now = this.#options.clock.monotonicMs();
     let next = now + idleMs;
-    for (const covered of this.#options.renewals.covered) {
+    for (const covered of this.#covered.all()) {
       const holding = dueAtOf(covered) <= now ? (covered.holding ??= holdingOf(covered)) : null;
       if (holding !== null) this.#check(holding);
       next = Math.min(next, dueAtOf(covered));
@@ -209,11 +201,11 @@ export class EarlyReleaseController implements LeaderTask {
   }
 }
 
-function dueAtOf({ holding, pace }: LockTrackedForEarlyRelease): number {
+function dueAtOf({ holding, pace }: CoveredLock): number {
   return (holding ?? pace)?.dueAt ?? Infinity;
 }
 
-function holdingOf(covered: LockTrackedForEarlyRelease): LateHolderInvestigation | null {
+function holdingOf(covered: CoveredLock): LateHolderInvestigation | null {
   const { pace } = covered;
   const tenancy = pace && holderAcquireAndRenewTimesOf(pace.renewed.state);
   return pace && tenancy && new LateHolderInvestigation(covered, pace, tenancy);

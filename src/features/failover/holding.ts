@@ -13,19 +13,10 @@ import {
 } from './rhythm.ts';
 import type { HolderDeclaredDead } from './self-check.ts';
 
-/** The part of the replica's renewal tracker that the early release of dead holders' locks needs. */
-export interface LocksTrackedForEarlyRelease {
-  /** The held Leases that have a policy for releasing them early if their holder dies. */
-  readonly covered: Iterable<LockTrackedForEarlyRelease>;
-  /** When the replica's watch last showed a write to any Lease, on the monotonic clock. Such a write proves that etcd accepts writes. */
-  readonly lastLeaseWriteAt: number;
-  get(lock: LockRef): LockTrackedForEarlyRelease | undefined;
-}
-
-export interface LockTrackedForEarlyRelease {
+export interface CoveredLock {
   readonly lock: LockRef;
   /** The lock's latest stored state; null once the lock is deleted. */
-  readonly latest: ObservedStoredLock | null;
+  latest: ObservedStoredLock | null;
   /** How often the holder renews. Null unless the lock is held, and has a policy for releasing it early. */
   pace: HolderRenewalTiming | null;
   /** The investigation of whether the holder has died, from when the next renewal is due until it comes. */
@@ -63,7 +54,7 @@ function leaseMsOf(state: LockState): number {
  * evidence that arrives late cannot count against a later renewal.
  */
 export class LateHolderInvestigation {
-  readonly covered: LockTrackedForEarlyRelease;
+  readonly covered: CoveredLock;
   readonly lock: LockRef;
   readonly tenancy: HolderAcquireAndRenewTimes;
   /** The lock as it was stored by the last renewal before the holder became late. */
@@ -89,7 +80,7 @@ export class LateHolderInvestigation {
   readonly #tasks = new Map<DeadHolderEvidenceKind | 'release', AbortController>();
 
   constructor(
-    covered: LockTrackedForEarlyRelease,
+    covered: CoveredLock,
     { renewed, rhythm, dueAt }: HolderRenewalTiming,
     tenancy: HolderAcquireAndRenewTimes,
   ) {

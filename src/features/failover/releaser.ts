@@ -10,7 +10,7 @@ import { messageOf } from '../../runtime/errors.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { whyDualLockIsNotReleased } from './dual-lock.ts';
 import type { HolderFenceChecker } from './fences.ts';
-import type { LockTrackedForEarlyRelease, LateHolderInvestigation } from './holding.ts';
+import type { CoveredLock, LateHolderInvestigation } from './holding.ts';
 import type { EarlyReleaseBlockers, EarlyReleaseBlockersOptions } from './blockers.ts';
 import type { EarlyReleaseReason, NextEarlyReleaseStep } from './plan.ts';
 import { releaseLease } from './release.ts';
@@ -187,7 +187,7 @@ export class DeadHolderLockReleaser {
   }
 
   /** Stops early releases in the lock's namespace if a holder that was declared dead has written the lock again. */
-  checkWrite(covered: LockTrackedForEarlyRelease, state: LockState): void {
+  checkWrite(covered: CoveredLock, state: LockState): void {
     const { holderPodOf, count, logger } = this.#options;
     const { lock, declaration } = covered;
     const tenancy = declaration && holderAcquireAndRenewTimesOf(state);

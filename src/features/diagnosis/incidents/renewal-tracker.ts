@@ -2,12 +2,12 @@
  * Tracks the renewals of all locks in one place, so that other components can ask which locks are overdue.
  *
  * Listeners are notified of every write except an ordinary renewal that is on time. Even such a renewal is passed on while a component is
- * following up on the lock (a possibly dead holder, a lost leader or a nearly expired lease), because the renewal may settle the matter.
+ * following up on the lock (a lost leader or a nearly expired lease), because the renewal may settle the matter.
  */
 import { isIdentityOfOnePod } from '../../../core/identity.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from '../../../core/stamps.ts';
-import { isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts';
+import { type ObservedStoredLock } from '../../../core/stored.ts';
 import { serverTimestampResolutionMs } from '../../../core/time.ts';
 import { ApiServerAvailability } from '../contact.ts';
 import { mayBeElectionLock } from '../elections.ts';
@@ -20,7 +20,6 @@ import {
   type LockLeadershipHistory,
 } from '../../history/history.ts';
 import type { LeadershipTerm } from '../../history/term.ts';
-import { updatedHolderRenewalTiming, type LocksTrackedForEarlyRelease } from '../../failover/holding.ts';
 import type { LockMemories } from '../../../webhook/judge/lock-memories.ts';
 import { isPlainRenewal } from '../../../core/locks/renewal.ts';
 import { TrackedLock, type NonHolderReleaseOrDeletion, type TrackedLockChange } from './tracked-lock.ts';
@@ -30,17 +29,13 @@ export interface RenewalTrackerOptions {
   readonly ownNamespace: string;
   /** Returns an estimate of the API server's current time, in Unix milliseconds. */
   readonly nowMs: () => number;
-  /** Whether a policy asks lockwarden to release this lock before its lease expires, if the holder's pod dies. */
-  readonly isCovered: (lock: LockRef) => boolean;
   /** Whether `lockwarden test` is running on a lock. No lost leaders or shared holder identities are reported for such a lock. */
   readonly isTested?: (lock: LockRef) => boolean;
 }
 
-export class RenewalTracker implements LocksTrackedForEarlyRelease {
+export class RenewalTracker {
   /** Tracks when the API server was available. Each write to a lock that the watch delivers proves that it was. */
   readonly contact = new ApiServerAvailability({ isAudited: false, periodsMax: 256 });
-  readonly covered = new Set<TrackedLock>();
-  lastLeaseWriteAt = -Infinity;
   readonly #options: RenewalTrackerOptions;
   readonly #listeners: ((change: TrackedLockChange) => void)[] = [];
   #onWrite: (tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock) => void = () =>
@@ -105,30 +100,13 @@ export class RenewalTracker implements LocksTrackedForEarlyRelease {
     const tracked = entry && (entry.notes ??= after && new TrackedLock(entry));
     if (tracked == null) return;
     tracked.renewed ??= before;
-    const wasCovered = tracked.pace !== null;
-    if (lock.kind === 'Lease') this.#followPace(tracked, before, after);
     if (after === null) tracked.history = afterDeletion(tracked, before);
     const leads = after && this.#followTerm(tracked, before, after);
     this.#scanAtMs = Math.min(this.#scanAtMs, silentAtMs(tracked.term));
     if (before !== null && after !== null) this.#onWrite(tracked, before, after);
-    const isNews = leads?.loss != null || wasCovered !== (tracked.pace !== null) || hasNotes(tracked);
+    const isNews = leads?.loss != null || (tracked.trouble ?? tracked.suspect) !== null;
     if (!isNews && before !== null && after !== null && isOnTime(before, after)) return;
     for (const listener of this.#listeners) listener({ lock, before, after, tracked, leads });
-  }
-
-  #followPace(
-    tracked: TrackedLock,
-    before: ObservedStoredLock | null,
-    after: ObservedStoredLock | null,
-  ): void {
-    if (before !== null && after !== null) {
-      if (isSameRenewal(before, after)) return;
-      this.lastLeaseWriteAt = after.since.max;
-    }
-    const isCovered = after?.holder != null && this.#options.isCovered(tracked.lock);
-    if (isCovered) this.covered.add(tracked);
-    else if (tracked.pace !== null) this.covered.delete(tracked);
-    tracked.pace = isCovered ? updatedHolderRenewalTiming(tracked.pace, before, after) : null;
   }
 
   #followTerm(
@@ -204,10 +182,6 @@ function afterDeletion(tracked: TrackedLock, before: ObservedStoredLock | null):
 function silentAtMs(term: LeadershipTerm | null): number {
   if (term === null || (term.renewals === 0 && term.release?.by !== 'deleter')) return Infinity;
   return term.renewedMs + term.leaseMs / 3;
-}
-
-function hasNotes({ holding, declaration, trouble, suspect }: TrackedLock): boolean {
-  return (holding ?? declaration ?? trouble ?? suspect) !== null;
 }
 
 /**

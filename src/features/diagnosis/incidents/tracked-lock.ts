@@ -1,25 +1,15 @@
-/**
- * The state that a replica keeps about one lock's renewals and leadership terms. Three components add their own: the early release of dead
- * holders' locks (`holding`, `declaration`), the search for why a leader was lost (`trouble`), and the report of nearly expired leases
- * (`suspect`). These four fields are usually null while the lock is renewed on time.
- */
+/** What the diagnosis keeps about one lock. `trouble` and `suspect` are usually null while the lock is renewed on time. */
 import type { LockRef } from '../../../core/lock.ts';
 import type { ResourceVersion } from '../../../core/resource-version.ts';
 import type { ObservedStoredLock } from '../../../core/stored.ts';
 import type { DiagnosisFact, LockLoss } from '../evidence.ts';
 import { emptyLeadershipHistory, type LockLeadershipHistory } from '../../history/history.ts';
 import type { LeadershipTerm } from '../../history/term.ts';
-import type {
-  LockTrackedForEarlyRelease,
-  LateHolderInvestigation,
-  HolderRenewalTiming,
-} from '../../failover/holding.ts';
-import type { HolderDeclaredDead } from '../../failover/self-check.ts';
 import type { LockEntry } from '../../../webhook/judge/lock-table.ts';
 import type { IntervalBetweenRenewals } from '../near-miss.ts';
 import type { SharedIdentityDetector } from '../shared-identity.ts';
 
-export class TrackedLock implements LockTrackedForEarlyRelease {
+export class TrackedLock {
   /** The lock's leadership terms, as derived from watch events. Empty if the lock is not used for leader election. */
   history: LockLeadershipHistory = emptyLeadershipHistory;
   /**
@@ -29,9 +19,6 @@ export class TrackedLock implements LockTrackedForEarlyRelease {
   reviewed: LockLeadershipHistory = emptyLeadershipHistory;
   /** The lock's state at the holder's last renewal, kept if a later write, such as a release, has changed the lock. Otherwise null. */
   renewed: ObservedStoredLock | null = null;
-  pace: HolderRenewalTiming | null = null;
-  holding: LateHolderInvestigation | null = null;
-  declaration: HolderDeclaredDead | null = null;
   trouble: LockLossEvidence | null = null;
   suspect: LongRenewalGap | null = null;
   /** Detects several processes that renew under one holder identity. Null until the watch shows an update of a held lock. */

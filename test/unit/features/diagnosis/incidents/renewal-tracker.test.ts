@@ -14,8 +14,7 @@ import { trackerOf } from '../../../../support/renewals.ts';
 class World {
   readonly memories = new LockMemories<TrackedLock>({ locksMax: 1 });
   readonly heard: TrackedLockChange[] = [];
-  readonly tracker = trackerOf(this.memories, { nowMs: () => this.nowMs, isCovered: () => this.isCovered });
-  isCovered = false;
+  readonly tracker = trackerOf(this.memories, { nowMs: () => this.nowMs });
   #second = 0;
 
   constructor() {
@@ -122,34 +121,22 @@ test('a renewal ends a silence, and the next silence is noticed too', () => {
   expect([999, 1_000].map(silentAfter)).toEqual([0, 1]);
 });
 
-test('a policy covers a lock from its next renewal on, and until the first one without the policy', () => {
-  const world = new World();
-  world.isCovered = true;
-  world.write(2).write(2).write(2);
-  expect([...world.tracker.covered].map(({ pace }) => pace?.rhythm.gapsMs)).toEqual([[2_000, 2_000]]);
-  world.isCovered = false;
-  world.write(2);
-  expect([world.tracker.covered.size, world.heard.length]).toEqual([0, 2]);
-});
-
 test('a deleted lock leaves nothing behind once its memory is swept', () => {
   const world = new World();
   const { tracker, memories } = world;
-  world.isCovered = true;
   world.write(2).memories.deleted(orders, null, monotonicMs(13_000));
-  expect([tracker.get(orders)?.term, tracker.covered.size]).toEqual([null, 0]);
+  expect(tracker.get(orders)?.term).toBeNull();
   memories.listed('Lease');
   memories.sweep(monotonicMs(100_000));
   expect([...tracker.all()]).toEqual([]);
 });
 
-test('a lock that is evicted is no longer covered, and the listeners hear of it', () => {
+test('a lock that is evicted is no longer tracked, and the listeners hear of it', () => {
   const world = new World();
-  world.isCovered = true;
   world.write(2);
   const other = { ...orders, name: 'other' };
   world.memories.stored(other, readLock('Lease', lease(other, { holder: null })), monotonicMs(13_000), true);
-  expect([world.tracker.get(orders), world.tracker.covered.size]).toEqual([undefined, 0]);
+  expect(world.tracker.get(orders)).toBeUndefined();
   expect(world.heard.at(-1)).toMatchObject({ lock: orders, after: null });
 });
 

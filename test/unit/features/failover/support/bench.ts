@@ -15,12 +15,10 @@ import { EarlyReleaseController } from '../../../../../src/features/failover/fai
 import type { LockFence } from '../../../../../src/features/fences/api.ts';
 import { fencePolicyAndBindings } from '../../../../../src/features/fences/objects.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
-import type { TrackedLock } from '../../../../../src/features/diagnosis/incidents/tracked-lock.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import type { DeadHolderSettings } from '../../../../../src/policy/policy.ts';
 import { ApiServer, type Caller } from '../../../../simulation/api-server/api-server.ts';
-import { trackerOf } from '../../../../support/renewals.ts';
 
 export const startMs = Date.parse('2026-03-01T12:00:00Z');
 export const pod: PodRef = { namespace: 'team', name: 'op-0', uid: 'uid-1' };
@@ -69,7 +67,7 @@ export class Bench {
   readonly faultUntil = { watch: 0, reads: 0, writes: 0, replica: 0 };
   /** Called with each request before it is answered. It may throw. */
   onRequest: (request: KubeRequest) => void = () => undefined;
-  readonly #memories = new LockMemories<TrackedLock>();
+  readonly #memories = new LockMemories();
   readonly #term = new AbortController();
   readonly #api = new ApiServer({ nowMs: () => Date.now() });
   /** The open watches, and the function that stops the events of each. */
@@ -87,12 +85,7 @@ export class Bench {
     };
     const deadHolderFor = ({ name }: LockRef): DeadHolderSettings =>
       name === heartbeat.name ? { action: 'Wait', container: null } : this.deadHolder;
-    const renewals = trackerOf(this.#memories, {
-      nowMs: () => Date.now(),
-      isCovered: (lock) => deadHolderFor(lock).action !== 'Wait',
-    });
     this.failover = new EarlyReleaseController({
-      renewals,
       client,
       namespace: heartbeat.namespace,
       deadHolderFor,
@@ -105,7 +98,7 @@ export class Bench {
       sleep: (ms, signal) => sleep(ms, signal).then(() => this.#after('replica')),
       logger: { info: log, warn: log, error: log },
     });
-    renewals.onChange(({ tracked, before }) => this.failover.changed(tracked, before));
+    this.#memories.onShown((...change) => this.failover.shown(...change));
     const { signal } = this.#term;
     void this.failover.run({
       signal,
