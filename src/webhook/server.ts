@@ -1,62 +1,46 @@
-/**
- * Wires together the components of `lockwarden serve`. Each component is created once, receives the earlier components that it needs, and
- * joins one of the start-order groups in `components.ts`.
- */
-import { periodicTask, untilAborted } from '../runtime/ports.ts';
-import type { Clock } from '../runtime/clock.ts';
-import type { ServeConfig } from './replica/config.ts';
+/** Wires the webhook's components together. Each is created once, gets the earlier ones that it needs, and joins a group of `components.ts`. */
+import type { ReloadableTlsServer } from '../certificates/serving-certificate.ts';
 import type { LockRef } from '../core/lock.ts';
-import type { DecisionListener } from './judge/handler.ts';
-import type { ObservedLock } from './judge/lock-table.ts';
-import { processPauseCheckEveryMs } from './judge/pauses.ts';
-import type { Protection } from '../features/protection/protection.ts';
-import { Metrics } from './metrics/metrics.ts';
-import type { Log } from './log/logger.ts';
-import { RecentRejectionsStore } from './log/recent-rejections.ts';
-import { processStartLogMessage } from './log/record.ts';
-import { HeartbeatLeaseRenewer } from './heartbeat/heartbeat.ts';
-import { StandInReconciler } from '../features/stand-in/reconciler.ts';
-import type { Readiness } from './https/readiness.ts';
-import * as adapters from './adapters.ts';
-import { WebhookBypassMonitor } from '../features/bypasses/bypass-check.ts';
-import { createWebhookBypassReporter } from '../features/bypasses/reporter.ts';
-import { FrozenLeaseViewDetector } from '../features/stand-in/frozen-view-check.ts';
+import type { Clock } from '../runtime/clock.ts';
+import { periodicTask, untilAborted } from '../runtime/ports.ts';
 import { ApiServerProber } from './canary/prober.ts';
-import { LockProtectionReporter } from '../features/protection/protection-report.ts';
-import { ReplicaCertificates } from './replica/replica-certificates.ts';
-import { ReplicaRoster } from './replica/roster.ts';
-import { ComponentLifecycleManager } from './replica/components.ts';
-import { connectToApiServerAtStartup } from './replica/connect.ts';
-import { createReplicaDependencies, type ReplicaDependencies } from './replica/context.ts';
 import { createPodAccessCheckLoop } from './facts/access-checks.ts';
 import { HolderPodResolver } from './facts/holders.ts';
 import { LockFactsConfigMapSyncer } from './facts/shared-facts.ts';
-import { FlappingLockReporter } from '../features/diagnosis/warnings/flapping-locks.ts';
-import { LockLossInvestigator } from '../features/diagnosis/incidents/recorder.ts';
-import { LockLossReporter } from '../features/diagnosis/incidents/reporter.ts';
-import { Leadership } from './replica/leadership.ts';
-import { LockStatistics } from '../features/diagnosis/warnings/lock-statistics.ts';
-import { LockWatches } from './replica/lock-watch.ts';
-import { CandidateLockoutReporter } from '../features/lockouts/reporter.ts';
-import { NearlyExpiredLeaseReporter } from '../features/diagnosis/warnings/near-misses.ts';
-import { createNodeJsPlatform, type Platform } from './replica/platform.ts';
+import type { Replica } from './feature.ts';
+import { HeartbeatLeaseRenewer } from './heartbeat/heartbeat.ts';
+import type { Readiness } from './https/readiness.ts';
+import type { DecisionListener, PolicyWarnings } from './judge/handler.ts';
+import type { ObservedLock } from './judge/lock-table.ts';
+import { processPauseCheckEveryMs } from './judge/pauses.ts';
+import { AdmissionDecisionReporter, type RecordListener } from './log/decision-reporter.ts';
+import type { Log } from './log/logger.ts';
+import { RecentRejectionsStore } from './log/recent-rejections.ts';
+import { processStartLogMessage } from './log/record.ts';
+import { Metrics } from './metrics/metrics.ts';
 import { PolicyWatch } from './policies/policies.ts';
-import { PolicyMistakeChecker } from '../features/lint/policy-checks.ts';
 import { PolicyStatusWriter } from './policies/policy-status.ts';
-import { ServiceAccountNameWatch } from '../features/lint/service-accounts.ts';
 import { LocksUnderPolicyTest } from './policies/tested-locks.ts';
-import { SharedHolderIdentityReporter } from '../features/diagnosis/warnings/shared-identities.ts';
+import { ComponentLifecycleManager } from './replica/components.ts';
+import type { ServeConfig } from './replica/config.ts';
+import { connectToApiServerAtStartup } from './replica/connect.ts';
+import { createReplicaDependencies, type ReplicaDependencies } from './replica/context.ts';
+import { createEventRecorder } from './replica/events.ts';
+import { Leadership } from './replica/leadership.ts';
+import { LockWatches } from './replica/lock-watch.ts';
+import { createNodeJsPlatform, type Platform, type WebhookListener } from './replica/platform.ts';
+import { ReplicaCertificates } from './replica/replica-certificates.ts';
+import { ReplicaRoster } from './replica/roster.ts';
+import { WebhookConfigurationWriter } from './replica/webhook-writer.ts';
 import { shutdownDeadline, takeReplicaOutOfService } from './shutdown.ts';
-import { ActivitySummaryConfigMapWriter } from '../features/summary/writer.ts';
 import { SuspensionWatch } from './suspension-watch.ts';
 import { WebhookConfigDeletionDetector } from './turn-off-watch.ts';
-import { RivalWorkloadReporter } from '../features/diagnosis/warnings/two-workloads.ts';
 import { createWebhookServer } from './webhook-server.ts';
-import { WebhookConfigurationWriter } from './replica/webhook-writer.ts';
 
-export interface ServerOptions {
+export interface ServerOptions<Features> {
   readonly log: Log;
   readonly clock: Clock;
+  readonly addFeatures: (replica: Replica) => Features;
   readonly metrics?: Metrics;
   /** The source of API clients, listeners and timers. The default uses this machine, and the cluster in the kubeconfig. */
   readonly platform?: Platform;
@@ -76,31 +60,44 @@ function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManag
     memories.pauses.runs(clock.monotonicMs()),
   );
   for (const each of [context.sync, sweep, pulse]) add('background', each);
-  // Two Event recorders have separate queues, so that a flood of rejections cannot displace the Events about lockwarden itself.
-  const events = add('background', adapters.createEventRecorder(context));
-  const lockEvents = add('background', adapters.createEventRecorder(context));
+  const events = add('background', createEventRecorder(context));
+  const lockEvents = add('background', createEventRecorder(context));
   const locks = add('background', new LockWatches(context));
   const policies = add('background', new PolicyWatch({ ...context, locks }));
+  const { store } = policies;
   const facts = add('background', new LockFactsConfigMapSyncer(context));
   memories.onFacts((lock, ownFacts) => facts.publish(lock, ownFacts));
   const holders = add('background', new HolderPodResolver(context));
-  const onDecision: { readonly decided: DecisionListener }[] = [holders];
   add('background', createPodAccessCheckLoop(context));
-  const accounts = add('background', new ServiceAccountNameWatch(context));
-  const checks = new PolicyMistakeChecker({ ...context, store: policies.store, holders, accounts });
+  const tested = new LocksUnderPolicyTest({ ...context, store });
+  return { events, lockEvents, locks, policies, store, holders, tested };
+}
+
+function addReports(context: ReplicaDependencies, { add }: ComponentLifecycleManager, state: State) {
+  const { policies, lockEvents: events, holders, tested } = state;
+  const { config, metrics, logger: log } = context;
   const recent = new RecentRejectionsStore();
-  const tested = new LocksUnderPolicyTest({ ...context, store: policies.store });
+  const listeners: RecordListener[] = [];
+  const outputs = { log, events, recent, policies, listeners, dropped: metrics.reviewsDropped };
+  const reporter = add(
+    'reporting',
+    new AdmissionDecisionReporter({ ...context, ...outputs, instance: config.replicaName }),
+  );
+  const hearers: { listener: DecisionListener; withTests: boolean }[] = [];
+  const onDecision: Replica['onDecision'] = (listener, { withTests } = { withTests: false }) =>
+    void hearers.push({ listener, withTests });
+  onDecision((write, decision) => holders.decided(write, decision), { withTests: true });
+  onDecision((...review) => reporter.report(...review));
+  const report: DecisionListener = (write, decision, reviewUid) => {
+    const isTested = tested.has(write.lock);
+    for (const { listener, withTests } of hearers)
+      if (withTests || !isTested) listener(write, decision, reviewUid);
+  };
   return {
-    events,
-    lockEvents,
-    locks,
-    policies,
-    store: policies.store,
-    holders,
-    checks,
     recent,
-    tested,
+    report,
     onDecision,
+    onRecord: (listener: RecordListener) => void listeners.push(listener),
   };
 }
 
@@ -108,21 +105,21 @@ function addPorts(
   context: ReplicaDependencies,
   { add }: ComponentLifecycleManager,
   platform: Platform,
-  state: State,
+  { store, tested }: State,
+  report: DecisionListener,
 ) {
   const { config, client, logger } = context;
-  const { store, checks, recent, tested, onDecision } = state;
-  const report: DecisionListener = (...review) => onDecision.forEach((each) => each.decided(...review));
+  const warners: PolicyWarnings[] = [];
+  const warn: PolicyWarnings = (request) => warners.flatMap((each) => each(request));
   const health = platform.createHealthServer(context.readiness, context.metrics.registry);
   const webhook = createWebhookServer(
     context,
     store,
     { report },
     platform.createWebhookListener,
-    checks,
+    warn,
     tested,
   );
-  const readApi = config.readPort === null ? null : adapters.createReadApi(context, store, recent);
   const listen = async (): Promise<void> => {
     logger.info(
       { healthPort: await health.listen(config.healthPort, config.bindAddress) },
@@ -130,67 +127,49 @@ function addPorts(
     );
     context.identity.port = await webhook.listen(config.port, config.bindAddress);
     logger.info({ port: context.identity.port, server: client.server }, 'webhook listening');
-    const readPort = await readApi?.listen(config.readPort ?? 0, config.bindAddress);
-    if (readPort !== undefined) logger.info({ readPort }, 'read API listening');
   };
-  add('process', { start: listen, stop: () => health.close() });
-  add('process', {
+  add('ports', { start: listen, stop: () => health.close() });
+  add('client', {
     start: (stopping) => connectToApiServerAtStartup(context, stopping),
     stop: () => client.close(),
   });
-  add('service', { stop: () => readApi?.close() });
-  return { webhook, servers: readApi === null ? [webhook] : [webhook, readApi] };
+  return { webhook, warnOnPolicies: (each: PolicyWarnings) => void warners.push(each) };
 }
 
 function addTasks(
   context: ReplicaDependencies,
-  components: ComponentLifecycleManager,
+  { add, lead, leaderTasks }: ComponentLifecycleManager,
   platform: Platform,
-  state: State,
-  ports: Ports,
+  { events, policies, store }: State,
+  webhook: WebhookListener,
 ) {
-  const { add, lead, leaderTasks } = components;
   const { config, sync, logger } = context;
-  const { events, lockEvents, policies, store, holders, checks } = state;
-  const { webhook, servers } = ports;
   const electionClient = context.failures.observe(platform.createClient());
   const leadership = new Leadership({ ...context, electionClient, events });
   policies.on('change', () => leadership.wakeTasks());
   void sync.done.then(() => leadership.wakeTasks());
   const roster = add('background', new ReplicaRoster({ ...context, leadership }));
+  const servers: ReloadableTlsServer[] = [webhook];
   const forCertificates = { ...context, servers, events, leadership, roster, issuer: platform.issuer };
   const certificates = lead(add('background', new ReplicaCertificates(forCertificates)));
   const webhookWriter = lead(
     add('background', new WebhookConfigurationWriter({ ...context, store, certificates })),
   );
   const heartbeat = config.standIn ? new HeartbeatLeaseRenewer(context) : null;
-  const standInKeeper = lead(new StandInReconciler({ ...context, heartbeat }, store));
-  if (config.fences) lead(adapters.createFenceReconciler(context, store, checks));
-  const { renewals, failover } = adapters.createFailoverAndRenewalTracker(
-    context,
-    store,
-    lockEvents,
-    state.tested,
-  );
-  lead(failover);
 
   let started: HeartbeatLeaseRenewer | null = null;
+  const removals: ((hurry: AbortSignal) => Promise<void>)[] = [];
   add('service', { start: () => (started = heartbeat)?.start() });
   add('service', { start: () => leadership.start(leaderTasks) });
   const stop = (hurry: AbortSignal) =>
     takeReplicaOutOfService(
-      { ...context, leadership, roster, webhookWriter, standInKeeper, webhook, heartbeat: started },
+      { ...context, leadership, roster, webhookWriter, removals, webhook, heartbeat: started },
       hurry,
     );
   add('service', { stop });
 
   const canary = add('checks', new ApiServerProber({ ...context, webhookWriter, heartbeat }));
-  if (heartbeat !== null) lead(new FrozenLeaseViewDetector({ ...context, heartbeat, standInKeeper, canary }));
-  const forReport = { ...context, store, holders, roster, webhookWriter, standInKeeper, heartbeat, canary };
-  const protection = lead(new LockProtectionReporter(forReport));
-  renewals.onChange(({ before, after }) => protection.shown(before, after));
-  const forStatuses = { ...context, policies, checks, leadership, failover, standInKeeper, protection };
-  const statuses = add('background', new PolicyStatusWriter(forStatuses));
+  const statuses = add('background', new PolicyStatusWriter({ ...context, policies, leadership }));
   const refreshStatuses = (): void => void statuses.refresh();
   add('background', periodicTask(tickMs, context.sleep, refreshStatuses));
   policies.on('update', refreshStatuses);
@@ -205,85 +184,28 @@ function addTasks(
 
   add('checks', { start: (stopping) => Promise.race([webhookWriter.registered, untilAborted(stopping)]) });
   add('checks', { start: () => logger.info({}, 'lockwarden registered') });
-  add('checks', { start: () => void sync.done.then(() => standInKeeper.enable()) });
-  return { roster, webhookWriter, renewals, canary, protection };
-}
-
-/** Adds the components that report on locks. None of them can change an admission decision. */
-function addReports(
-  context: ReplicaDependencies,
-  { add }: ComponentLifecycleManager,
-  state: State,
-  tasks: Tasks,
-): void {
-  const { lockEvents: events, locks, policies, store, recent, tested, onDecision } = state;
-  const { roster, webhookWriter, renewals, canary, protection } = tasks;
-  const summary = add('background', new ActivitySummaryConfigMapWriter({ ...context, canary, roster }));
-  const decisions = add(
-    'reporting',
-    adapters.createDecisionReporter(context, { policies, recent, events, summary }),
-  );
-  // `lockwarden test` stages thefts on purpose, so admission decisions about a lock that it is testing are not reported.
-  const onRealDecision = (report: DecisionListener): void => {
-    onDecision.push({
-      decided: (write, decision, reviewUid) => {
-        if (!tested.has(write.lock)) report(write, decision, reviewUid);
-      },
-    });
+  const hooks: Pick<Replica, 'serveTls' | 'onUnregister' | 'describePolicies'> = {
+    serveTls: (listener) => void servers.push(listener),
+    onUnregister: (remove) => void removals.push(remove),
+    describePolicies: (conditions) => statuses.describeWith(conditions),
   };
-  onRealDecision((...review) => decisions.report(...review));
-
-  const statistics = new LockStatistics({ ...context, isTested: (lock) => tested.has(lock) });
-  context.memories.onShown((lock, before, after) => statistics.measureLag(lock, before, after));
-  renewals.onChange(({ lock, before, after }) => statistics.record(lock, before, after));
-  const nearMisses = new NearlyExpiredLeaseReporter({ ...context, events });
-  // Events about flapping locks, competing workloads and shared identities get a recorder of their own. The CLI relies on these Events, so
-  // a flood of rejections must not displace them.
-  const findingEvents = add('background', adapters.createEventRecorder(context));
-  const flapping = new FlappingLockReporter({ ...context, events: findingEvents });
-  const moves = add('background', new RivalWorkloadReporter({ ...context, renewals, events: findingEvents }));
-  renewals.onChange((change) => {
-    if (!tested.has(change.lock)) for (const each of [nearMisses, flapping, moves]) each.changed(change);
-  });
-  const sharing = new SharedHolderIdentityReporter({ ...context, events: findingEvents });
-  renewals.onWrite((tracked, before, after) => sharing.stored(tracked, before, after));
-  const lockouts = add('background', new CandidateLockoutReporter(context));
-
-  const report = createWebhookBypassReporter(context, events, summary);
-  const bypasses = new WebhookBypassMonitor({ ...context, store, protection, webhookWriter, roster, report });
-  add('background', bypasses);
-  locks.onEvent((lock, before, stored, isDeleted) => {
-    if (!tested.has(lock)) bypasses.event(lock, before, stored, isDeleted);
-  });
-  // The detection of writes that bypassed the webhook also receives the decisions about locks that `lockwarden test` is using. Another
-  // replica may not know of the test yet, and would otherwise report an allowed write as a bypass.
-  onDecision.push(bypasses);
-
-  const reporter = new LockLossReporter({ ...context, events, summary });
-  const incidents = add('background', new LockLossInvestigator({ ...context, renewals, bypasses, reporter }));
-  renewals.onChange((change) => incidents.changed(change));
-  recent.subscribe(({ record }) => incidents.refused(record));
-  for (const each of [sharing, lockouts, incidents])
-    onRealDecision((write, decision) => each.decided(write, decision));
-  context.metrics.incidents.leaderless.follow(() => incidents.leaderless);
+  return { roster, webhookWriter, heartbeat, canary, ...hooks };
 }
 
 type State = ReturnType<typeof addState>;
-type Ports = ReturnType<typeof addPorts>;
-type Tasks = ReturnType<typeof addTasks>;
 
 /** One replica of lockwarden. `start` and `stop` may be called in any order, and `stop` more than once. */
-export class Server {
+export class Server<Features = unknown> {
+  readonly features: Features;
   readonly readiness: Readiness;
   readonly #context: ReplicaDependencies;
-  readonly #protection: LockProtectionReporter;
   readonly #components = new ComponentLifecycleManager();
   readonly #stopping = new AbortController();
   readonly #hurrying = new AbortController();
   #stopped: Promise<void> | null = null;
 
   /** @throws LockwardenError when the kubeconfig cannot be used */
-  constructor(config: ServeConfig, options: ServerOptions) {
+  constructor(config: ServeConfig, options: ServerOptions<Features>) {
     const {
       log: logger,
       clock,
@@ -293,11 +215,22 @@ export class Server {
     const client = platform.createClient();
     const plain = createReplicaDependencies(config, { client, clock, logger, metrics }, platform.sleep);
     const context = { ...plain, client: plain.failures.observe(client) };
-    const state = addState(context, this.#components);
-    const ports = addPorts(context, this.#components, platform, state);
-    const tasks = addTasks(context, this.#components, platform, state, ports);
-    addReports(context, this.#components, state, tasks);
-    [this.#context, this.#protection, this.readiness] = [context, tasks.protection, context.readiness];
+    const components = this.#components;
+    const state = addState(context, components);
+    const { report, ...reports } = addReports(context, components, state);
+    const { webhook, warnOnPolicies } = addPorts(context, components, platform, state, report);
+    const tasks = addTasks(context, components, platform, state, webhook);
+    const { add, lead } = components;
+    this.features = options.addFeatures({
+      context,
+      add,
+      lead,
+      warnOnPolicies,
+      ...state,
+      ...reports,
+      ...tasks,
+    });
+    [this.#context, this.readiness] = [context, context.readiness];
   }
 
   /**
@@ -308,10 +241,6 @@ export class Server {
    */
   start(): Promise<void> {
     return this.#components.start(this.#stopping.signal);
-  }
-
-  protectionOf(lock: LockRef): Protection {
-    return this.#protection.of(lock).now;
   }
 
   shown(lock: LockRef): ObservedLock | null {

@@ -18,7 +18,7 @@ export interface ShutdownOptions extends Shared {
   readonly roster: { leave(signal: AbortSignal): Promise<boolean> };
   readonly leadership: { resign(): Promise<void> };
   readonly webhookWriter: { remove(signal: AbortSignal): Promise<void> };
-  readonly standInKeeper: { remove(signal: AbortSignal): Promise<void> };
+  readonly removals: readonly ((signal: AbortSignal) => Promise<void>)[];
   readonly webhook: Pick<HttpsListener, 'drain'>;
 }
 
@@ -100,14 +100,10 @@ async function announce(options: ShutdownOptions, hurry: AbortSignal): Promise<v
 }
 
 async function unregister(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
-  const { logger, webhookWriter, standInKeeper } = options;
+  const { logger, webhookWriter, removals } = options;
   await webhookWriter.remove(hurry).catch((error: unknown) => {
     const remedy = 'kubectl delete validatingwebhookconfiguration lockwarden';
     logger.error({ reason: messageOf(error), remedy }, 'webhook configuration not removed');
   });
-  await standInKeeper.remove(hurry).catch((error: unknown) => {
-    const kinds = 'validatingadmissionpolicybindings,validatingadmissionpolicies';
-    const remedy = `kubectl delete ${kinds} -l app.kubernetes.io/component=switch`;
-    logger.error({ reason: messageOf(error), remedy }, 'switch not removed');
-  });
+  for (const remove of removals) await remove(hurry);
 }

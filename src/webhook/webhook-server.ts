@@ -1,7 +1,11 @@
 /** Creates the webhook's HTTPS listener, and connects it to the logic that decides whether to allow a write to a lock. */
 import { lockExists } from '../kube-client/lock-exists.ts';
 import { LockUpdateWaiter } from './judge/update-waiter.ts';
-import { createAdmissionRequestHandler, type DecisionListener } from './judge/handler.ts';
+import {
+  createAdmissionRequestHandler,
+  type DecisionListener,
+  type PolicyWarnings,
+} from './judge/handler.ts';
 import { Judge } from './judge/judge.ts';
 import type { LockRef } from '../core/lock.ts';
 import { HolderProcessChecker } from '../kube-client/holder-processes.ts';
@@ -13,7 +17,6 @@ import type { PolicyStore } from '../policy/store.ts';
 import { replicaFailuresAsWarnings } from './replica/stored-failures.ts';
 import type { CommonDependencyKeys, PickDependencies } from './replica/context.ts';
 import { LockFactsConfigMapReader } from './facts/published-facts.ts';
-import type { PolicyMistakeChecker } from '../features/lint/policy-checks.ts';
 import type { LocksUnderPolicyTest } from './policies/tested-locks.ts';
 import { createHttpsListener, type WebhookListener } from './replica/platform.ts';
 
@@ -28,7 +31,7 @@ export function createWebhookServer(
   store: PolicyStore,
   reporter: Pick<AdmissionDecisionReporter, 'report'>,
   createListener = createHttpsListener,
-  checks?: PolicyMistakeChecker,
+  warn?: PolicyWarnings,
   tested?: LocksUnderPolicyTest,
 ): WebhookListener {
   const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = options;
@@ -63,7 +66,7 @@ export function createWebhookServer(
     metrics,
   });
   const app = {
-    judge: createAdmissionRequestHandler(judge, reportAfterAnswer(reporter, log), checks?.reviewer, () =>
+    judge: createAdmissionRequestHandler(judge, reportAfterAnswer(reporter, log), warn, () =>
       replicaFailuresAsWarnings(options.failures.current),
     ),
     settingsFor,

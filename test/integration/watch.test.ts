@@ -4,7 +4,6 @@ import { timerSleep } from '../../src/runtime/ports.ts';
 import { LockMemories } from '../../src/webhook/judge/lock-memories.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { LockWatches } from '../../src/webhook/replica/lock-watch.ts';
-import type { TrackedLock } from '../../src/features/diagnosis/incidents/tracked-lock.ts';
 import { createKubeClient, type KubeClient, type KubeStream } from '../../src/kube-client/client.ts';
 import { KubeError } from '../../src/kube-client/errors.ts';
 import { isObject, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
@@ -164,7 +163,7 @@ describe('leases', () => {
 
 describe('the Leases of nodes', () => {
   const nodes = (): Namespace => new Namespace(client, nodeLeaseNamespace);
-  const memories = new LockMemories<TrackedLock>();
+  const memories = new LockMemories();
   const known = (namespace: string): readonly string[] =>
     [...memories.locks()].filter((lock) => lock.namespace === namespace).map(({ name }) => name);
   let watches: LockWatches;

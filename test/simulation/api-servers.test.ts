@@ -54,7 +54,7 @@ test.for(exposures)('the stand-in protects an API server that cannot reach the w
   playFault('one API server cannot reach the webhook', { connectedTo: 'well', exposure }, async (fault) => {
     const { scenario, failing, workload, stealThrough } = fault;
     const { leaders } = workload;
-    expect(scenario.leader.server.protectionOf(workload.lock).state).not.toBe('Enforcing');
+    expect(scenario.leader.protectionOf(workload.lock).state).not.toBe('Enforcing');
     expect(await stealThrough(failing, 'takes the lock')).toBe(false);
     await workload.ledgerOf('Lease').nextRenewal();
     await scenario.wait(500);
@@ -90,7 +90,7 @@ test('a wrong clock of one API server is a gap, and does not delay the next lead
     'the clock of one API server is wrong',
     { connectedTo: 'well' },
     async ({ scenario, workload }) => {
-      expect(scenario.leader.server.protectionOf(workload.lock).state).not.toBe('Enforcing');
+      expect(scenario.leader.protectionOf(workload.lock).state).not.toBe('Enforcing');
       for (const pod of workload.leaders) pod.kill();
       await scenario.within(25_000, 'another candidate leads', () => workload.leaders.length > 0);
     },

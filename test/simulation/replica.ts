@@ -8,6 +8,8 @@ import { leaderLostLogMessage } from '../../src/features/diagnosis/incident-reco
 import type { AdmissionReviewResponse } from '../../src/webhook/judge/response.ts';
 import { parseReview } from '../../src/webhook/judge/review.ts';
 import { jsonValueAt, type JsonObject } from '../../src/core/locks/json.ts';
+import type { LockRef } from '../../src/core/lock.ts';
+import type { Protection } from '../../src/features/protection/protection.ts';
 import { Metrics } from '../../src/webhook/metrics/metrics.ts';
 import type { Log } from '../../src/webhook/log/logger.ts';
 import type { Platform, WebhookListener } from '../../src/webhook/replica/platform.ts';
@@ -17,6 +19,7 @@ import type { Readiness, InformationalReadyzCheck } from '../../src/webhook/http
 import type { Cluster } from './cluster.ts';
 import { podUser } from './pod.ts';
 import { Process, type Machine } from './process.ts';
+import { addFeatures } from '../../src/features/all.ts';
 
 export const ownNamespace = 'lockwarden-system';
 export const webhookHost = 'lockwarden.invalid';
@@ -66,7 +69,7 @@ export class Replica {
   readonly name: string;
   readonly process: Process;
   readonly machine: Machine = { aheadMs: 0 };
-  readonly server: Server;
+  readonly server: Server<ReturnType<typeof addFeatures>>;
   readonly metrics: Metrics;
   readonly lifetimes: CertificateLifetimes;
   /** Whether its certificate comes from somebody else. */
@@ -91,10 +94,15 @@ export class Replica {
     this.server = new Server(config, {
       log: this.#logger(),
       clock,
+      addFeatures,
       metrics: this.metrics,
       platform: this.#platform(),
     });
     void this.server.start();
+  }
+
+  protectionOf(lock: LockRef): Protection {
+    return this.server.features.protection.of(lock).now;
   }
 
   get leads(): boolean {

@@ -3,13 +3,9 @@ import {
   RenewalTracker,
   type RenewalTrackerOptions,
 } from '../../src/features/diagnosis/incidents/renewal-tracker.ts';
-import type { TrackedLock } from '../../src/features/diagnosis/incidents/tracked-lock.ts';
 
 /** A tracker that follows `memories`, as in a replica. */
-export function trackerOf(
-  memories: LockMemories<TrackedLock>,
-  options: Partial<RenewalTrackerOptions>,
-): RenewalTracker {
+export function trackerOf(memories: LockMemories, options: Partial<RenewalTrackerOptions>): RenewalTracker {
   const defaults = { ownNamespace: 'own', nowMs: () => 0, memories };
   const tracker = new RenewalTracker({ ...defaults, ...options });
   memories.onShown((lock, before, after) => tracker.shown(lock, before, after));

@@ -13,11 +13,7 @@ import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
 import { readServedResources } from '../../features/fences/served.ts';
 import { notReadyReasonsWithoutPolicy } from '../../features/fences/status.ts';
 import { lintOverriddenValuesForLock } from '../../features/lint/combinations.ts';
-import {
-  mayRejectTakeoverOfExpiredLock,
-  checkHolderCanBeReelected,
-  type LockRecordWithHolderUser,
-} from '../../features/lint/lock-out.ts';
+import { mayRejectTakeoverOfExpiredLock, checkHolderCanBeReelected } from '../../features/lint/lock-out.ts';
 import { describeLintRemark } from '../../features/lint/policy-remarks.ts';
 import { lintExemptUserAndGroupNames } from '../../features/lint/subjects.ts';
 import { textAt } from '../../core/locks/json.ts';
@@ -35,6 +31,7 @@ import {
   canFencedAccountImpersonate,
 } from '../../inspect/cluster/impersonation.ts';
 import type { FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
+import type { LockRecordWithHolderUser } from '../../webhook/facts/holders.ts';
 
 /** The problems in a lock's policies, each as a clause of a sentence. `holding` is null if nobody holds the lock. Pure. */
 export function policyProblemsOfLock(

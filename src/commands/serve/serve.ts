@@ -5,6 +5,7 @@ import { Server } from '../../webhook/server.ts';
 import { createLoggerWithFlushAndClose } from '../../webhook/log/logger.ts';
 import { createMetrics } from '../../webhook/metrics/metrics.ts';
 import { listenForShutdownSignals } from '../cli/signals.ts';
+import { addFeatures } from '../../features/all.ts';
 
 const standardOutput = 1;
 /** LIMIT: after shutdown, standard error has this long to drain before the exit is forced. The log is already flushed by then. */
@@ -24,7 +25,7 @@ export async function runServeCommand(options: RawServeFlags): Promise<number> {
   const { log } = logging;
   process.once('exit', () => logging.flush());
   try {
-    const server = new Server(config, { log, clock, metrics });
+    const server = new Server(config, { log, clock, metrics, addFeatures });
     const { first, second } = listenForShutdownSignals();
     try {
       const signal = await Promise.race([server.start().then(() => first), first]);

@@ -1,6 +1,6 @@
 /** Reports a write that ended a lease without passing the webhook: in the log, an Event, the metrics and the summary ConfigMap. */
 import { createHash } from 'node:crypto';
-import { parseLockRef } from '../../core/lock.ts';
+import { lockKinds, parseLockRef } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import {
   webhookBypassEventAnnotation,
@@ -12,15 +12,22 @@ import {
 import type { KubernetesEventSink, PickDependencies } from '../../webhook/replica/context.ts';
 import type { ActivitySummaryConfigMapWriter } from '../summary/writer.ts';
 import type { WebhookBypassCallback } from './bypass-check.ts';
+import { initCounterSeriesAtZero } from '../../webhook/metrics/registry.ts';
 
 export function createWebhookBypassReporter(
   { logger, metrics }: PickDependencies<'logger' | 'metrics'>,
   events: KubernetesEventSink,
   summary: Pick<ActivitySummaryConfigMapWriter, 'bypassed'>,
 ): WebhookBypassCallback {
+  const count = metrics.registry.counter(
+    'lockwarden_bypasses_total',
+    'Stored writes that ended a live lease, and that no replica had allowed. One replica counts each.',
+    'kind',
+  );
+  initCounterSeriesAtZero(count, { kind: lockKinds });
   return (bypass, { uid, id }) => {
     const lock = parseLockRef(bypass.lock);
-    metrics.protection.bypasses.inc({ kind: lock.kind });
+    count.inc({ kind: lock.kind });
     // The keys of the log line are listed one by one, so that the test that tracks lockwarden's public log fields finds them in the source.
     const { change, holder, newHolder, atMs, unconfirmedBy } = bypass;
     const fields = { lock: bypass.lock, change, holder, newHolder, atMs, unconfirmedBy };

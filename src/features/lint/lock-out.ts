@@ -28,12 +28,7 @@ import {
   type PolicyFieldWithTrait,
 } from '../../policy/field-traits.ts';
 import { conditionDependsOnRequester, type Policy } from '../../policy/policy.ts';
-
-export interface LockRecordWithHolderUser {
-  readonly record: LockRecord;
-  /** The user who acquired the lock, as the API server authenticated it. Null if that user is not known. */
-  readonly requester: Requester | null;
-}
+import type { LockRecordWithHolderUser } from '../../webhook/facts/holders.ts';
 
 /** Whether a lock's holder could acquire it again. `unknown` means that this depends on the holder's unknown user or pod. */
 export type HolderReelectionVerdict =

@@ -3,21 +3,12 @@
  * is never rejected, because correcting a policy must not depend on lockwarden's approval.
  */
 import type { LockRef } from '../../core/lock.ts';
-import { lockFenceKindDefinition } from '../fences/api.ts';
-import { invalidFenceLintRemark, fenceProtectionGapLintRemarks } from '../fences/lint.ts';
-import {
-  countNamesInFenceSpec,
-  fenceSpecNamesPerNamespaceMax,
-  tooManyFenceSpecNamesMessage,
-} from '../fences/limits.ts';
-import { parseFence } from '../fences/parse.ts';
 import { lintAgainstPoliciesInCluster } from './combinations.ts';
 import { conflictsBetween } from './conflicts.ts';
 import {
   checkHolderCanBeReelected,
   mayRejectTakeoverOfExpiredLock,
   describeMissingServiceAccounts,
-  type LockRecordWithHolderUser,
 } from './lock-out.ts';
 import { lintRulesMissingRequiredSetting } from './needs.ts';
 import {
@@ -27,10 +18,11 @@ import {
   lintSinglePolicy,
 } from './policy-remarks.ts';
 import { asUnchecked } from '../../core/locks/json.ts';
-import { apiVersion } from '../../policy/api.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
+import type { LockRecordWithHolderUser } from '../../webhook/facts/holders.ts';
+import type { PolicyWarnings } from '../../webhook/judge/handler.ts';
 import type { AdmissionRequest } from '../../webhook/judge/review.ts';
 
 /** What a replica knows about the cluster, for warning of mistakes in a policy that is being written. */
@@ -60,6 +52,8 @@ const locksShownMax = 3;
 const unfinished = 'lockwarden had no time to check all of this; its status will say what is wrong';
 
 export class PolicyAdmissionLinter {
+  /** The checks of lockwarden's other kinds of object. They share a namespace's budget of time. */
+  readonly otherKinds = new Map<string, PolicyWarnings>();
   readonly #facts: ClusterStateForPolicyWarnings;
   /**
    * For each namespace, the time at which its budget of time for checking written policies is full again. The namespace that was checked
@@ -76,7 +70,7 @@ export class PolicyAdmissionLinter {
     const startedAt = monotonicMs();
     const paidAt = Math.max(startedAt, this.#paidAt.get(request.namespace) ?? 0);
     if (paidAt - startedAt > debtMsMax) return [unfinished];
-    const warnings = warningsForPolicyOrFence(request, (policy) => this.#inCluster(policy));
+    const warnings = this.otherKinds.get(request.kind.kind)?.(request) ?? this.#aboutPolicy(request);
     for (const [namespace, time] of this.#paidAt) {
       if (time > startedAt) break;
       this.#paidAt.delete(namespace);
@@ -84,6 +78,16 @@ export class PolicyAdmissionLinter {
     this.#paidAt.delete(request.namespace);
     this.#paidAt.set(request.namespace, paidAt + restFactor * (monotonicMs() - startedAt));
     return warnings;
+  }
+
+  #aboutPolicy({ kind, namespace, name, object }: AdmissionRequest): readonly string[] {
+    const ref: PolicyRef =
+      kind.kind === 'LockPolicy'
+        ? { kind: 'LockPolicy', namespace, name }
+        : { kind: 'ClusterLockPolicy', namespace: '', name };
+    const parsed = parsePolicy({ ref, generation: 1, spec: asUnchecked<{ spec: unknown }>(object).spec });
+    if (parsed.ok) return this.#inCluster(parsed.policy);
+    return parsed.faults.map(({ field, why }) => `lockwarden cannot use this policy: ${field}: ${why}`);
   }
 
   #inCluster(policy: Policy): readonly string[] {
@@ -195,32 +199,4 @@ function collect(steps: Iterable<readonly string[]>, found: string[], isLate: ()
     hasOverrun = isLate();
   }
   return true;
-}
-
-/** The admission warnings about a written policy or fence. For a valid policy, `inCluster` adds those that depend on the cluster. */
-export function warningsForPolicyOrFence(
-  { kind, namespace, name, object }: AdmissionRequest,
-  inCluster: (policy: Policy) => readonly string[] = () => [],
-): readonly string[] {
-  const { spec } = asUnchecked<{ spec: unknown }>(object);
-  if (kind.kind === lockFenceKindDefinition.kind)
-    return reviewFence({ namespace, name: name || 'generated' }, spec);
-  const ref: PolicyRef =
-    kind.kind === 'LockPolicy'
-      ? { kind: 'LockPolicy', namespace, name }
-      : { kind: 'ClusterLockPolicy', namespace: '', name };
-  const parsed = parsePolicy({ ref, generation: 1, spec });
-  if (parsed.ok) return inCluster(parsed.policy);
-  return parsed.faults.map(({ field, why }) => `lockwarden cannot use this policy: ${field}: ${why}`);
-}
-
-function reviewFence(metadata: object, spec: unknown): readonly string[] {
-  if (countNamesInFenceSpec(spec) > fenceSpecNamesPerNamespaceMax)
-    return [`this fence has no effect unless an administrator allows it: ${tooManyFenceSpecNamesMessage}`];
-  const parsed = parseFence({ apiVersion, kind: lockFenceKindDefinition.kind, metadata, spec });
-  return (
-    'faults' in parsed
-      ? parsed.faults.map(invalidFenceLintRemark)
-      : [...fenceProtectionGapLintRemarks(parsed.fence)]
-  ).map(describeLintRemark);
 }

@@ -65,7 +65,12 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
       outdatedIn: (configMap) => outdatedLockoutConfigMapKeys(configMap, options.nowMs()),
     });
     options.memories.onShown((lock, before, after) => this.#shown(lock, before, after));
-    options.metrics.protection.lockedOut.follow(() => this.#alarming().length);
+    options.metrics.registry
+      .computed(
+        'lockwarden_locked_out_locks',
+        'Locks that have no leader, and whose candidates this replica rejects.',
+      )
+      .follow(() => this.#alarming().length);
   }
 
   decided(write: LockWrite, decision: Decision): void {

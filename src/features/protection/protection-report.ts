@@ -69,8 +69,12 @@ export class LockProtectionReporter implements LeaderTask {
 
   constructor(options: Options) {
     this.#options = options;
-    for (const state of protectionStatesInOrder)
-      options.metrics.protection.locks.follow(() => this.#counts?.[state] ?? null, { state });
+    const gauge = options.metrics.registry.computed(
+      'lockwarden_locks_by_protection',
+      'Locks, by what their theft would meet. Only the leader reports them.',
+      'state',
+    );
+    for (const state of protectionStatesInOrder) gauge.follow(() => this.#counts?.[state] ?? null, { state });
   }
 
   get installation(): InstallationState {
@@ -94,7 +98,7 @@ export class LockProtectionReporter implements LeaderTask {
     const { lock, memory } = target;
     const protection = protectionOf(installation, target, settings);
     const isLeaseless =
-      memory.stored?.holder === null && this.#options.memories.entryOf(lock)?.notes?.isLeaseless === true;
+      memory.stored?.holder === null && this.#options.memories.entryOf(lock)?.isLeaseless === true;
     return isLeaseless && settings !== null ? protectionWithoutLeaseDuration(lock, protection) : protection;
   }
 

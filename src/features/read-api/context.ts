@@ -2,10 +2,10 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { LockDisplayState } from '../../webhook/judge/lock-view.ts';
-import type { Metrics } from '../../webhook/metrics/metrics.ts';
 import type { Log } from '../../webhook/log/logger.ts';
 import type { RecentRejectionsStore } from '../../webhook/log/recent-rejections.ts';
 import type { ReadApiLimits } from './limits.ts';
+import type { ReadApiMetrics } from './metrics.ts';
 
 export interface ReadApiDependencies {
   readonly client: Pick<KubeClient, 'request'>;
@@ -17,7 +17,7 @@ export interface ReadApiDependencies {
     /** Returns a lock's current state for the list of locks. Null if the lock was deleted meanwhile. */
     readonly viewOf: (lock: LockRef) => LockDisplayState | null;
   };
-  readonly metrics: Metrics['readApi'];
+  readonly metrics: ReadApiMetrics;
   readonly clock: Clock;
   /** Returns this replica's best estimate of the API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;

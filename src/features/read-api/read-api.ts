@@ -1,6 +1,6 @@
 /** The HTTPS listener of the read API, which serves locks and recent rejections. The API is off unless `--read-port` is set. */
 import type { RequestListener } from 'node:http';
-import type { Metrics } from '../../webhook/metrics/metrics.ts';
+import type { WebhookMetrics } from '../../webhook/metrics/metrics.ts';
 import { readApiRoot } from '../../webhook/replica/names.ts';
 import { HttpsListener } from '../../webhook/https/https.ts';
 import { createRouter } from '../../webhook/https/router.ts';
@@ -10,8 +10,8 @@ import { readApiConnectionLimits, readApiLimits } from './limits.ts';
 import { readApiResourceNames } from './query.ts';
 import { StatusError } from './status-error.ts';
 
-export interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits' | 'metrics'> {
-  readonly metrics: Pick<Metrics, 'readApi' | 'webhook'>;
+export interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits'> {
+  readonly connectionMetrics: WebhookMetrics;
 }
 
 /** LIMIT: the shutdown wait for read requests in flight. They take milliseconds, unless the API server is unresponsive. */
@@ -20,14 +20,14 @@ const graceMs = 2_000;
 export class ReadApi extends HttpsListener {
   readonly #handler: ReadApiRequestHandler;
 
-  constructor({ metrics, ...options }: ReadApiOptions, limits = readApiLimits) {
-    const handler = new ReadApiRequestHandler({ ...options, metrics: metrics.readApi, limits });
+  constructor({ connectionMetrics, ...options }: ReadApiOptions, limits = readApiLimits) {
+    const handler = new ReadApiRequestHandler({ ...options, limits });
     super({
       handler: routesOf(handler),
       limits: readApiConnectionLimits,
-      metrics: metrics.webhook,
+      metrics: connectionMetrics,
       errorBody: (code, message) => {
-        metrics.readApi.requests.inc({ resource: 'other', code: String(code) });
+        options.metrics.requests.inc({ resource: 'other', code: String(code) });
         return new StatusError(code, 'BadRequest', message).toStatus();
       },
       flag: '--read-port',

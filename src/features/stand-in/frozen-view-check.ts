@@ -22,7 +22,7 @@ import {
   type StaleLeaseCacheEvidence,
 } from './cache-evidence.ts';
 
-interface Options extends PickDependencies<CommonDependencyKeys | 'metrics' | 'nowMs', 'namespace'> {
+interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs', 'namespace'> {
   readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'record' | 'frozenViews' | 'foundFrozen'>;
   readonly standInKeeper: Pick<StandInReconciler, 'answersQuestion' | 'wake'>;
   readonly canary: Pick<ApiServerProber, 'addresses'>;
@@ -63,9 +63,11 @@ export class FrozenLeaseViewDetector implements LeaderTask {
 
   constructor(options: Options) {
     this.#options = options;
-    options.metrics.apiServers.frozenView.follow(
-      () => this.#sightings && Number(renewTimesInFrozenLeaseViews(this.#sightings).length > 0),
-    );
+  }
+
+  /** Null unless this replica is checking. */
+  get isFrozen(): boolean | null {
+    return this.#sightings && renewTimesInFrozenLeaseViews(this.#sightings).length > 0;
   }
 
   async run(term: Term): Promise<void> {

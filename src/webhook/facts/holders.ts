@@ -17,15 +17,26 @@ import {
   possiblePodNamesInIdentity,
   resolveHolderPod,
 } from '../../core/holder-pod.ts';
-import { describeLock, type LockRef, type LockWrite, type Requester } from '../../core/lock.ts';
+import {
+  describeLock,
+  type LockRecord,
+  type LockRef,
+  type LockWrite,
+  type Requester,
+} from '../../core/lock.ts';
 import { holderAcquireAndRenewTimesOf } from '../../core/process.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import type { LockRecordWithHolderUser } from '../../features/lint/lock-out.ts';
 import { isNodeLease } from '../../policy/built-in.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
+
+export interface LockRecordWithHolderUser {
+  readonly record: LockRecord;
+  /** The user who acquired the lock, as the API server authenticated it. Null if that user is not known. */
+  readonly requester: Requester | null;
+}
 
 interface Known {
   readonly holder: string;

@@ -5,7 +5,6 @@ import type { LockWrite } from '../../core/lock.ts';
 import { toLockWrite } from '../../core/locks/write.ts';
 import { apiGroup } from '../../policy/api.ts';
 import type { Judge } from './judge.ts';
-import { warningsForPolicyOrFence, type PolicyAdmissionLinter } from '../../features/lint/policy-review.ts';
 import {
   allowedResponse,
   allowedWithoutCheckResponse,
@@ -23,6 +22,9 @@ export type AdmissionRequestHandler = (
 /** Called with each decision, except on the dry runs with which lockwarden tests its webhook. Must not throw or block. */
 export type DecisionListener = (write: LockWrite, decision: Decision, reviewUid: string) => void;
 
+/** The warnings for whoever writes an object of lockwarden's API group. */
+export type PolicyWarnings = (request: AdmissionRequest) => readonly string[];
+
 /**
  * Creates the handler of admission requests. It answers synchronously unless it must look up a pod, or wait for a watch event or another
  * replica. It throws or rejects only on a bug, and `app.ts` then answers the request.
@@ -30,7 +32,7 @@ export type DecisionListener = (write: LockWrite, decision: Decision, reviewUid:
 export function createAdmissionRequestHandler(
   judge: Judge,
   report?: DecisionListener,
-  reviewer?: PolicyAdmissionLinter,
+  warn: PolicyWarnings = () => [],
   canaryWarnings: () => readonly string[] = () => [],
 ): AdmissionRequestHandler {
   function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
@@ -41,10 +43,7 @@ export function createAdmissionRequestHandler(
   }
 
   return (request, bytes) => {
-    if (request.kind.group === apiGroup)
-      return allowedResponse(request.uid, {
-        warnings: reviewer?.warningsFor(request) ?? warningsForPolicyOrFence(request),
-      });
+    if (request.kind.group === apiGroup) return allowedResponse(request.uid, { warnings: warn(request) });
     const write = toLockWrite(request);
     if ('notALock' in write) return allowedWithoutCheckResponse(request.uid, write.notALock);
     const judged = judge.judge(write, bytes);

@@ -50,6 +50,8 @@ export class LockEntry<Notes = unknown> {
   readonly lock: LockRef;
   /** Extra data about the lock, for the replica or command that owns this table. No decision depends on it. */
   notes: Notes | null = null;
+  /** Whether this Lease, which has no holder, seems to belong to a program that never writes a lease duration. */
+  isLeaseless = false;
   #kept: LockMemory | FlattenedLockMemory = emptyLockMemory;
 
   constructor(lock: LockRef) {

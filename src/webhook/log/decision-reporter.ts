@@ -22,6 +22,12 @@ import type { RejectionRecord } from './record-schema.ts';
 import { kubernetesEventForViolation } from './rejection-event.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 
+/** Hears of every record before the log's rate limits apply, because under those a noisy tenant can crowd out the others. */
+export interface RecordListener {
+  violated(record: RejectionRecord): void;
+  changed(namespace: string, atMs: number): void;
+}
+
 export interface AdmissionDecisionReporterOptions {
   readonly instance: string;
   readonly clock: MonotonicClock;
@@ -31,14 +37,7 @@ export interface AdmissionDecisionReporterOptions {
   readonly log: Pick<Logger, 'info' | 'warn'>;
   readonly events: Pick<EventRecorder, 'record'>;
   readonly recent: Pick<RecentRejectionsStore, 'add'>;
-  /**
-   * The component that keeps totals of violations and changes of holder. It receives every record before the log's rate limits apply,
-   * because under those limits a noisy tenant can crowd out other tenants.
-   */
-  readonly summary?: {
-    violated(record: RejectionRecord): void;
-    changed(namespace: string, atMs: number): void;
-  };
+  readonly listeners: readonly RecordListener[];
   readonly memories: {
     shown(lock: LockRef, at: MonotonicMs): { readonly state: { readonly uid: string } } | null;
     exists(lock: LockRef, at: MonotonicMs): boolean;
@@ -102,13 +101,13 @@ export class AdmissionDecisionReporter {
   }
 
   report(write: LockWrite, decision: Decision, reviewUid: string): void {
-    const { instance, nowMs, clock, log, policies, dropped, summary, memories } = this.#options;
+    const { instance, nowMs, clock, log, policies, dropped, listeners, memories } = this.#options;
     const now = clock.monotonicMs();
     const judged = { reviewUid, instance, atMs: nowMs() };
     if (decision.outcome === 'Deny') policies.countRejection(decision.policy);
     const violation = buildRejectionRecord(write, decision, judged);
     if (violation !== null) {
-      summary?.violated(violation);
+      for (const each of listeners) each.violated(violation);
       if (!this.#violations.add(violation, now)) dropped.inc({ record: 'violation' });
       if (this.#violations.isLatestDue(now)) this.#write(this.#violations.due(now));
     }
@@ -116,7 +115,7 @@ export class AdmissionDecisionReporter {
     // A CREATE is not logged as a change of holder while the watch shows that the lock exists, because admission runs before the API server
     // finds that the name is taken.
     if (change === null || (write.operation === 'CREATE' && memories.exists(write.lock, now))) return;
-    summary?.changed(change.namespace, judged.atMs);
+    for (const each of listeners) each.changed(change.namespace, judged.atMs);
     // The key of the lock's rate limit uses the log record's truncated names, because an AdmissionReview may contain names of any length.
     const lock = JSON.stringify([change.lockKind, change.namespace, change.name]);
     const bucket = this.#changesByLock.get(lock) ?? new TokenBucket(changesPerLock);

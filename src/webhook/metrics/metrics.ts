@@ -1,5 +1,5 @@
 /**
- * lockwarden's Prometheus metrics. Names, labels and their values are stable across versions.
+ * The webhook's Prometheus metrics; features add their own to `registry`. Names, labels and their values are stable across versions.
  *
  * INVARIANT: every label takes its values from a fixed list, so that no lock, namespace or requester can make the number of series grow.
  */
@@ -7,7 +7,6 @@ import { collectDefaultMetrics } from 'prom-client';
 import type { Clock } from '../../runtime/clock.ts';
 import { lockKinds } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import { lockLossCauses } from '../../features/diagnosis/evidence.ts';
 import { createDecisionMetrics } from './decision-metrics.ts';
 import { MetricRegistry, initCounterSeriesAtZero, type ComputedGauge } from './registry.ts';
 
@@ -40,8 +39,6 @@ const durationBuckets = [
  * its watch event to the delay during a flood of holder changes.
  */
 const windowBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
-/** LIMIT: the buckets for watch lag reach several common leases (15 s), because a lag of one lease makes a holder look dead. */
-const lagBuckets = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 30, 60];
 
 /** @param processMetrics adds prom-client's process metrics. They cannot be removed, so add them only once per process. */
 export function createMetrics(
@@ -88,21 +85,6 @@ export class Metrics {
     ),
   };
 
-  readonly readApi = {
-    requests: this.registry.counter(
-      'lockwarden_read_api_requests_total',
-      'Requests to the read API, by resource (rejections, locks, other) and HTTP status.',
-      'resource',
-      'code',
-    ),
-    authentications: this.registry.counter(
-      'lockwarden_read_api_authentications_total',
-      'Attempts to authenticate to the read API.',
-      'outcome',
-    ),
-    streams: this.registry.gauge('lockwarden_read_api_streams', 'Live streams of the read API.'),
-  };
-
   readonly watch = {
     connected: this.registry.gauge(
       'lockwarden_watch_connected',
@@ -124,40 +106,13 @@ export class Metrics {
       'Time since the watch last delivered an event or a bookmark.',
       'kind',
     ),
-    lagSeconds: this.registry.histogram(
-      'lockwarden_watch_lag_seconds',
-      "Lower bound on the time from a write to its watch event, according to the API server's stamps.",
-      lagBuckets,
-      'kind',
-    ),
   };
 
   readonly locks = {
     tracked: this.registry.computed('lockwarden_tracked_locks', 'Locks that this replica watches.', 'kind'),
-    held: this.registry.computed('lockwarden_held_locks', 'Locks that have a holder.', 'kind'),
-    holders: this.registry.computed('lockwarden_lock_holders', 'Distinct holders of locks.', 'kind'),
-    flapping: this.registry.computed(
-      'lockwarden_flapping_locks',
-      'Locks whose holder changed four times or more in the last ten minutes.',
-      'kind',
-    ),
-    sharedIdentities: this.registry.computed(
-      'lockwarden_shared_identity_locks',
-      'Locks that several processes seemed to renew under one identity in the last minute.',
-    ),
-    nearMisses: this.registry.counter(
-      'lockwarden_near_misses_total',
-      'Times that a leader kept its lock after a gap of more than half its lease.',
-      'kind',
-    ),
   };
 
   readonly protection = {
-    locks: this.registry.computed(
-      'lockwarden_locks_by_protection',
-      'Locks, by what their theft would meet. Only the leader reports them.',
-      'state',
-    ),
     suspended: this.registry.computed('lockwarden_suspended', '1 if lockwarden is suspended, else 0.'),
     /** The labels of the suspension gauge are free text, which is safe because the gauge has at most one series. */
     suspension: this.registry.gauge(
@@ -166,27 +121,6 @@ export class Metrics {
       'user',
       'reason',
       'until',
-    ),
-    bypasses: this.registry.counter(
-      'lockwarden_bypasses_total',
-      'Stored writes that ended a live lease, and that no replica had allowed. One replica counts each.',
-      'kind',
-    ),
-    lockedOut: this.registry.computed(
-      'lockwarden_locked_out_locks',
-      'Locks that have no leader, and whose candidates this replica rejects.',
-    ),
-  };
-
-  readonly incidents = {
-    total: this.registry.counter('lockwarden_incidents_total', 'Times that a leader lost its lock.', 'cause'),
-    dropped: this.registry.counter(
-      'lockwarden_incidents_dropped_total',
-      'Incidents that got no log line or Event, because there were too many.',
-    ),
-    leaderless: this.registry.computed(
-      'lockwarden_leaderless_locks',
-      'Locks that have lost their leader, and that no candidate has taken in time.',
     ),
   };
 
@@ -222,10 +156,6 @@ export class Metrics {
     clockSkewSeconds: this.registry.computed(
       'lockwarden_api_server_clock_skew_seconds',
       'Lower bound on the difference between the clocks of API servers; 0 within the default tolerance.',
-    ),
-    frozenView: this.registry.computed(
-      'lockwarden_api_server_frozen_view',
-      'Whether the admission policies of an API server see Leases that no longer change. Only the leader reports it.',
     ),
   };
 
@@ -308,11 +238,6 @@ export class Metrics {
     'lockwarden_server_clock_width_seconds',
     "Uncertainty of this replica's estimate of the API server's time.",
   );
-  readonly deadHolders = this.registry.counter(
-    'lockwarden_dead_holders_total',
-    'Holders that did not renew in time, of locks whose policy asks for an early release.',
-    'outcome',
-  );
   readonly logLinesDropped = this.registry.counter('lockwarden_log_lines_dropped_total', 'Lost log lines.');
   readonly eventsDropped = this.registry.counter(
     'lockwarden_events_dropped_total',
@@ -330,17 +255,10 @@ export class Metrics {
     initCounterSeriesAtZero(this.webhook.malformed, { cause: malformedCauses });
     initCounterSeriesAtZero(this.webhook.unjudged, { cause: ['failed', 'late'] });
     initCounterSeriesAtZero(this.watch.restarts, { kind: [...lockKinds, 'NodeLease'] });
-    initCounterSeriesAtZero(this.locks.nearMisses, { kind: lockKinds });
-    initCounterSeriesAtZero(this.protection.bypasses, { kind: lockKinds });
-    initCounterSeriesAtZero(this.incidents.total, { cause: lockLossCauses });
     initCounterSeriesAtZero(this.certificates.steps, { step: rotationSteps });
     initCounterSeriesAtZero(this.sharedFacts.dropped, { cause: unsharedCauses });
-    initCounterSeriesAtZero(this.deadHolders, {
-      outcome: ['released', 'recorded', 'unproven', 'conflict', 'prevented', 'wrong'],
-    });
     initCounterSeriesAtZero(this.eventsDropped, { cause: ['noRoom', 'notWritten'] });
     initCounterSeriesAtZero(this.reviewsDropped, { record: ['violation', 'change'] });
-    for (const kind of lockKinds) this.watch.lagSeconds.zero({ kind });
   }
 
   /** Creates a gauge of the seconds since an event. It exports an age and not a timestamp, as the wall clock may be wrong. */

@@ -12,71 +12,38 @@ import { Backoff } from '../../runtime/backoff.ts';
 import { isKubeErrorOfKind, isTransientError, isOutcomeUnknownError } from '../../kube-client/errors.ts';
 import { retryAfterOf } from '../../runtime/loop.ts';
 import { WorkTimeSlicer } from '../../runtime/pacer.ts';
-import { describeProtectionGap, type ProtectionGap } from '../../features/protection/gaps.ts';
-import {
-  describeProtectionCounts,
-  whyProtectionIsUncertain,
-  emptyProtectionCounts,
-  protectionStatesInOrder,
-  type InstallationState,
-} from '../../features/protection/protection.ts';
-import { formatMetaV1Time } from '../../core/locks/recorded-time.ts';
-import { describeLock, type LockRef } from '../../core/lock.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import type { EarlyReleaseController } from '../../features/failover/failover.ts';
-import { restrictsCandidates, type HolderReelectionVerdict } from '../../features/lint/lock-out.ts';
 import {
   clusterLockPolicyKindDefinition,
   policyResources,
   type LockPolicyObject,
   type PolicyStatus,
 } from '../../policy/api.ts';
-import type { PolicyFieldConflict, EffectivePolicy } from '../../policy/effective.ts';
-import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
-import {
-  policyStatusOf,
-  type LockCountPerDeadHolderAction,
-  type PolicyStatusInputs,
-} from '../../features/policy-conditions/status.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
 import type { StoredPolicy } from '../../policy/store.ts';
 import { lastValidGenerationOf } from '../../policy/stored-object.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
 import type { Leadership } from '../replica/leadership.ts';
-import type { PolicyMistakeChecker } from '../../features/lint/policy-checks.ts';
 import type { PolicyWatch, WatchedPolicy } from './policies.ts';
-import type { StandInReconciler } from '../../features/stand-in/reconciler.ts';
-import type { LockProtectionReporter } from '../../features/protection/protection-report.ts';
 
-interface Options extends PickDependencies<
-  CommonDependencyKeys | 'controls' | 'failures' | 'memories' | 'nowMs'
-> {
-  readonly policies: PolicyWatch;
-  readonly leadership: Pick<Leadership, 'leads'>;
-  readonly failover: Pick<EarlyReleaseController, 'outlook' | 'lacksPermission'>;
-  readonly standInKeeper: Pick<StandInReconciler, 'activeScope'>;
-  readonly protection: Pick<LockProtectionReporter, 'installation' | 'of'>;
-  readonly checks?: Pick<
-    PolicyMistakeChecker,
-    'beginPass' | 'mistakesIn' | 'warningsAbout' | 'missingAccountsOf'
-  >;
+/** What the leader writes into the statuses, beside the rejections and `lastValid`. */
+export interface PolicyConditions {
+  /** Begins a round of updates. */
+  count(pacer: WorkTimeSlicer): Promise<void>;
+  /** Resolves to a function, because the stored status must be read right before it is written. */
+  of(policy: StoredPolicy, pacer: WorkTimeSlicer): Promise<NextStatus>;
 }
 
-class LockTally {
-  locksMatched = 0;
-  readonly protection = emptyProtectionCounts();
-  readonly conflicts = new Map<string, PolicyFieldConflict>();
-  readonly whileDown: Record<string, number> = {};
-  /**
-   * For each cause of incomplete protection, one affected lock as an example. The two maps are for normal operation, and for the time while
-   * lockwarden is down.
-   */
-  readonly gaps = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
-  readonly gapsWhileDown = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
-  readonly ifHoldersDied = new Map<string, LockCountPerDeadHolderAction>();
-  readonly releaseDeniedIn = new Set<string>();
-  readonly rejectedHolders: string[] = [];
-  unknownHolders = 0;
-  warnings: readonly string[] = [];
+export type NextStatus = (before: PolicyStatus, rejections: number) => PolicyStatus;
+
+const noConditions: PolicyConditions = {
+  count: () => Promise.resolve(),
+  of: () => Promise.resolve((before, rejections) => ({ ...before, rejections })),
+};
+
+interface Options extends PickDependencies<CommonDependencyKeys | 'failures'> {
+  readonly policies: PolicyWatch;
+  readonly leadership: Pick<Leadership, 'leads'>;
 }
 
 /**
@@ -96,9 +63,14 @@ export class PolicyStatusWriter {
   readonly #stopping = new AbortController();
   readonly #backoff = new Backoff(afterOverload);
   #restsUntil = 0;
+  #conditions = noConditions;
 
   constructor(options: Options) {
     this.#options = options;
+  }
+
+  describeWith(conditions: PolicyConditions): void {
+    this.#conditions = conditions;
   }
 
   /** Writes the policy statuses that have changed. A call during a running update joins that update. Never throws. */
@@ -112,7 +84,7 @@ export class PolicyStatusWriter {
   }
 
   async #writeAll(): Promise<void> {
-    const { policies, leadership, checks, clock, sleep, failures } = this.#options;
+    const { policies, leadership, clock, sleep, failures } = this.#options;
     const { signal } = this.#stopping;
     if (policies.watched.size === 0) {
       failures.worked('PolicyStatus');
@@ -121,15 +93,14 @@ export class PolicyStatusWriter {
     const restMs = this.#restsUntil - clock.monotonicMs();
     if (restMs > 0) await sleep(restMs, signal);
     const pacer = new WorkTimeSlicer(this.#options, signal);
-    const coverages = leadership.leads ? await this.#countLocks(pacer) : null;
+    const { leads } = leadership;
+    if (leads) await this.#conditions.count(pacer);
     let hasFailed = false;
     for (const policy of [...policies.store.policies]) {
-      const coverage = coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally());
-      if (coverage && checks && policy.inForce)
-        coverage.warnings = await checks.warningsAbout(policy.inForce, pacer);
+      const next = leads ? await this.#conditions.of(policy, pacer) : null;
       // Thousands of status updates take a while. If this replica loses the leadership meanwhile, the next leader writes the rest.
-      if (signal.aborted || (coverages !== null && !leadership.leads)) return;
-      const error = await this.#write(policy, coverage, pacer);
+      if (signal.aborted || (leads && !leadership.leads)) return;
+      const error = await this.#write(policy, next, pacer);
       if (error !== null) failures.failed('PolicyStatus', error);
       hasFailed ||= error !== null;
       if (isTransientError(error)) {
@@ -143,76 +114,30 @@ export class PolicyStatusWriter {
     this.#restsUntil = clock.monotonicMs() + Math.min(restFactor * pacer.workMs, restMsMax);
   }
 
-  async #countLocks(pacer: WorkTimeSlicer): Promise<ReadonlyMap<string, LockTally>> {
-    const coverages = new Map<string, LockTally>();
-    const { installation } = this.#options.protection;
-    const reelectionOf = this.#options.checks?.beginPass() ?? ((): null => null);
-    const locks = this.#options.memories.locks();
-    await pacer.forEach(locks, (lock) => this.#countLock(lock, installation, coverages, reelectionOf));
-    return coverages;
-  }
-
-  #countLock(
-    lock: LockRef,
-    installation: InstallationState,
-    coverages: Map<string, LockTally>,
-    reelectionOf: (lock: LockRef, effective: EffectivePolicy) => HolderReelectionVerdict | null,
-  ): void {
-    const { policies, failover, protection } = this.#options;
-    const effective = policies.store.effectiveFor(lock);
-    if (effective === null || effective.policies.length === 0) return;
-    const reelection = reelectionOf(lock, effective);
-    const { now, whileDown } = protection.of(lock, installation);
-    const outlook = failover.outlook(lock);
-    for (const ref of effective.policies) {
-      const coverage = coverages.get(describePolicy(ref)) ?? new LockTally();
-      coverages.set(describePolicy(ref), coverage);
-      coverage.locksMatched += 1;
-      coverage.protection[now.state] += 1;
-      coverage.whileDown[whileDown.by] = (coverage.whileDown[whileDown.by] ?? 0) + 1;
-      for (const gap of now.gaps) keepExample(coverage.gaps, lock, gap);
-      if (whileDown.gap !== null) keepExample(coverage.gapsWhileDown, lock, whileDown.gap);
-      if (outlook !== null) {
-        if (effective.deadHolder.action !== 'Wait' && failover.lacksPermission(lock))
-          coverage.releaseDeniedIn.add(lock.namespace);
-        const key = `${outlook.action} ${outlook.why}`;
-        coverage.ifHoldersDied.set(key, {
-          ...outlook,
-          locks: (coverage.ifHoldersDied.get(key)?.locks ?? 0) + 1,
-        });
-      }
-      if (reelection?.kind === 'unknown') coverage.unknownHolders += 1;
-      if (reelection?.kind === 'refused' && isConcerned(ref, reelection.policy, effective))
-        coverage.rejectedHolders.push(reelection.why);
-      for (const conflict of effective.conflicts)
-        if (conflict.between.includes(ref)) coverage.conflicts.set(conflict.field, conflict);
-    }
-  }
-
   /**
-   * Writes one policy's status, and resolves to the error if the write failed, or else to null. `coverage` holds the totals over the
-   * policy's locks. It is null on a follower, which writes only its count of rejections and, rarely, `status.lastValid`.
+   * Writes one policy's status, and resolves to the error if the write failed, or else to null. `next` is null on a follower,
+   * which writes only its count of rejections and, rarely, `status.lastValid`.
    */
-  async #write(policy: StoredPolicy, coverage: LockTally | null, pacer: WorkTimeSlicer): Promise<unknown> {
+  async #write(policy: StoredPolicy, next: NextStatus | null, pacer: WorkTimeSlicer): Promise<unknown> {
     const { client, logger } = this.#options;
     const name = describePolicy(policy.ref);
     const watched = this.#options.policies.watched.get(name);
     if (watched === undefined) return null;
     confirmRejections(watched);
     const { latest, unwrittenRejections } = watched;
-    const isUnsaved = hasUnsavedVersion(policy, watched, coverage !== null);
-    if (coverage === null && unwrittenRejections === 0 && !isUnsaved) return null;
+    const isUnsaved = hasUnsavedVersion(policy, watched, next !== null);
+    if (next === null && unwrittenRejections === 0 && !isUnsaved) return null;
     const { lastValid: saved, ...before } =
       clusterLockPolicyKindDefinition.status.safeParse(latest.object.status ?? {}).data ?? {};
     const rejections = (before.rejections ?? 0) + unwrittenRejections;
-    const counted = coverage === null ? { rejections } : this.#status(policy, coverage, rejections, before);
+    const counted = next?.(before, rejections) ?? { rejections };
     if (!isUnsaved && isStored(counted, before)) return null;
     // A merge patch keeps the fields that it omits. So an obsolete `status.releaseDeniedIn` (the namespaces in which lockwarden lacks the
     // permission to release locks) must be set to null explicitly.
-    const cleared = coverage !== null && before.releaseDeniedIn !== undefined && { releaseDeniedIn: null };
+    const cleared = next !== null && before.releaseDeniedIn !== undefined && { releaseDeniedIn: null };
     const valid = policy.inForce;
     const lastValid =
-      valid !== null && (isUnsaved || (saved === undefined && coverage !== null))
+      valid !== null && (isUnsaved || (saved === undefined && next !== null))
         ? { generation: valid.generation, spec: JSON.stringify(valid.spec) }
         : undefined;
     try {
@@ -237,59 +162,11 @@ export class PolicyStatusWriter {
       return error;
     }
   }
-
-  #status(policy: StoredPolicy, coverage: LockTally, rejections: number, before: PolicyStatus): PolicyStatus {
-    const { locksMatched, whileDown } = coverage;
-    const ifHoldersDied = [...coverage.ifHoldersDied.values()];
-    const conflicts = [...coverage.conflicts.values()];
-    const isTooLarge =
-      this.#options.standInKeeper.activeScope?.leftOut.includes(policy.ref.namespace) ?? false;
-    const facts = { policy, locksMatched, rejections, conflicts, whileDown, isTooLarge, ifHoldersDied };
-    const states = protectionStatesInOrder.filter((state) => coverage.protection[state] > 0);
-    const protection = {
-      states,
-      counts: describeProtectionCounts(coverage.protection),
-      gaps: describeExamples(coverage.gaps),
-      doubt: whyProtectionIsUncertain(this.#options.protection.installation),
-    };
-    const gapsWhileDown = describeExamples(coverage.gapsWhileDown);
-    const isSuspended = this.#options.controls.suspension !== null;
-    const releaseDeniedIn = [...coverage.releaseDeniedIn];
-    const findings = { ...this.#checked(policy, coverage), protection, gapsWhileDown, releaseDeniedIn };
-    return policyStatusOf(
-      { ...facts, ...findings, isSuspended },
-      before,
-      formatMetaV1Time(this.#options.nowMs()),
-    );
-  }
-
-  #checked(
-    { inForce }: StoredPolicy,
-    coverage: LockTally,
-  ): Pick<PolicyStatusInputs, 'reelections' | 'mistakes' | 'warnings'> {
-    const { checks } = this.#options;
-    if (inForce === null || checks === undefined) return {};
-    const { rejectedHolders: refused, unknownHolders: unknown } = coverage;
-    const reelections = { refused, unknown, missingAccounts: checks.missingAccountsOf(inForce) };
-    return {
-      reelections: restrictsCandidates(inForce) ? reelections : undefined,
-      mistakes: checks.mistakesIn(inForce),
-      warnings: coverage.warnings,
-    };
-  }
 }
 
 export function policyStatusSubresourceOf({ ref }: StoredPolicy): ObjectApiLocation<LockPolicyObject> {
   const namespace = ref.kind === 'LockPolicy' ? ref.namespace : null;
   return { ...policyResources[ref.kind], namespace, name: ref.name, subresource: 'status' };
-}
-
-/**
- * Whether a policy's status should report that a lock's current holder could not acquire the lock again. The policy that causes the
- * rejection reports it. So does a team's policy that a floor overrules, because the team may have no permission to read the floor.
- */
-function isConcerned(ref: PolicyRef, responsible: string, { overruled = [] }: EffectivePolicy): boolean {
-  return responsible === describePolicy(ref) || overruled.some(({ policy }) => policy.ref === ref);
 }
 
 /**
@@ -329,21 +206,4 @@ function hasUnsavedVersion(
   if (inForce === null || inForce.generation === watched.offeredGeneration) return false;
   const saved = lastValidGenerationOf(watched.latest.object);
   return faults.length > 0 ? inForce.generation > saved : leads && inForce.generation !== saved;
-}
-
-/**
- * Records a lock as the example for a cause of incomplete protection. The lock whose name sorts first wins, so that the policy's status
- * does not change with the order of renewals.
- */
-function keepExample(examples: LockTally['gaps'], lock: LockRef, gap: ProtectionGap): void {
-  const name = describeLock(lock);
-  if (name <= (examples.get(gap.cause)?.[0] ?? name)) examples.set(gap.cause, [name, gap]);
-}
-
-function describeExamples(examples: LockTally['gaps']): readonly string[] {
-  const clauses = [...examples.values()].map(([lock, gap]) => {
-    const { thief, why, remedy } = describeProtectionGap(gap);
-    return `${lock}: ${thief}, because ${why} (${remedy})`;
-  });
-  return clauses.sort();
 }

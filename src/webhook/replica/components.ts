@@ -5,7 +5,8 @@ import type { LeaderTask } from '../../election/leader-task.ts';
 /** The groups of a replica's components. They start in the listed order, and stop in the reverse order. */
 const groups = [
   // The replica's ports open first, so that `/readyz` can explain a startup that hangs.
-  'process',
+  'ports',
+  'client',
   // Watches and background writers keep running until the last admission request is answered. Then they flush what they have not yet
   // written.
   'background',

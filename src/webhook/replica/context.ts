@@ -17,7 +17,6 @@ import { Readiness } from '../https/readiness.ts';
 import { TaskFailureTracker } from './failures.ts';
 import { InitialSync } from './initial-sync.ts';
 import { ApiServerTimeEstimator } from './server-time.ts';
-import type { TrackedLock } from '../../features/diagnosis/incidents/tracked-lock.ts';
 
 export interface ReplicaDependencies {
   readonly client: KubeClient;
@@ -42,7 +41,7 @@ export interface ReplicaDependencies {
   readonly readiness: Readiness;
   readonly failures: TaskFailureTracker;
   readonly sync: InitialSync;
-  readonly memories: LockMemories<TrackedLock>;
+  readonly memories: LockMemories;
   readonly serverTime: ApiServerTimeEstimator;
   readonly sleep: Sleep;
 }
@@ -75,7 +74,7 @@ export function createReplicaDependencies(
   );
   environment.metrics.ready.follow(() => Number(readiness.ready));
   const locksMax = lockCountThatFitsInHeap(heapBytesMax());
-  const memories = new LockMemories<TrackedLock>({ isNodeLease, locksMax });
+  const memories = new LockMemories({ isNodeLease, locksMax });
   const serverTime = new ApiServerTimeEstimator(environment.client, memories, environment.clock);
   return {
     ...environment,

@@ -151,8 +151,8 @@ export class LockWatches {
   }
 
   #noteProgram(lock: LockRef, object: LockObject): void {
-    const tracked = this.#options.memories.entryOf(lock)?.notes;
-    if (tracked != null) tracked.isLeaseless = mayBeDurationlessLock(lock.kind, object);
+    const entry = this.#options.memories.entryOf(lock);
+    if (entry) entry.isLeaseless = mayBeDurationlessLock(lock.kind, object);
   }
 
   #warnOfNeighbour(lock: LockRef): void {

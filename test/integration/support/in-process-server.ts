@@ -12,6 +12,7 @@ import { failureOf, leaderAnnotation } from '../../unit/kube-client/support/clus
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 import { clientFor, createOwnNamespace, ownNamespace } from './requests.ts';
 import { untilInCharge } from './serve-process.ts';
+import { addFeatures } from '../../../src/features/all.ts';
 
 export interface LogLine {
   readonly level: number;
@@ -77,7 +78,7 @@ export function createRecordedServer(
     logLevel: level,
     ...options,
   });
-  return { server: new Server(config, { log, clock }), lines };
+  return { server: new Server(config, { log, clock, addFeatures }), lines };
 }
 
 /** The canary needs this namespace. Another test may have created it already. */

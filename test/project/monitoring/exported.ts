@@ -1,6 +1,15 @@
 /** What the program exports, as its registry has it. */
+import { pino } from 'pino';
+import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import { createMetrics } from '../../../src/webhook/metrics/metrics.ts';
+import { addFeatures } from '../../../src/features/all.ts';
+import type { KubeClient } from '../../../src/kube-client/client.ts';
+import { timerSleep } from '../../../src/runtime/ports.ts';
+import { createHealthServer } from '../../../src/webhook/https/health.ts';
+import { parseServeConfig } from '../../../src/webhook/replica/config.ts';
+import { createHttpsListener } from '../../../src/webhook/replica/platform.ts';
+import { Server } from '../../../src/webhook/server.ts';
 
 export interface Exported {
   readonly name: string;
@@ -13,7 +22,25 @@ export interface Exported {
 /** Every metric of a process that serves. */
 export async function exported(): Promise<readonly Exported[]> {
   const clock = { monotonicMs: () => monotonicMs(0), wallMs: () => 0 };
-  const { registry } = createMetrics(clock, { processMetrics: true });
+  const metrics = createMetrics(clock, { processMetrics: true });
+  const { registry } = metrics;
+  const platform = {
+    createClient: () => ({}) as KubeClient,
+    createWebhookListener: createHttpsListener,
+    createHealthServer,
+    sleep: timerSleep,
+    issuer: webCryptoIssuer,
+  };
+  const config = parseServeConfig({
+    port: '0',
+    healthPort: '0',
+    bindAddress: '127.0.0.1',
+    namespace: 'own',
+    inspectRenewals: false,
+    logLevel: 'info',
+  });
+  // Features add their metrics when they plug in. The replica is never started.
+  new Server(config, { log: pino({ enabled: false }), clock, metrics, platform, addFeatures });
   const found: Exported[] = [];
   for (const metric of registry.getMetricsAsArray()) {
     // NB: prom-client's types leave the names of labels out.

@@ -81,7 +81,7 @@ export async function compareWithClaim(
   const leader = replicas.find(({ leads, isAtWork }) => leads && isAtWork);
   const ageMs = scheduler.now - (victim?.at ?? -Infinity);
   const isFresh = before !== null && ageMs > 29 && ageMs < 900 && writers.at(-1) === victim?.actor;
-  const claim = isFresh ? leader?.server.protectionOf({ ...workload.lock, kind: dialect.kind }) : undefined;
+  const claim = isFresh ? leader?.protectionOf({ ...workload.lock, kind: dialect.kind }) : undefined;
   const startedAt = scheduler.now;
   const isSkewKnown = cluster.protection.noticedNodeFaultAt(startedAt)?.of === 'clock';
   const hasPassed = await attempt();

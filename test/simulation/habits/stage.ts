@@ -204,11 +204,7 @@ export class Stage {
     const { namespace, name, dialect } = this;
     const replica = this.cluster.replicas.find((each) => each.isAtWork && each.says('canary') === true);
     if (replica !== undefined)
-      this.expect(
-        'its state',
-        replica.server.protectionOf({ kind: dialect.kind, namespace, name }).state,
-        wanted,
-      );
+      this.expect('its state', replica.protectionOf({ kind: dialect.kind, namespace, name }).state, wanted);
   }
 
   /** For the work of the replicas' leader, which may have to be elected first. */

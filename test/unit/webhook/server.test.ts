@@ -11,6 +11,7 @@ import { failure, kubeconfigText, type Asked } from '../kube-client/support/fake
 import { context, logger, server, standalone, renewFixture } from './fixture.ts';
 import { testConfig } from './replica/context.ts';
 import { patience } from '../../support/patience.ts';
+import { addFeatures } from '../../../src/features/all.ts';
 
 beforeEach(renewFixture);
 
@@ -20,7 +21,7 @@ async function createReplica(ports = {}): Promise<Server> {
   onTestFinished(() => rm(folder, { recursive: true }));
   await writeFile(kubeconfig, kubeconfigText(server.url));
   const config = testConfig({ ...standalone, ...ports, kubeconfig });
-  return new Server(config, { log: context.logger, clock: systemClock() });
+  return new Server(config, { log: context.logger, clock: systemClock(), addFeatures });
 }
 
 /** Answers requests until the first to which `answer` says false; that one is left without an answer. */

@@ -9,6 +9,7 @@ import {
   type ShutdownOptions,
 } from '../../../src/webhook/shutdown.ts';
 import { configure, logger, standalone, renewFixture } from './fixture.ts';
+import { removeStandIn } from '../../../src/features/stand-in/plug-in.ts';
 
 beforeEach(renewFixture);
 
@@ -29,7 +30,7 @@ function run(
     roster: { leave: () => step('leave')().then(() => true) },
     leadership: { resign: step('resign') },
     webhookWriter: { remove: step('unregister') },
-    standInKeeper: { remove: step('switch') },
+    removals: [step('switch')],
     webhook: { drain: step('drain') },
     ...overrides,
   };
@@ -111,7 +112,11 @@ test('a replica gives up after the grace period, a standalone process after a se
 
 test('a second signal aborts writes, closes connections, and logs what is left behind', async () => {
   const kept = { remove: (signal: AbortSignal) => untilAborted(signal).then(() => signal.throwIfAborted()) };
-  const overrides = { leadership: { resign: hang }, webhookWriter: kept, standInKeeper: kept };
+  const overrides = {
+    leadership: { resign: hang },
+    webhookWriter: kept,
+    removals: [(signal: AbortSignal) => removeStandIn(kept, logger, signal)],
+  };
   const { calls, done, hurry } = run(standalone, overrides);
   await sleep(20);
   hurry.abort(new Error('given up'));
@@ -138,7 +143,7 @@ test('a component whose stop fails skips no other, and its error is logged and t
   components.add('checks', { stop: throwAtOnce });
   components.add('checks', { stop: () => slow.promise.then(() => calls.push('same group')) });
   components.add('service', { stop: () => Promise.reject(second) });
-  components.add('process', { stop: () => calls.push('last group') });
+  components.add('ports', { stop: () => calls.push('last group') });
   const done = components.stop(new AbortController().signal, hang(), logger);
   await new Promise(setImmediate);
   slow.resolve(undefined);

@@ -26,6 +26,7 @@ import {
 } from './cluster.ts';
 import type { DemoLog } from './demo-log.ts';
 import { lockwardenDeploymentName } from './installation.ts';
+import { addFeatures } from '../../../features/all.ts';
 
 interface ReplicaOptions {
   readonly plane: ControlPlane;
@@ -75,7 +76,7 @@ async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<
     signal,
   });
   await reportPodRunning(admin, pod.name, { namespace, container: lockwardenDeploymentName });
-  const server = new Server(configOf(pod, kubeconfig), { log: demoLog.log, clock });
+  const server = new Server(configOf(pod, kubeconfig), { log: demoLog.log, clock, addFeatures });
   const untilUnwanted = async (): Promise<void> => {
     while (
       !signal.aborted &&

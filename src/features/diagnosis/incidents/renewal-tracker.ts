@@ -22,10 +22,15 @@ import {
 import type { LeadershipTerm } from '../../history/term.ts';
 import type { LockMemories } from '../../../webhook/judge/lock-memories.ts';
 import { isPlainRenewal } from '../../../core/locks/renewal.ts';
-import { TrackedLock, type NonHolderReleaseOrDeletion, type TrackedLockChange } from './tracked-lock.ts';
+import {
+  TrackedLock,
+  trackedLockOf,
+  type NonHolderReleaseOrDeletion,
+  type TrackedLockChange,
+} from './tracked-lock.ts';
 
 export interface RenewalTrackerOptions {
-  readonly memories: Pick<LockMemories<TrackedLock>, 'entries' | 'entryOf' | 'holderPod'>;
+  readonly memories: Pick<LockMemories, 'entries' | 'entryOf' | 'holderPod'>;
   readonly ownNamespace: string;
   /** Returns an estimate of the API server's current time, in Unix milliseconds. */
   readonly nowMs: () => number;
@@ -63,11 +68,11 @@ export class RenewalTracker {
   }
 
   get(lock: LockRef): TrackedLock | undefined {
-    return this.#options.memories.entryOf(lock)?.notes ?? undefined;
+    return trackedLockOf(this.#options.memories.entryOf(lock));
   }
 
   *all(): Iterable<TrackedLock> {
-    for (const { notes } of this.#options.memories.entries()) if (notes !== null) yield notes;
+    for (const { notes } of this.#options.memories.entries()) if (notes instanceof TrackedLock) yield notes;
   }
 
   /**
@@ -98,7 +103,7 @@ export class RenewalTracker {
   shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const entry = this.#options.memories.entryOf(lock);
     const tracked = entry && (entry.notes ??= after && new TrackedLock(entry));
-    if (tracked == null) return;
+    if (!(tracked instanceof TrackedLock)) return;
     tracked.renewed ??= before;
     if (after === null) tracked.history = afterDeletion(tracked, before);
     const leads = after && this.#followTerm(tracked, before, after);

@@ -1,7 +1,8 @@
 /** Reports each time that a leader loses its lock, with a metric and with a rate-limited log line and Event. */
 import { createHash } from 'node:crypto';
+import type { Counter } from 'prom-client';
 import type { LockRef } from '../../../core/lock.ts';
-import type { LockLoss } from '../evidence.ts';
+import { lockLossCauses, type LockLoss } from '../evidence.ts';
 import {
   kubernetesEventForLockLoss,
   leaderLostLogFields,
@@ -17,6 +18,7 @@ import { GuessedPodNameVerifier } from '../known-pods.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
+import { initCounterSeriesAtZero } from '../../../webhook/metrics/registry.ts';
 
 /** LIMIT: a lock that loses its leader more often than once a minute is unhealthy, and a few log lines show why. */
 const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
@@ -34,12 +36,25 @@ interface Options extends PickDependencies<'clock' | 'logger' | 'metrics'> {
 
 export class LockLossReporter {
   readonly #options: Options;
+  readonly #count: Counter<'cause'>;
+  readonly #dropped: Counter;
   readonly #byLock = new Map<string, TokenBucket>();
   readonly #lines = new TokenBucket(lines);
   readonly #events = new TokenBucket(events);
 
   constructor(options: Options) {
     this.#options = options;
+    const { registry } = options.metrics;
+    this.#count = registry.counter(
+      'lockwarden_incidents_total',
+      'Times that a leader lost its lock.',
+      'cause',
+    );
+    this.#dropped = registry.counter(
+      'lockwarden_incidents_dropped_total',
+      'Incidents that got no log line or Event, because there were too many.',
+    );
+    initCounterSeriesAtZero(this.#count, { cause: lockLossCauses });
   }
 
   /**
@@ -52,7 +67,7 @@ export class LockLossReporter {
     const incidents = incidentsOf(circumstancesOf(observed.loss, indexFacts(observed.facts)));
     if (incidents.length > 0) this.#options.summary.observed(observed);
     for (const [index, incident] of incidents.entries()) {
-      metrics.incidents.total.inc({ cause: incident.cause });
+      this.#count.inc({ cause: incident.cause });
       if (!this.#mayLog(incident.lock)) continue;
       logger.info(leaderLostLogFields(incident, observed), leaderLostLogMessage);
       const id = createHash('sha256').update(`${lock.uid} ${version} ${index}`).digest('hex').slice(0, 16);
@@ -70,7 +85,7 @@ export class LockLossReporter {
   }
 
   dropped(): void {
-    this.#options.metrics.incidents.dropped.inc();
+    this.#dropped.inc();
   }
 
   #mayLog(lock: string): boolean {

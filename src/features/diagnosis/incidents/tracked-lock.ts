@@ -23,8 +23,6 @@ export class TrackedLock {
   suspect: LongRenewalGap | null = null;
   /** Detects several processes that renew under one holder identity. Null until the watch shows an update of a held lock. */
   sharing: SharedIdentityDetector | null = null;
-  /** Whether this Lease, which has no holder, seems to belong to a program that never writes a lease duration. */
-  isLeaseless = false;
   readonly #entry: LockEntry;
 
   constructor(entry: LockEntry) {
@@ -44,6 +42,10 @@ export class TrackedLock {
   get latest(): ObservedStoredLock | null {
     return this.#entry.memory.stored;
   }
+}
+
+export function trackedLockOf(entry: LockEntry | undefined): TrackedLock | undefined {
+  return entry?.notes instanceof TrackedLock ? entry.notes : undefined;
 }
 
 /** A change of a lock, for the renewal tracker's listeners. `before` or `after` is null if the lock is absent or unknown. */

@@ -1,4 +1,5 @@
 /** The metrics about held locks, holders, flapping and watch lag. Each watch event updates them, so a scrape scans no locks. */
+import type { Histogram } from 'prom-client';
 import {
   flappingWindowMs,
   withObservedHolder,
@@ -12,6 +13,8 @@ import type { PickDependencies } from '../../../webhook/replica/context.ts';
 
 /** LIMIT: the recent holder changes of a lock take about 300 bytes. Beyond this many locks, flapping is undercounted. */
 const recentMax = 10_000;
+/** LIMIT: the buckets for watch lag reach several common leases (15 s), because a lag of one lease makes a holder look dead. */
+const lagBuckets = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 30, 60];
 
 interface Options extends PickDependencies<'clock' | 'metrics' | 'serverTime'> {
   /** Whether `lockwarden test` is running on a lock. Such a lock changes hands on purpose, so it is not counted as flapping. */
@@ -20,6 +23,7 @@ interface Options extends PickDependencies<'clock' | 'metrics' | 'serverTime'> {
 
 export class LockStatistics {
   readonly #options: Options;
+  readonly #lag: Histogram<'kind'>;
   readonly #holders: Readonly<Record<LockKind, Map<string, number>>> = {
     Lease: new Map(),
     ConfigMap: new Map(),
@@ -30,8 +34,22 @@ export class LockStatistics {
 
   constructor(options: Options) {
     this.#options = options;
-    const { held, holders, flapping } = options.metrics.locks;
+    const { registry } = options.metrics;
+    const held = registry.computed('lockwarden_held_locks', 'Locks that have a holder.', 'kind');
+    const holders = registry.computed('lockwarden_lock_holders', 'Distinct holders of locks.', 'kind');
+    const flapping = registry.computed(
+      'lockwarden_flapping_locks',
+      'Locks whose holder changed four times or more in the last ten minutes.',
+      'kind',
+    );
+    this.#lag = registry.histogram(
+      'lockwarden_watch_lag_seconds',
+      "Lower bound on the time from a write to its watch event, according to the API server's stamps.",
+      lagBuckets,
+      'kind',
+    );
     for (const kind of lockKinds) {
+      this.#lag.zero({ kind });
       held.follow(() => [...this.#holders[kind].values()].reduce((sum, locks) => sum + locks, 0), { kind });
       holders.follow(() => this.#holders[kind].size, { kind });
       flapping.follow(() => this.#countFlapping(kind), { kind });
@@ -55,13 +73,9 @@ export class LockStatistics {
   measureLag({ kind }: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     if (after?.stampedAt == null || (before !== null && isSameRenewal(before, after))) return;
     const { stampedAt } = after;
-    const { serverTime, metrics } = this.#options;
-    const now = serverTime.bounds;
+    const now = this.#options.serverTime.bounds;
     if (now === null) return;
-    metrics.watch.lagSeconds.observe(
-      { kind },
-      Math.max(0, now.min - stampedAt - serverTimestampResolutionMs) / 1000,
-    );
+    this.#lag.observe({ kind }, Math.max(0, now.min - stampedAt - serverTimestampResolutionMs) / 1000);
   }
 
   #addHeld(kind: LockKind, holder: string, difference: number): void {

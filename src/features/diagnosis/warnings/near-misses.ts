@@ -2,8 +2,9 @@
  * Reports near misses: a holder renewed its lock only after most of the lease had passed, and so nearly lost it. Near misses are counted in
  * a metric, and reported in the log and in Events.
  */
+import type { Counter } from 'prom-client';
 import { createHash } from 'node:crypto';
-import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { describeLock, lockKinds, type LockRef } from '../../../core/lock.ts';
 import { isSameRenewal } from '../../../core/stored.ts';
 import { mayBeElectionLock } from '../elections.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
@@ -18,6 +19,7 @@ import {
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
 import type { TrackedLockChange, LongRenewalGap } from '../incidents/tracked-lock.ts';
+import { initCounterSeriesAtZero } from '../../../webhook/metrics/registry.ts';
 
 /**
  * LIMIT: reports of nearly expired leases are rate-limited, because one stall of etcd delays the renewals of every lock. A few reports show
@@ -31,10 +33,17 @@ interface Options extends PickDependencies<'clock' | 'logger' | 'metrics', 'name
 
 export class NearlyExpiredLeaseReporter {
   readonly #options: Options;
+  readonly #count: Counter<'kind'>;
   readonly #reports = new TokenBucket(reports);
 
   constructor(options: Options) {
     this.#options = options;
+    this.#count = options.metrics.registry.counter(
+      'lockwarden_near_misses_total',
+      'Times that a leader kept its lock after a gap of more than half its lease.',
+      'kind',
+    );
+    initCounterSeriesAtZero(this.#count, { kind: lockKinds });
   }
 
   changed({ lock, before, after, tracked }: TrackedLockChange): void {
@@ -57,8 +66,8 @@ export class NearlyExpiredLeaseReporter {
   }
 
   #report(lock: LockRef, uid: string, { gap, version, laterGapsMs }: LongRenewalGap): void {
-    const { clock, logger, metrics } = this.#options;
-    metrics.locks.nearMisses.inc({ kind: lock.kind });
+    const { clock, logger } = this.#options;
+    this.#count.inc({ kind: lock.kind });
     if (!this.#reports.take(clock.monotonicMs())) return;
     logger.info({ lock: describeLock(lock), ...gap }, 'lock nearly lost');
     this.#options.events.record({

@@ -25,7 +25,7 @@ import {
   type SharedIdentityEvidence,
 } from '../shared-identity.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
-import type { TrackedLock } from '../incidents/tracked-lock.ts';
+import { trackedLockOf, type TrackedLock } from '../incidents/tracked-lock.ts';
 
 /**
  * LIMIT: at most this many locks are reported for a shared holder identity at a time, because each costs two requests a minute for its
@@ -49,7 +49,12 @@ export class SharedHolderIdentityReporter {
 
   constructor(options: Options) {
     this.#options = options;
-    options.metrics.locks.sharedIdentities.follow(() => this.#current().size);
+    options.metrics.registry
+      .computed(
+        'lockwarden_shared_identity_locks',
+        'Locks that several processes seemed to renew under one identity in the last minute.',
+      )
+      .follow(() => this.#current().size);
   }
 
   /** Checks a watched write for signs that several processes share a holder identity. Locks that elect nobody are skipped. */
@@ -64,7 +69,7 @@ export class SharedHolderIdentityReporter {
   decided(write: LockWrite, { outcome }: Decision): void {
     const { lock, after, dryRun } = write;
     const event = outcome === 'Deny' || dryRun ? null : renewalIn(write, this.#options.clock.monotonicMs());
-    const tracked = event && this.#options.memories.entryOf(lock)?.notes;
+    const tracked = event && trackedLockOf(this.#options.memories.entryOf(lock));
     if (event === null || after === null || tracked?.term == null) return;
     tracked.reviewed = applyWriteToLeadershipHistory(tracked.reviewed, event);
     for (const { how, from, to } of tracked.reviewed.changes)

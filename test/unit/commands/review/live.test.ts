@@ -20,6 +20,7 @@ import { recordOf, report } from '../../features/read-api/support/records.ts';
 import { issueServingCertificate } from '../../../support/serving-certificate.ts';
 import { fakeIo, follow, list, run, sources, tempFile } from './support/commands.ts';
 import { patience } from '../../../support/patience.ts';
+import { ReadApiMetrics } from '../../../../src/features/read-api/metrics.ts';
 
 const serverName = 'lockwarden.lockwarden-system.svc';
 const request = { hosts: [serverName], nowMs: Date.now(), validityMs: 3_600_000, backdateMs: 60_000 };
@@ -46,7 +47,8 @@ async function startReplica(recent = new RecentRejectionsStore(), fixedPort = 0)
     clock,
     nowMs: () => Date.now(),
     sources: { replica: 'replica', locks: () => [], viewOf: () => null },
-    metrics,
+    metrics: new ReadApiMetrics(metrics.registry),
+    connectionMetrics: metrics.webhook,
     log: pino({ enabled: false }),
   });
   const port = await api.listen(fixedPort, '127.0.0.1');

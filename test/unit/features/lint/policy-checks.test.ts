@@ -22,6 +22,7 @@ import { cluster, lock, team } from '../../policy/policies.ts';
 import { untilListed } from '../../webhook/replica/context.ts';
 import { context, server, time, renewFixture } from '../../webhook/fixture.ts';
 import { patience } from '../../../support/patience.ts';
+import { PolicyDescriber } from '../../../../src/features/policy-conditions/conditions.ts';
 
 beforeEach(renewFixture);
 
@@ -69,14 +70,15 @@ async function conditionOf(spec: object, type = 'LocksOut'): Promise<string> {
   policies.watched.set('lockpolicy/team/p', { latest, unwrittenRejections: 0 });
   const request = vi.spyOn(server.client, 'request').mockResolvedValue({} as never);
   const sources = {
-    policies,
+    store: policies.store,
     checks,
-    leadership: { leads: true },
     failover: { outlook: () => null, lacksPermission: () => false },
     standInKeeper: { activeScope: null },
     protection: { installation: called, of: () => fullyProtected },
   };
-  await new PolicyStatusWriter({ ...context, ...sources }).refresh();
+  const writer = new PolicyStatusWriter({ ...context, policies, leadership: { leads: true } });
+  writer.describeWith(new PolicyDescriber({ ...context, ...sources }));
+  await writer.refresh();
   const conditions = listAt(request.mock.lastCall?.[0].body, 'status', 'conditions');
   request.mockRestore();
   const found = conditions.find((each) => textAt(each, 'type') === type);

@@ -9,6 +9,8 @@ import { Metrics } from '../../../../src/webhook/metrics/metrics.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { builtInSettings } from '../../../../src/policy/built-in.ts';
 import { parsedLeaseRequest } from '../../../support/admission-review.ts';
+import { PolicyAdmissionLinter } from '../../../../src/features/lint/policy-review.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
 
 const lease = (holder: string, renewTime: string, more: object = {}) => ({
   apiVersion: 'coordination.k8s.io/v1',
@@ -77,6 +79,14 @@ function handler(ownNamespace = 'lockwarden-system') {
       throw new Error('must not be asked');
     },
   });
+  const linter = new PolicyAdmissionLinter({
+    store: new PolicyStore(ownNamespace),
+    ownNamespace,
+    monotonicMs: () => 0,
+    locksIn: () => [],
+    holdingOf: () => null,
+    hasAccount: () => null,
+  });
   const handle = createAdmissionRequestHandler(
     judge,
     ({ requester }, { violations, transition }, reviewUid) =>
@@ -86,6 +96,7 @@ function handler(ownNamespace = 'lockwarden-system') {
         requester: requester.username,
         reviewUid,
       }),
+    (request) => linter.warningsFor(request),
   );
   return { handle, reported, counted, answered };
 }

@@ -74,7 +74,7 @@ beforeEach(() => {
     },
     recent: { add: ({ record }) => records.push(rejectionRecordSchema.parse(record)) },
     memories: { shown: () => storedLock && { state: storedLock }, exists: () => storedLock !== null },
-    summary: { violated: () => undefined, changed: () => (changes += 1) },
+    listeners: [{ violated: () => undefined, changed: () => (changes += 1) }],
     policies: { countRejection: (policy) => counted.push(policy) },
     dropped: { inc: (labels) => counted.push(labels) },
   });

@@ -11,6 +11,7 @@ import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scop
 import { called, fullyProtected } from '../judge/guards.ts';
 import { LockWatches } from '../../../../src/webhook/replica/lock-watch.ts';
 import { PolicyWatch } from '../../../../src/webhook/policies/policies.ts';
+import { PolicyDescriber } from '../../../../src/features/policy-conditions/conditions.ts';
 
 beforeEach(renewFixture);
 
@@ -52,7 +53,10 @@ beforeEach(() => {
     installation: called,
     of: ({ kind }: LockRef) => (kind === 'Lease' ? fullyProtected : unguarded),
   };
-  writer = new PolicyStatusWriter({ ...context, policies, leadership, standInKeeper, failover, protection });
+  writer = new PolicyStatusWriter({ ...context, policies, leadership });
+  writer.describeWith(
+    new PolicyDescriber({ ...context, store: policies.store, standInKeeper, failover, protection }),
+  );
   observe({});
 });
 

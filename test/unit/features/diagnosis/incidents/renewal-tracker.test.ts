@@ -3,16 +3,13 @@ import { monotonicMs } from '../../../../../src/core/time.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
 import { objectAt } from '../../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
-import type {
-  TrackedLockChange,
-  TrackedLock,
-} from '../../../../../src/features/diagnosis/incidents/tracked-lock.ts';
+import type { TrackedLockChange } from '../../../../../src/features/diagnosis/incidents/tracked-lock.ts';
 import { lease, orders, t0, type Written } from '../../../inspect/support/leases.ts';
 import { trackerOf } from '../../../../support/renewals.ts';
 
 /** A lock that was taken at second 0, and renewed every two seconds until second 10. */
 class World {
-  readonly memories = new LockMemories<TrackedLock>({ locksMax: 1 });
+  readonly memories = new LockMemories({ locksMax: 1 });
   readonly heard: TrackedLockChange[] = [];
   readonly tracker = trackerOf(this.memories, { nowMs: () => this.nowMs });
   #second = 0;

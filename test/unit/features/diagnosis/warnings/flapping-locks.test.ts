@@ -4,7 +4,6 @@ import type { LockRef } from '../../../../../src/core/lock.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
 import { FlappingLockReporter } from '../../../../../src/features/diagnosis/warnings/flapping-locks.ts';
-import type { TrackedLock } from '../../../../../src/features/diagnosis/incidents/tracked-lock.ts';
 import { trackerOf } from '../../../../support/renewals.ts';
 import { lease, orders } from '../../../inspect/support/leases.ts';
 import { context, nowMs, renewFixture, time } from '../../../webhook/fixture.ts';
@@ -22,7 +21,7 @@ function watch(
     ...context,
     events: { record: (event) => events.push(event) },
   });
-  const memories = new LockMemories<TrackedLock>();
+  const memories = new LockMemories();
   trackerOf(memories, { nowMs }).onChange((change) => flapping.changed(change));
   for (const [index, letter] of holders.split('').entries()) {
     const write = { holder: letter === '-' ? '' : letter, renewedAgoMs: -index * gapMs, version: index + 1 };

@@ -1,7 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { EventContent } from '../../../../../src/kube-client/event.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
-import type { TrackedLock } from '../../../../../src/features/diagnosis/incidents/tracked-lock.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import { NearlyExpiredLeaseReporter } from '../../../../../src/features/diagnosis/warnings/near-misses.ts';
 import { lease, orders } from '../../../inspect/support/leases.ts';
@@ -17,7 +16,7 @@ function watch(steps: readonly (number | 'listed' | 'taken')[], names = ['orders
     ...context,
     events: { record: (event) => events.push(event) },
   });
-  const memories = new LockMemories<TrackedLock>();
+  const memories = new LockMemories();
   trackerOf(memories, {}).onChange((change) => nearMisses.changed(change));
   let [atMs, holder] = [137, 'a'];
   for (const [index, step] of [0, ...steps].entries()) {

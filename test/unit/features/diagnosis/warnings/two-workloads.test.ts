@@ -5,7 +5,6 @@ import type { EventContent } from '../../../../../src/kube-client/event.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
-import type { TrackedLock } from '../../../../../src/features/diagnosis/incidents/tracked-lock.ts';
 import { RivalWorkloadReporter } from '../../../../../src/features/diagnosis/warnings/two-workloads.ts';
 import { formatRfc3339Seconds } from '../../../../../src/text/print/words.ts';
 import { trackerOf } from '../../../../support/renewals.ts';
@@ -18,7 +17,7 @@ const request = vi.fn<KubeClient['request']>();
 const stream = vi.fn<KubeClient['stream']>();
 
 let time: ManualTime;
-let memories: LockMemories<TrackedLock>;
+let memories: LockMemories;
 let moves: RivalWorkloadReporter;
 let events: EventContent[];
 let pods: ReturnType<typeof podOf>[];

@@ -18,6 +18,8 @@ import { ManualTime } from '../../../kube-client/support/manual-time.ts';
 import { RecordingLogger } from '../../../kube-client/support/recorder.ts';
 import { certificate, converse } from '../../../webhook/https/support.ts';
 import { startFakeCluster, type FakeCluster } from './fake-cluster.ts';
+import { ReadApiMetrics } from '../../../../../src/features/read-api/metrics.ts';
+import { MetricRegistry } from '../../../../../src/webhook/metrics/registry.ts';
 
 export interface TestContext extends ReadApiDependencies {
   readonly cluster: FakeCluster;
@@ -59,7 +61,7 @@ export async function createContext(): Promise<TestContext> {
     client: cluster.client,
     recent: new RecentRejectionsStore(),
     sources: { replica: 'replica-0', locks: () => locks, viewOf },
-    metrics: createMetrics(clock, { processMetrics: false }).readApi,
+    metrics: new ReadApiMetrics(new MetricRegistry()),
     log: logged as never,
     limits: readApiLimits,
     clock,
@@ -74,8 +76,7 @@ export async function createContext(): Promise<TestContext> {
 export async function startServing(limits: Partial<ReadApiLimits> = {}): Promise<Serving> {
   const context = await createContext();
   const { webhook } = createMetrics(context.clock, { processMetrics: false });
-  const metrics = { webhook, readApi: context.metrics };
-  const api = new ReadApi({ ...context, metrics }, { ...readApiLimits, ...limits });
+  const api = new ReadApi({ ...context, connectionMetrics: webhook }, { ...readApiLimits, ...limits });
   onTestFinished(() => api.close());
   api.reload(certificate);
   const address = { host: '127.0.0.1', port: await api.listen(0, '127.0.0.1'), ca: certificate.caPem };

@@ -1,0 +1,53 @@
+import type { LockRef } from '../../core/lock.ts';
+import type { Replica } from '../../webhook/feature.ts';
+import { createEventRecorder } from '../../webhook/replica/events.ts';
+import type { WebhookBypassMonitor } from '../bypasses/bypass-check.ts';
+import type { ActivitySummaryConfigMapWriter } from '../summary/writer.ts';
+import { LockLossInvestigator } from './incidents/recorder.ts';
+import { RenewalTracker } from './incidents/renewal-tracker.ts';
+import { LockLossReporter } from './incidents/reporter.ts';
+import { FlappingLockReporter } from './warnings/flapping-locks.ts';
+import { LockStatistics } from './warnings/lock-statistics.ts';
+import { NearlyExpiredLeaseReporter } from './warnings/near-misses.ts';
+import { SharedHolderIdentityReporter } from './warnings/shared-identities.ts';
+import { RivalWorkloadReporter } from './warnings/two-workloads.ts';
+
+export function addDiagnosis(
+  replica: Replica,
+  bypasses: WebhookBypassMonitor,
+  summary: ActivitySummaryConfigMapWriter,
+): void {
+  const { context, lockEvents, add } = replica;
+  const isTested = (lock: LockRef): boolean => replica.tested.has(lock);
+  const renewals = new RenewalTracker({ ...context, isTested });
+  const statistics = new LockStatistics({ ...context, isTested });
+  context.memories.onShown((lock, before, after) => {
+    renewals.shown(lock, before, after);
+    statistics.measureLag(lock, before, after);
+  });
+  renewals.onChange(({ lock, before, after }) => statistics.record(lock, before, after));
+
+  const nearMisses = new NearlyExpiredLeaseReporter({ ...context, events: lockEvents });
+  // The commands read these Events, so a flood of rejections must not displace them.
+  const events = add('background', createEventRecorder(context));
+  const flapping = new FlappingLockReporter({ ...context, events });
+  const rivals = add('background', new RivalWorkloadReporter({ ...context, renewals, events }));
+  renewals.onChange((change) => {
+    if (!isTested(change.lock)) for (const each of [nearMisses, flapping, rivals]) each.changed(change);
+  });
+  const sharing = new SharedHolderIdentityReporter({ ...context, events });
+  renewals.onWrite((tracked, before, after) => sharing.stored(tracked, before, after));
+
+  const reporter = new LockLossReporter({ ...context, events: lockEvents, summary });
+  const incidents = add('background', new LockLossInvestigator({ ...context, renewals, bypasses, reporter }));
+  renewals.onChange((change) => incidents.changed(change));
+  replica.recent.subscribe(({ record }) => incidents.refused(record));
+  for (const each of [sharing, incidents])
+    replica.onDecision((write, decision) => each.decided(write, decision));
+  context.metrics.registry
+    .computed(
+      'lockwarden_leaderless_locks',
+      'Locks that have lost their leader, and that no candidate has taken in time.',
+    )
+    .follow(() => incidents.leaderless);
+}

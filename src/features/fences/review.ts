@@ -1,0 +1,29 @@
+import { asUnchecked } from '../../core/locks/json.ts';
+import { apiVersion } from '../../policy/api.ts';
+import type { AdmissionRequest } from '../../webhook/judge/review.ts';
+import { describeLintRemark } from '../lint/policy-remarks.ts';
+import {
+  countNamesInFenceSpec,
+  fenceSpecNamesPerNamespaceMax,
+  tooManyFenceSpecNamesMessage,
+} from './limits.ts';
+import { fenceProtectionGapLintRemarks, invalidFenceLintRemark } from './lint.ts';
+import { parseFence } from './parse.ts';
+
+/** The warnings for whoever writes a fence. */
+export function reviewFence({
+  kind: { kind },
+  namespace,
+  name,
+  object,
+}: AdmissionRequest): readonly string[] {
+  const { spec } = asUnchecked<{ spec: unknown }>(object);
+  if (countNamesInFenceSpec(spec) > fenceSpecNamesPerNamespaceMax)
+    return [`this fence has no effect unless an administrator allows it: ${tooManyFenceSpecNamesMessage}`];
+  const parsed = parseFence({ apiVersion, kind, metadata: { namespace, name: name || 'generated' }, spec });
+  return (
+    'faults' in parsed
+      ? parsed.faults.map(invalidFenceLintRemark)
+      : [...fenceProtectionGapLintRemarks(parsed.fence)]
+  ).map(describeLintRemark);
+}

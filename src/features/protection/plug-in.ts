@@ -1,0 +1,19 @@
+import type { Replica } from '../../webhook/feature.ts';
+import type { StandInReconciler } from '../stand-in/reconciler.ts';
+import { LockProtectionReporter } from './protection-report.ts';
+
+export function addProtection(replica: Replica, standInKeeper: StandInReconciler): LockProtectionReporter {
+  const { context, store, holders, roster, webhookWriter, heartbeat, canary } = replica;
+  const protection = new LockProtectionReporter({
+    ...context,
+    store,
+    holders,
+    roster,
+    webhookWriter,
+    standInKeeper,
+    heartbeat,
+    canary,
+  });
+  context.memories.onShown((_, before, after) => protection.shown(before, after));
+  return replica.lead(protection);
+}

@@ -1,0 +1,33 @@
+import type { LockRef } from '../../core/lock.ts';
+import type { Replica } from '../../webhook/feature.ts';
+import { lockDisplayStateOf } from '../../webhook/judge/lock-view.ts';
+import { ReadApiMetrics } from './metrics.ts';
+import { ReadApi } from './read-api.ts';
+
+export function addReadApi(replica: Replica): void {
+  const { context, store, recent } = replica;
+  const { config, memories, clock, logger } = context;
+  const { readPort, bindAddress, replicaName } = config;
+  const metrics = new ReadApiMetrics(context.metrics.registry);
+  if (readPort === null) return;
+  const viewOf = (lock: LockRef) => {
+    const at = clock.monotonicMs();
+    const [stored, now] = [memories.shown(lock, at), memories.serverTimeAt(at)];
+    return stored && lockDisplayStateOf({ lock, ...stored, effective: store.effectiveFor(lock) }, now);
+  };
+  const sources = { replica: replicaName, locks: () => memories.locks(), viewOf };
+  const api = new ReadApi({
+    ...context,
+    recent,
+    sources,
+    log: logger,
+    metrics,
+    connectionMetrics: context.metrics.webhook,
+  });
+  replica.serveTls(api);
+  replica.add('ports', {
+    start: async () =>
+      logger.info({ readPort: await api.listen(readPort, bindAddress) }, 'read API listening'),
+  });
+  replica.add('service', { stop: () => api.close() });
+}

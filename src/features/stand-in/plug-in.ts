@@ -1,0 +1,33 @@
+import { messageOf } from '../../runtime/errors.ts';
+import type { Logger } from '../../runtime/ports.ts';
+import type { Replica } from '../../webhook/feature.ts';
+import { FrozenLeaseViewDetector } from './frozen-view-check.ts';
+import { StandInReconciler } from './reconciler.ts';
+
+export function addStandIn(replica: Replica): StandInReconciler {
+  const { context, store, heartbeat, canary, add, lead } = replica;
+  const standInKeeper = lead(new StandInReconciler({ ...context, heartbeat }, store));
+  add('checks', { start: () => void context.sync.done.then(() => standInKeeper.enable()) });
+  replica.onUnregister((hurry) => removeStandIn(standInKeeper, context.logger, hurry));
+  const frozen = context.metrics.registry.computed(
+    'lockwarden_api_server_frozen_view',
+    'Whether the admission policies of an API server see Leases that no longer change. Only the leader reports it.',
+  );
+  if (heartbeat !== null) {
+    const views = lead(new FrozenLeaseViewDetector({ ...context, heartbeat, standInKeeper, canary }));
+    frozen.follow(() => (views.isFrozen === null ? null : Number(views.isFrozen)));
+  }
+  return standInKeeper;
+}
+
+export async function removeStandIn(
+  keeper: Pick<StandInReconciler, 'remove'>,
+  logger: Logger,
+  hurry: AbortSignal,
+): Promise<void> {
+  await keeper.remove(hurry).catch((error: unknown) => {
+    const kinds = 'validatingadmissionpolicybindings,validatingadmissionpolicies';
+    const remedy = `kubectl delete ${kinds} -l app.kubernetes.io/component=switch`;
+    logger.error({ reason: messageOf(error), remedy }, 'switch not removed');
+  });
+}

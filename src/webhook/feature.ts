@@ -1,0 +1,44 @@
+/**
+ * What a feature gets from a replica. Each feature has a `plug-in.ts`, which `features/all.ts` calls before the replica starts.
+ *
+ * INVARIANT: no hook can change a verdict. Listeners hear of a decision after it has been answered, and policies are never rejected.
+ */
+import type { PolicyStore } from '../policy/store.ts';
+import type { ApiServerProber } from './canary/prober.ts';
+import type { HolderPodResolver } from './facts/holders.ts';
+import type { HeartbeatLeaseRenewer } from './heartbeat/heartbeat.ts';
+import type { HttpsListener } from './https/https.ts';
+import type { DecisionListener, PolicyWarnings } from './judge/handler.ts';
+import type { RecordListener } from './log/decision-reporter.ts';
+import type { RecentRejectionsStore } from './log/recent-rejections.ts';
+import type { PolicyConditions } from './policies/policy-status.ts';
+import type { LocksUnderPolicyTest } from './policies/tested-locks.ts';
+import type { ComponentLifecycleManager } from './replica/components.ts';
+import type { KubernetesEventSink, ReplicaDependencies } from './replica/context.ts';
+import type { LockWatches } from './replica/lock-watch.ts';
+import type { ReplicaRoster } from './replica/roster.ts';
+import type { WebhookConfigurationWriter } from './replica/webhook-writer.ts';
+
+export interface Replica extends Pick<ComponentLifecycleManager, 'add' | 'lead'> {
+  readonly context: ReplicaDependencies;
+  readonly store: PolicyStore;
+  readonly locks: Pick<LockWatches, 'onEvent'>;
+  readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
+  readonly tested: Pick<LocksUnderPolicyTest, 'has'>;
+  readonly recent: RecentRejectionsStore;
+  readonly lockEvents: KubernetesEventSink;
+  readonly roster: ReplicaRoster;
+  readonly webhookWriter: WebhookConfigurationWriter;
+  readonly heartbeat: HeartbeatLeaseRenewer | null;
+  readonly canary: ApiServerProber;
+
+  /** `lockwarden test` stages thefts on purpose, so decisions about its locks are left out unless `withTests` is set. */
+  onDecision(listener: DecisionListener, options?: { readonly withTests: boolean }): void;
+  onRecord(listener: RecordListener): void;
+  /** `remove` runs when a standalone process stops, after the webhook configuration is gone. It must not throw. */
+  onUnregister(remove: (hurry: AbortSignal) => Promise<void>): void;
+  /** Gives a listener the webhook's certificate. */
+  serveTls(listener: HttpsListener): void;
+  warnOnPolicies(warn: PolicyWarnings): void;
+  describePolicies(conditions: PolicyConditions): void;
+}

@@ -1,0 +1,13 @@
+import { EventRecorder } from '../../kube-client/event-recorder.ts';
+import type { CommonDependencyKeys, PickDependencies } from './context.ts';
+
+/** Each recorder has a queue of its own, so a flood of Events in one cannot displace those of another. */
+export function createEventRecorder(
+  options: PickDependencies<CommonDependencyKeys | 'metrics' | 'nowMs', 'replicaName'>,
+): EventRecorder {
+  return new EventRecorder(options.client, {
+    ...options,
+    instance: options.config.replicaName,
+    onDrop: (cause) => options.metrics.eventsDropped.inc({ cause }),
+  });
+}
