@@ -243,3 +243,9 @@ export function parseLockRef(text: string): LockRef {
   const kind = lockKinds.find((each) => text.slice(0, first) === kindWords.get(each)) ?? 'Lease';
   return { kind, namespace: text.slice(first + 1, second), name: text.slice(second + 1) };
 }
+
+export interface LockRecordWithHolderUser {
+  readonly record: LockRecord;
+  /** The user who acquired the lock, as the API server authenticated it. Null if that user is not known. */
+  readonly requester: Requester | null;
+}

@@ -78,10 +78,19 @@ function addReports(context: ReplicaDependencies, { add }: ComponentLifecycleMan
   const { config, metrics, logger: log } = context;
   const recent = new RecentRejectionsStore();
   const listeners: RecordListener[] = [];
-  const outputs = { log, events, recent, policies, listeners, dropped: metrics.reviewsDropped };
+  const [instance, dropped] = [config.replicaName, metrics.reviewsDropped];
   const reporter = add(
     'reporting',
-    new AdmissionDecisionReporter({ ...context, ...outputs, instance: config.replicaName }),
+    new AdmissionDecisionReporter({
+      ...context,
+      instance,
+      log,
+      events,
+      recent,
+      policies,
+      listeners,
+      dropped,
+    }),
   );
   const hearers: { listener: DecisionListener; withTests: boolean }[] = [];
   const onDecision: Replica['onDecision'] = (listener, { withTests } = { withTests: false }) =>

@@ -5,7 +5,7 @@
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
-import type { LockRef } from '../../core/lock.ts';
+import type { LockRef, LockRecordWithHolderUser } from '../../core/lock.ts';
 import { describeFence, lockFenceResource } from '../../features/fences/api.ts';
 import { describeFenceProtectionGap, findFenceProtectionGaps } from '../../features/fences/gaps.ts';
 import { installedFences } from '../../features/fences/installed.ts';
@@ -31,7 +31,6 @@ import {
   canFencedAccountImpersonate,
 } from '../../inspect/cluster/impersonation.ts';
 import type { FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
-import type { LockRecordWithHolderUser } from '../../webhook/facts/holders.ts';
 
 /** The problems in a lock's policies, each as a clause of a sentence. `holding` is null if nobody holds the lock. Pure. */
 export function policyProblemsOfLock(

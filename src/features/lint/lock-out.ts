@@ -10,6 +10,7 @@ import {
   type LockRef,
   type LockState,
   type Requester,
+  type LockRecordWithHolderUser,
 } from '../../core/lock.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
 import {
@@ -28,7 +29,6 @@ import {
   type PolicyFieldWithTrait,
 } from '../../policy/field-traits.ts';
 import { conditionDependsOnRequester, type Policy } from '../../policy/policy.ts';
-import type { LockRecordWithHolderUser } from '../../webhook/facts/holders.ts';
 
 /** Whether a lock's holder could acquire it again. `unknown` means that this depends on the holder's unknown user or pod. */
 export type HolderReelectionVerdict =

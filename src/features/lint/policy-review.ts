@@ -2,7 +2,7 @@
  * Returns admission warnings about mistakes in a policy or a fence when it is written, using only what the replica has in memory. The write
  * is never rejected, because correcting a policy must not depend on lockwarden's approval.
  */
-import type { LockRef } from '../../core/lock.ts';
+import type { LockRef, LockRecordWithHolderUser } from '../../core/lock.ts';
 import { lintAgainstPoliciesInCluster } from './combinations.ts';
 import { conflictsBetween } from './conflicts.ts';
 import {
@@ -21,7 +21,6 @@ import { asUnchecked } from '../../core/locks/json.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import type { LockRecordWithHolderUser } from '../../webhook/facts/holders.ts';
 import type { PolicyWarnings } from '../../webhook/judge/handler.ts';
 import type { AdmissionRequest } from '../../webhook/judge/review.ts';
 

@@ -19,7 +19,7 @@ import {
 } from '../../core/holder-pod.ts';
 import {
   describeLock,
-  type LockRecord,
+  type LockRecordWithHolderUser,
   type LockRef,
   type LockWrite,
   type Requester,
@@ -31,12 +31,6 @@ import { messageOf } from '../../runtime/errors.ts';
 import { isNodeLease } from '../../policy/built-in.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
-
-export interface LockRecordWithHolderUser {
-  readonly record: LockRecord;
-  /** The user who acquired the lock, as the API server authenticated it. Null if that user is not known. */
-  readonly requester: Requester | null;
-}
 
 interface Known {
   readonly holder: string;

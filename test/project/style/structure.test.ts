@@ -114,11 +114,31 @@ describe('a component of a replica', () => {
   });
 
   it('is given the other components by name', () => {
-    const spread = sources
-      .filter((path) => isWiring(path) && path !== 'src/webhook/replica/context.ts')
-      .flatMap((path) => [...codeOf(path).matchAll(/[{,]\s*\.\.\.(?:\w+\.)*(\w+)/g)].map(([, name]) => name));
-    expect(spread).toContain('context');
-    expect(spread.filter((name) => name !== 'context' && name !== 'plain')).toEqual([]);
+    // `Server` itself only gathers the `Replica`.
+    const spread = files('src/{webhook/server,features/*/plug-in}.ts')
+      .map((path) => codeOf(path).split('export class Server')[0] ?? '')
+      .flatMap((code) => code.match(/(?<=(?:new \w+\(|\bfor\w+ = )\{)[^}]*/g) ?? [])
+      .flatMap((options) => options.match(/(?<=\.\.\.(?:replica\.)?)\w+(?![\w.])/g) ?? []);
+    // `features/all.ts` names the sources of conditions.
+    expect(new Set(spread)).toEqual(new Set(['context', 'sources']));
+  });
+
+  it('of a feature only reads what decides a verdict', () => {
+    const reads = {
+      memories: 'entries entryOf holderPod locks memoryOf onShown serverTimeAt shown',
+      store:
+        'effectiveFor exceededWith hasNamespace inForceIn labelsOf policiesFor resolveAmong resolverWith',
+    };
+    const others = files('src/features/**/*.ts')
+      .filter((path) => !codeOf(path).includes('new PolicyStore('))
+      .flatMap((path) =>
+        [...codeOf(path).matchAll(/\b(memories|store)\.(\w+)\(|\bcontrols\.\w+ =[^=]/g)]
+          .filter(
+            ([, of, method = '']) => !of || !reads[of as keyof typeof reads].split(' ').includes(method),
+          )
+          .map(([call]) => `${path}: ${call}`),
+      );
+    expect(others).toEqual([]);
   });
 });
 

@@ -22,6 +22,7 @@ import { cluster, lock, team } from '../../policy/policies.ts';
 import { untilListed } from '../../webhook/replica/context.ts';
 import { context, server, time, renewFixture } from '../../webhook/fixture.ts';
 import { patience } from '../../../support/patience.ts';
+import { reviewFence } from '../../../../src/features/fences/review.ts';
 import { PolicyDescriber } from '../../../../src/features/policy-conditions/conditions.ts';
 
 beforeEach(renewFixture);
@@ -51,6 +52,7 @@ beforeEach(() => {
   policies = new PolicyWatch({ ...context, locks: new LockWatches(context) });
   [holders, accounts] = [new HolderPodResolver(context), new ServiceAccountNameWatch(context)];
   checks = new PolicyMistakeChecker({ ...context, store: policies.store, holders, accounts });
+  checks.reviewer.otherKinds.set('LockFence', reviewFence);
   context.memories.stored(lock, state, time.monotonicMs(), true);
 });
 

@@ -12,6 +12,8 @@ beforeEach(renewFixture);
 /** Each number is a gap in seconds before a renewal. `listed` and `taken` come after ten seconds. Returns the Events. */
 function watch(steps: readonly (number | 'listed' | 'taken')[], names = ['orders']): readonly EventContent[] {
   const events: EventContent[] = [];
+  // Each call is another replica.
+  context.metrics.registry.removeSingleMetric('lockwarden_near_misses_total');
   const nearMisses = new NearlyExpiredLeaseReporter({
     ...context,
     events: { record: (event) => events.push(event) },
