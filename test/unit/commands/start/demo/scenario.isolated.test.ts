@@ -18,7 +18,7 @@ class Cluster {
   recreation: Error | null = rejection('PrematureRecreation');
   /** Who takes over from the first leader, and how long after its last renewal. */
   successor = 'b';
-  takeoverMs = 6_100;
+  takeoverMs = 10_100;
   /** The same delay for the second leader, whose pod is reported to have ended. */
   failoverMs = 400;
   renews = true;
@@ -86,21 +86,21 @@ describe('the demo scenario', () => {
     await cluster.run();
     const text = cluster.printed.join('\n');
     expect(text.match(/^\d/gm)?.join('')).toBe('01234567');
-    expect(text).toContain('4. b leads, 6.1 s after the last renewal');
+    expect(text).toContain('4. b leads, 10.1 s after the last renewal');
     expect(text).toContain('and c leads 0.4 s after the last renewal');
     expect(text).toMatch(/c is frozen past its lease, and d leads.*\n +the error of the fence$/);
     expect(text).toMatch(/denied the request.*PrematureTakeover.*ForeignRelease.*PrematureRecreation/s);
   });
 
   it.each<[string, RegExp, Partial<Cluster>]>([
-    ['0.', /within 30 s: a candidate is elected/, { renews: false }],
+    ['0.', /within 50 s: a candidate is elected/, { renews: false }],
     ['2.', /accepted a write .*PrematureTakeover/, { theft: null }],
     ['2.', /but failed with: by RBAC/, { theft: new KubeError('forbidden', 'by RBAC') }],
     ['3.', /accepted a write .*ForeignRelease/, { release: null }],
-    ['4.', /`b` took over 4.9 s/, { takeoverMs: 4_900 }],
+    ['4.', /`b` took over 8.9 s/, { takeoverMs: 8_900 }],
     ['4.', /`x` has taken the lock/, { successor: 'x' }],
     ['4.', /`b` was rejected: webhook denied/, { error: 'webhook denied the request' }],
-    ['5.', /`c` had to wait/, { failoverMs: 5_000 }],
+    ['5.', /`c` had to wait/, { failoverMs: 9_000 }],
     ['6.', /accepted a write .*PrematureRecreation/, { recreation: null }],
   ])('fails before step %s with %s', async (step, message, change) => {
     const cluster = Object.assign(new Cluster(), change);
