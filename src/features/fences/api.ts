@@ -11,7 +11,6 @@ import {
   type CustomResourceObject,
   type CustomResourceEndpoint,
 } from '../../policy/api.ts';
-import { printerColumn } from '../../policy/crd.ts';
 import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
 
 /** LIMIT: the API server's maximum length for the name of a ServiceAccount or a Lease. */
@@ -90,12 +89,6 @@ export const lockFenceResource: CustomResourceEndpoint<FenceStatus> = {
   apiVersion,
   plural: lockFenceKindDefinition.plural,
 };
-
-export const fenceColumns: readonly object[] = [
-  printerColumn('Lock', '.spec.lock', 'The Lease.'),
-  printerColumn('Enforcement', '.spec.enforcement', 'How late writes are handled. Empty means Deny.'),
-  printerColumn('Ready', '.status.conditions[?(@.type=="Ready")].status', 'Whether the fence is enforced.'),
-];
 
 /** A parsed, valid fence. */
 export interface LockFence extends z.infer<typeof spec> {

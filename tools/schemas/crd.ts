@@ -1,7 +1,7 @@
 /** The CustomResourceDefinitions of the policy API, generated from api.ts. */
-import { apiGroup, apiVersion, type CustomKindDefinition } from './api.ts';
-import { structuralSchemaOf } from './json-schema.ts';
-import { keepOnUninstallAnnotations } from './retained.ts';
+import { apiGroup, apiVersion, type CustomKindDefinition } from '../../src/policy/api.ts';
+import { structuralSchemaOf } from '../../src/policy/json-schema.ts';
+import { keepOnUninstallAnnotations } from '../../src/policy/retained.ts';
 
 export interface CustomResourceDefinition {
   readonly apiVersion: string;
@@ -10,7 +10,7 @@ export interface CustomResourceDefinition {
   readonly spec: object;
 }
 
-export function printerColumn(name: string, jsonPath: string, description: string, type = 'string'): object {
+function printerColumn(name: string, jsonPath: string, description: string, type = 'string'): object {
   return { name, type, description, jsonPath };
 }
 
@@ -34,6 +34,12 @@ const policyColumns: readonly object[] = [
   ),
   printerColumn('Ready', '.status.conditions[?(@.type=="Ready")].status', 'Whether the policy is in force.'),
   printerColumn('Age', '.metadata.creationTimestamp', 'How long the policy has existed.', 'date'),
+];
+
+export const fenceColumns: readonly object[] = [
+  printerColumn('Lock', '.spec.lock', 'The Lease.'),
+  printerColumn('Enforcement', '.spec.enforcement', 'How late writes are handled. Empty means Deny.'),
+  printerColumn('Ready', '.status.conditions[?(@.type=="Ready")].status', 'Whether the fence is enforced.'),
 ];
 
 /**

@@ -1,6 +1,6 @@
 /** The JSON Schema of the record that lockwarden logs for a violating write, for tools that read the log. */
 import { z } from 'zod';
-import { rejectionRecordSchema } from './record-schema.ts';
+import { rejectionRecordSchema } from '../../src/webhook/log/record-schema.ts';
 
 /** The JSON Schema of a violation's record. It allows no other keys, so remove `level`, `time` and `msg` from a log line first. */
 export const rejectionRecordJsonSchema: object = {
