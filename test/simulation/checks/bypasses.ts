@@ -69,7 +69,7 @@ export class Bypasses implements Check {
       this.#judges.set(key, [...(this.#judges.get(key) ?? []), this.#cluster.service.judgeOf(write.verdict)]);
   }
 
-  logged({ name }: Replica, { message, fields, at }: LogLine): void {
+  logged({ name, process }: Replica, { message, fields, at }: LogLine): void {
     if (message !== webhookBypassLogMessage) return;
     const key = keyOf(fields['lock'], fields['newHolder']);
     this.#reportedAt.set(key, at);
@@ -83,6 +83,11 @@ export class Bypasses implements Check {
       truthful,
       this.#unjudged.has(key) || namesJudge,
       `${name} reports ${JSON.stringify(fields)}`,
+      // After a pause, a replica tells by the API server's time whether its own answer came too late.
+      excuseAmong({
+        'the clock of an API server has jumped':
+          !process.isInReachFor(reportsMs) && this.#cluster.invariants.jumpMsAt(at) > 0,
+      }),
     );
   }
 
