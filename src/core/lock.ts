@@ -249,3 +249,6 @@ export interface LockRecordWithHolderUser {
   /** The user who acquired the lock, as the API server authenticated it. Null if that user is not known. */
   readonly requester: Requester | null;
 }
+
+/** Begins the name of each namespace that `lockwarden test --cluster` creates. Anybody can use it, so it proves nothing. */
+export const testNamespacePrefix = 'locktest-';

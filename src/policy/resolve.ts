@@ -25,6 +25,8 @@ export interface PolicyResolutionInput {
   readonly enforcement?: Enforcement;
   /** Whether lockwarden runs with `--inspect-renewals`, so that renewals reach the webhook without a policy. Default: false. */
   readonly inspectsAll?: boolean;
+  /** In a test's namespace: the namespace whose built-in defaults apply. The test has only the policies that apply there. */
+  readonly standsFor?: string | null;
 }
 
 /**
@@ -36,17 +38,20 @@ export function resolveEffectivePolicy(
   request: PolicyResolutionInput,
   shared?: Map<string, EffectivePolicy>,
 ): EffectivePolicy | null {
-  const { lock, namespaceLabels, policies, ownNamespace, enforcement = 'Deny' } = request;
+  const { lock, namespaceLabels, policies, ownNamespace, enforcement = 'Deny', standsFor = null } = request;
   if (lock.namespace === ownNamespace) return null;
-  const base = builtInSettings(lock, ownNamespace);
-  const isSystem = isExcludedNamespace(lock.namespace);
+  const base =
+    standsFor === null
+      ? builtInSettings(lock, ownNamespace)
+      : builtInSettings({ ...lock, namespace: standsFor }, '');
+  const isSystem = isExcludedNamespace(standsFor ?? lock.namespace);
 
   // A policy that matches all locks must not override the built-in exceptions. So a policy applies in a namespace like `kube-system` only
   // if it lists that namespace. It applies to a lock that is excluded or not enforced by default, such as Istio's, only if its name pattern
   // is narrower than `*`.
   const applies = ({ spec, scope }: Policy): boolean =>
     isSystem
-      ? spec.match?.namespaces?.includes(lock.namespace) === true
+      ? standsFor !== null || spec.match?.namespaces?.includes(lock.namespace) === true
       : base === builtInDefaults || scope.nameRank(lock.name) !== 0;
   const covering = [];
   for (const policy of policies) {

@@ -8,6 +8,7 @@ import type { PolicyRef } from './policy-ref.ts';
 import type { EffectivePolicy } from './effective.ts';
 import { resolveEffectivePolicy } from './resolve.ts';
 import { namespaceNameLabel, type Labels } from './selector.ts';
+import { isPolicyOfTest, nameStoodFor } from './test-namespaces.ts';
 
 export type { StoredPolicy };
 
@@ -175,6 +176,7 @@ export class PolicyStore {
       ownNamespace,
       enforcement: 'Deny',
       inspectsAll,
+      standsFor: this.standsFor(lock.namespace),
     });
   }
 
@@ -207,8 +209,9 @@ export class PolicyStore {
       this.enforcement,
       this.#inspectsAll,
     ];
+    const standsFor = this.standsFor(lock.namespace);
     return resolveEffectivePolicy(
-      { lock, namespaceLabels, policies, ownNamespace, enforcement, inspectsAll },
+      { lock, namespaceLabels, policies, ownNamespace, enforcement, inspectsAll, standsFor },
       shared,
     );
   }
@@ -221,13 +224,22 @@ export class PolicyStore {
     return this.#cacheOf(namespace).policies;
   }
 
+  /** The name that a namespace of `lockwarden test --cluster` stands for. Null for any other namespace. */
+  standsFor(namespace: string): string | null {
+    return nameStoodFor(namespace, this.labelsOf(namespace), this.labelsOf(this.#ownNamespace));
+  }
+
   #cacheOf(namespace: string): NamespaceCache {
     const known = this.#caches.get(namespace);
     if (known !== undefined) return known;
     const labels = this.labelsOf(namespace);
     const local = namespace === '' ? [] : this.inForceIn(namespace);
     const inForce = [...this.inForceIn(''), ...local];
-    const policies = inForce.filter(({ scope }) => scope.namespaceRank(namespace, labels) !== null);
+    const isReal = this.standsFor(namespace) === null;
+    const policies = inForce.filter(
+      ({ ref, scope }) =>
+        scope.namespaceRank(namespace, labels) !== null && (isReal || isPolicyOfTest(ref, namespace)),
+    );
     const cache: NamespaceCache = {
       policies,
       resolved: new Map(),

@@ -172,7 +172,7 @@ describe('a suite on a cluster', () => {
       {
         got: 'deny PrematureTakeover',
         message: expect.stringMatching(
-          /^lease\/locktest-\S+\/lock: .*\[lockwarden U15 PrematureTakeover/,
+          /^lease\/locktest\/lock: .*\[lockwarden U15 PrematureTakeover/,
         ) as string,
       },
       { got: null },
@@ -264,38 +264,67 @@ describe('a suite on a cluster', () => {
     );
   });
 
-  it('names the policy of the cluster that has decided the result', async () => {
-    const spec = { match: { names: ['mild'] }, enforcement: 'Warn' };
-    const body = {
-      apiVersion: 'lockwarden.dev/v1alpha1',
-      kind: 'ClusterLockPolicy',
-      metadata: { name: 'mild' },
-      spec,
-    };
-    await admin.request({ method: 'POST', path: policies, body });
+  async function install(kind: string, name: string, spec: object, namespace = ''): Promise<void> {
+    const path =
+      namespace === '' ? policies : policies.replace('clusterlock', `namespaces/${namespace}/lock`);
+    const body = { apiVersion: 'lockwarden.dev/v1alpha1', kind, metadata: { name }, spec };
+    await admin.request({ method: 'POST', path, body });
     onTestFinished(async () => {
-      await admin.request({ method: 'DELETE', path: `${policies}/mild` });
+      await admin.request({ method: 'DELETE', path: `${path}/${name}` });
     });
-    const { report } = await onCluster(
-      await suite('mild', rejected.replace('lock: {', 'lock: { name: mild,')),
-    );
-    expect(report.suites[0]?.tests[0]?.cause).toContain('also covered by clusterlockpolicy/mild');
-  });
+  }
 
-  it('does not touch a lock that it did not create', async () => {
-    const spec = { holderIdentity: 'somebody', leaseDurationSeconds: 60 };
-    await admin.request({ method: 'POST', path: leases, body: { metadata: { name: 'theirs' }, spec } });
-    const text = early.replace('lock: {', 'lock: { namespace: default, name: theirs,');
-    const { code, report } = await onCluster(await suite('theirs', text));
-    expect(code).toBe(1);
-    expect(report.suites[0]?.tests[0]?.why).toBe(
-      'lease/default/theirs is in the cluster already, and may be in use',
-    );
-    const { body } = await admin.request({ method: 'GET', path: `${leases}/theirs` });
-    expect(objectAt(body, 'spec')).toMatchObject(spec);
-  });
+  it(
+    'passes twice at once beside the real lock, its policy and the cluster’s floor, and changes none of them',
+    { timeout: 120_000 },
+    async () => {
+      const spec = { holderIdentity: 'somebody', leaseDurationSeconds: 60 };
+      const created = await admin.request({
+        method: 'POST',
+        path: leases,
+        body: { metadata: { name: 'theirs' }, spec },
+      });
+      await install('LockPolicy', 'ours', { enforcement: 'Audit' }, 'default');
+      await install('ClusterLockPolicy', 'mine', {
+        conditions: [{ name: 'never', expression: 'false' }],
+        floor: { enforcement: 'Deny', exemptions: 'Forbidden' },
+      });
+      const paths = await suite(
+        'theirs',
+        `policies:
+  - apiVersion: lockwarden.dev/v1alpha1
+    kind: ClusterLockPolicy
+    metadata: { name: mine }
+    spec:
+      match: { namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: default } } }
+      conditions: [{ name: home, expression: 'lock.namespace == "default" && requester.serviceAccount != "default/ci"' }]
+  - apiVersion: lockwarden.dev/v1alpha1
+    kind: LockPolicy
+    metadata: { name: ours, namespace: default }
+    spec: { candidates: { serviceAccounts: [candidate, ci, ops/admin] }, exempt: { users: ['system:serviceaccount:ops:admin'] } }
+lock: { namespace: default, name: theirs, leaseDuration: 60s }
+actors: { a: {}, ci: { serviceAccount: ci }, admin: { namespace: ops, serviceAccount: admin } }
+tests:
+  - name: ours
+    steps:
+      - { actor: ci, action: acquire, expect: { deny: ConditionNotMet, message: 'clusterlockpolicy/mine' } }
+      - { actor: a, action: acquire, expect: allow }
+      - { at: 1s, actor: admin, action: takeOver, expect: { warn: PrematureTakeover, message: lease/default/theirs } }
+  - name: excluded
+    lock: { namespace: kube-system, start: { holder: a } }
+    coveredBy: []
+    steps: [{ actor: ci, action: takeOver, expect: allow }]`,
+      );
+      for (const ran of await Promise.all([onCluster(paths), onCluster(paths)])) {
+        expect(ran, JSON.stringify(ran)).toMatchObject({ code: 0, report: { passed: 2 } });
+        expect(JSON.stringify(ran.report)).not.toMatch(/locktest-[0-9a-f]{10}/);
+      }
+      expect((await admin.request({ method: 'GET', path: `${leases}/theirs` })).body).toEqual(created.body);
+      expect(await names(policies)).toEqual(['mine']);
+    },
+  );
 
-  it('keeps other locks protected while its policy only audits', async () => {
+  it('rejects and reports a theft of the real lock while a test of it only audits', async () => {
     const now = () => new Date().toISOString().replace('Z', '000Z');
     const spec = (holderIdentity: string) => ({
       holderIdentity,
@@ -318,7 +347,7 @@ describe('a suite on a cluster', () => {
         .then(() => 'stolen', String);
     const paths = await suite(
       'beside',
-      `${policyText('{ enforcement: Audit }')}lock: { namespace: default, start: { holder: a } }
+      `${policyText('{ enforcement: Audit }')}lock: { namespace: default, name: real, start: { holder: a } }
 tests: [{ name: t, steps: [{ at: 2s, actor: b, action: takeOver, expect: audit }] }]`,
     );
     const thefts: Promise<string>[] = [];
@@ -327,6 +356,9 @@ tests: [{ name: t, steps: [{ at: 2s, actor: b, action: takeOver, expect: audit }
     });
     expect(ran.code, JSON.stringify(ran)).toBe(0);
     expect(await thefts[0]).toContain('PrematureTakeover');
+    expect(server.rejections()).toContainEqual(
+      expect.objectContaining({ namespace: 'default', name: 'real' }),
+    );
   });
 
   it(
@@ -347,35 +379,6 @@ tests:
     },
   );
 
-  it('neither overwrites nor deletes an existing policy', async () => {
-    // The API server adds `holder: Any`, which the suite below does not say.
-    const spec = { enforcement: 'Warn', candidates: {} };
-    const body = {
-      apiVersion: 'lockwarden.dev/v1alpha1',
-      kind: 'ClusterLockPolicy',
-      metadata: { name: 'mine' },
-    };
-    await admin.request({ method: 'POST', path: policies, body: { ...body, spec } });
-    try {
-      const paths = await suite('mine', policyText('{ enforcement: Audit }') + early);
-      expect((await onCluster(paths)).report.suites[0]?.tests[0]?.why).toContain(
-        'clusterlockpolicy/mine already exists with another spec',
-      );
-      const same = await suite(
-        'same',
-        policyText('{ enforcement: Warn, candidates: {} }') +
-          early.replace('allow }', '{ warn: PrematureTakeover } }'),
-      );
-      expect(await onCluster(same)).toMatchObject({
-        code: 1,
-        report: { suites: [{ tests: [{ why: null }] }] },
-      });
-      expect(await names(policies)).toEqual(['mine']);
-    } finally {
-      await admin.request({ method: 'DELETE', path: `${policies}/mine` });
-    }
-  });
-
   it('leaves nothing behind if it is interrupted', async () => {
     const stopping = new AbortController();
     const paths = await suite(
@@ -384,7 +387,7 @@ tests:
     );
     const running = onCluster(paths, stopping.signal);
     await vi.waitFor(async () => expect(await names('/api/v1/pods')).toEqual(['a', 'b']), eventually);
-    expect(await names(policies)).toEqual(['mine']);
+    expect(await names(policies)).toEqual([expect.stringMatching(/^locktest-\w+-mine$/)]);
     stopping.abort();
     expect(await running).toMatchObject({
       code: 1,

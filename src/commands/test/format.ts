@@ -63,7 +63,7 @@ const lock = z.strictObject({
   kind: z.enum(lockKinds).optional().describe('The kind of object that stores the lock. Default: Lease.'),
   namespace: namespaceName
     .optional()
-    .describe('The namespace of the lock. An existing one is used unchanged. Default: one for each test.'),
+    .describe('The namespace of the lock. In a cluster, a new one stands for it. Default: `locktest`.'),
   name: objectName.optional().describe('The name of the lock. Default: `lock`.'),
   leaseDuration: leaseDuration.optional().describe('The lease duration that actors write. Default: 15s.'),
   start: start.nullable().optional(),

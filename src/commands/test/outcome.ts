@@ -90,14 +90,8 @@ export function meetsExpectation(
   if (actual.kind !== expected.kind || !hasReasons(actual.reasons)) return false;
   const { says } = expected;
   const messages = actual.warnings?.filter((each) => hasReasons(reasonsIn(each))) ?? [actual.message ?? ''];
-  return says === undefined || messages.some((each) => each.replaceAll(generatedSuffix, '').includes(says));
+  return says === undefined || messages.some((each) => each.includes(says));
 }
-
-/**
- * Matches the random suffix that the default test namespace `locktest` gets on a real cluster. The suffix is removed from messages before
- * they are compared, because a test file cannot know it.
- */
-const generatedSuffix = /(?<=\blocktest)-[0-9a-f]{6}-\d+/g;
 
 /** Formats the result of a test step for a report, such as `allow`, `deny PrematureTakeover` or `deny with "ask us"`. */
 export function describeVerdict({ kind, reasons: given, says }: ExpectedStepVerdict): string {

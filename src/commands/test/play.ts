@@ -67,10 +67,15 @@ export class TestStepRunner {
   readonly #test: Test;
   readonly #cluster: TestCluster;
   readonly #scale: number;
+  readonly #restore: (text: string) => string;
   #wasDeleted = false;
 
-  /** @param scale multiplies the test's step times, clock offsets and lease durations; below 1 it speeds the test up */
-  constructor(test: Test, cluster: TestCluster, scale: number) {
+  /**
+   * @param scale multiplies the test's step times, clock offsets and lease durations; below 1 it speeds the test up
+   * @param restore puts the suite's names back into a message
+   */
+  constructor(test: Test, cluster: TestCluster, scale: number, restore = (text: string): string => text) {
+    this.#restore = restore;
     this.#test = test;
     this.#cluster = cluster;
     this.#scale = scale;
@@ -108,7 +113,16 @@ export class TestStepRunner {
     const leaseDurationMs = this.#scaledLease(start.leaseDurationMs);
     const record = { holder: actor.identity, leaseDurationMs, transitions };
     const body = newLock(lock, isHeld ? record : null, this.#clockOf(actor));
-    return stepOutcomeOfResponse(await this.#cluster.write(actor, { method: 'POST', body }));
+    return this.#write(actor, { method: 'POST', body });
+  }
+
+  async #write(actor: Actor, request: SimulatedLockRequest): Promise<StepOutcome> {
+    const { message = '', warnings = [], ...answer } = await this.#cluster.write(actor, request);
+    return stepOutcomeOfResponse({
+      ...answer,
+      message: this.#restore(message),
+      warnings: warnings.map(this.#restore),
+    });
   }
 
   async #act(step: TestStep): Promise<StepOutcome> {
@@ -123,7 +137,7 @@ export class TestStepRunner {
     const object = await this.#cluster.read();
     const obstacle = this.#whyImpossible(step, object);
     if (obstacle !== null) return failedOutcome(obstacle);
-    return stepOutcomeOfResponse(await this.#cluster.write(actor, this.#requestFor(step, object)));
+    return this.#write(actor, this.#requestFor(step, object));
   }
 
   #whyImpossible(

@@ -29,11 +29,6 @@ import { defaultTestNamespace, resolveTestDefaults, type Test } from './test-cas
 
 export interface SuitePolicy {
   readonly ref: PolicyRef;
-  /**
-   * Whether the policy is a LockPolicy whose manifest names a namespace. A LockPolicy without a namespace applies to the tests that name
-   * none either.
-   */
-  readonly hasNamespace: boolean;
   readonly spec: unknown;
 }
 
@@ -60,7 +55,7 @@ export interface SuiteParseResult {
   readonly files: readonly string[];
 }
 
-const ownNamespace = 'lockwarden-system';
+export const offlineOwnNamespace = 'lockwarden-system';
 const firstLine = { line: 1, column: 1 };
 
 /**
@@ -124,7 +119,7 @@ class SuiteReader {
     if (this.#faults.length > 0) return failure(this.#faults, this.#files);
 
     const namespaces = new Map(file.namespaces?.map(({ name, labels = {} }) => [name, labels]));
-    const store = new PolicyStore(ownNamespace);
+    const store = new PolicyStore(offlineOwnNamespace);
     for (const { ref, spec } of this.#policies) store.put({ ref, generation: 1, spec });
     for (const name of [...namespaces.keys(), ...tests.map(({ lock }) => lock.namespace)])
       store.putNamespace(name, { ...namespaces.get(name), 'kubernetes.io/metadata.name': name });
@@ -136,7 +131,7 @@ class SuiteReader {
       namespaces,
       tests,
       store,
-      webhooks: webhooksForPolicies(store, ownNamespace),
+      webhooks: webhooksForPolicies(store, offlineOwnNamespace),
     };
     return { suite, faults: [], files: this.#files };
   }
@@ -221,8 +216,7 @@ class SuiteReader {
       this.#faults.push(faultIn(manifest, path, `${message}; ${suggestion}`));
     if (policy === null) return;
     const { ref, spec } = policy;
-    const hasNamespace = ref.kind === 'LockPolicy' && textAt(manifest.value, 'metadata', 'namespace') !== '';
-    this.#policies.push({ ref, hasNamespace, spec });
+    this.#policies.push({ ref, spec });
   }
 
   /** Records an error at a field of the suite's own file, unless that line already has the same message. */

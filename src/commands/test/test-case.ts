@@ -11,7 +11,7 @@ import {
 } from './format.ts';
 import { allowedVerdict, type ExpectedStepVerdict } from './outcome.ts';
 
-/** The namespace of tests that name none. On a real cluster, each such test gets its own namespace with this prefix instead. */
+/** The namespace of tests that name none. */
 export const defaultTestNamespace = 'locktest';
 /** LIMIT: a test that sets no lease duration uses client-go's default. */
 const defaultLeaseMs = 15_000;

@@ -63,8 +63,8 @@ function coveragesIn(store: PolicyStore): Coverages {
         ? [each.ref.name, each.scope.namespaceRank(namespace, store.labelsOf(namespace))]
         : each.spec,
     );
-    const key =
-      builtIn.includes(namespace) || isExcludedNamespace(namespace) ? namespace : JSON.stringify(texts);
+    const named = store.standsFor(namespace) ?? namespace;
+    const key = builtIn.includes(named) || isExcludedNamespace(named) ? namespace : JSON.stringify(texts);
     const entry = byPolicies.get(key) ?? coverageWithFloors(store, namespace, sorted);
     byPolicies.set(key, entry);
     cache.set(policies, entry);

@@ -6,8 +6,7 @@
 import { createHash } from 'node:crypto';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { Labels } from '../../policy/selector.ts';
-
-const prefix = 'test.lockwarden.dev/';
+import { testMarkPrefix } from '../../policy/test-namespaces.ts';
 
 /**
  * The key of the label on lockwarden's Namespace that marks a lock as used by `lockwarden test --cluster`. LIMIT: a label's name has at
@@ -15,7 +14,7 @@ const prefix = 'test.lockwarden.dev/';
  * the same hash.
  */
 export function lockUnderTestLabelKey(lock: LockRef): string {
-  return prefix + createHash('sha256').update(describeLock(lock)).digest('hex').slice(0, 40);
+  return testMarkPrefix + createHash('sha256').update(describeLock(lock)).digest('hex').slice(0, 40);
 }
 
 /**
@@ -27,11 +26,11 @@ export function lockUnderTestLabelValue(untilMs: number): string {
 }
 
 /**
- * Reads the labels on lockwarden's Namespace that mark locks as under test. Returns each mark's expiry in Unix milliseconds, by label key.
+ * Reads the labels on lockwarden's Namespace that mark locks or namespaces as a test's. Returns each mark's expiry in Unix milliseconds, by label key.
  * A mark with an unreadable value counts as expired.
  */
 export function lockUnderTestExpiriesByLabel(labels: Labels): ReadonlyMap<string, number> {
-  const marks = Object.entries(labels).filter(([label]) => label.startsWith(prefix));
+  const marks = Object.entries(labels).filter(([label]) => label.startsWith(testMarkPrefix));
   return new Map(
     marks.map(([label, value]) => [label, /^\d{1,10}$/.test(value) ? Number(value) * 1_000 : 0]),
   );

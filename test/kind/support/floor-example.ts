@@ -22,5 +22,6 @@ export async function exerciseFloor(kubeconfig: string): Promise<void> {
   const inCluster = ['--cluster', `--kubeconfig=${kubeconfig}`];
   expect(await outcomesOf(...inCluster)).toEqual(await outcomesOf());
   // The thefts were staged, so no report has them.
-  expect(listAt(await jsonOf('review', '-n', 'prod-payments', ...inCluster), 'rejections')).toEqual([]);
+  const rejections = listAt(await jsonOf('review', ...inCluster), 'rejections');
+  expect(rejections.filter((each) => textAt(each, 'name') === 'ledger')).toEqual([]);
 }

@@ -127,7 +127,7 @@ describe('a component of a replica', () => {
     const reads = {
       memories: 'entries entryOf holderPod locks memoryOf onShown serverTimeAt shown',
       store:
-        'effectiveFor exceededWith hasNamespace inForceIn labelsOf policiesFor resolveAmong resolverWith',
+        'effectiveFor exceededWith hasNamespace inForceIn labelsOf policiesFor resolveAmong resolverWith standsFor',
     };
     const others = files('src/features/**/*.ts')
       .filter((path) => !codeOf(path).includes('new PolicyStore('))

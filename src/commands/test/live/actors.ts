@@ -21,7 +21,7 @@ import type { TestClusterConnection } from './session.ts';
 
 /** LIMIT: the ServiceAccount tokens that a test requests are valid for longer than any test runs. */
 const tokenSeconds = 3_600;
-const verbs = ['get', 'update', 'patch', 'delete'];
+const verbs = ['get', 'create', 'update', 'patch', 'delete'];
 
 export class LiveActors {
   readonly #session: TestClusterConnection;
@@ -50,12 +50,7 @@ export class LiveActors {
 
     const role = { namespace, name: roleName };
     const locks = { apiGroups: [group], resources: [resource] };
-    // Limit the Role to the test's lock, because a test may act as a real user or ServiceAccount, which must gain no access to other locks.
-    // `create` needs its own rule, because RBAC cannot limit that verb to a name.
-    const rules = [
-      { ...locks, verbs, resourceNames: [name] },
-      { ...locks, verbs: ['create'] },
-    ];
+    const rules = [{ ...locks, verbs }];
     const access = { namespace, group, resource, name, verb: 'delete' };
     this.#created.track(objectPath({ ...roles, ...role }), objectPath({ ...roleBindings, ...role }));
     await grantRole(admin, role, { rules, subjects: principals.map(subjectOf) });

@@ -1,12 +1,11 @@
 /** Runs the steps of a policy test against a lock on a real API server, with real identities and in real time. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient, KubeRequest } from '../../../kube-client/client.ts';
 import { KubeError } from '../../../kube-client/errors.ts';
 import { lockApiLocation, type LockObject } from '../../../kube-client/lock-resources.ts';
 import { collectionPath, objectPath, type ObjectApiLocation } from '../../../kube-client/paths.ts';
 import { patch } from '../../../kube-client/requests.ts';
 import { pods } from '../../../kube-client/resources.ts';
-import { describeLock, type LockRef } from '../../../core/lock.ts';
+import type { LockRef } from '../../../core/lock.ts';
 import { isObject } from '../../../core/locks/json.ts';
 import {
   lockObjectWithRecord,
@@ -15,13 +14,12 @@ import {
   storedRecordOf,
   type ClientElectionRecord,
 } from '../../../core/locks/lock-object.ts';
-import { readLock } from '../../../core/locks/registry.ts';
 import type { SimulatedLockRequest } from '../model/api-server.ts';
 import type { WriteResponse } from '../outcome.ts';
 import type { TestCluster } from '../play.ts';
 import type { Actor } from '../test-case.ts';
 import type { LiveActors } from './actors.ts';
-import { testSetupError, type TestClusterConnection } from './session.ts';
+import type { TestClusterConnection } from './session.ts';
 
 const mergePatchType = 'application/merge-patch+json';
 
@@ -29,8 +27,6 @@ export class LiveCluster implements TestCluster {
   readonly seesAudit = false;
   /** The longest delay from a write's scheduled time to its response. The API server processed the write somewhere in between. */
   delayMs = 0;
-  /** Whether the test's lock turned out to exist without the test having created it, so that it may be in real use. */
-  isForeign = false;
   readonly #lock: LockRef;
   readonly #session: TestClusterConnection;
   readonly #actors: Pick<LiveActors, 'clientOf'>;
@@ -63,16 +59,8 @@ export class LiveCluster implements TestCluster {
     return this.#session.sleep(ms - this.nowMs());
   }
 
-  /**
-   * Reads the test's lock; null if it does not exist.
-   *
-   * @throws LockwardenError if the test did not create the lock, so that no test step writes to a lock in real use
-   */
-  async read(): Promise<LockObject | null> {
-    const object = await this.#session.get(this.#place);
-    if (object === null || this.#isOwn(object)) return object;
-    this.isForeign = true;
-    throw testSetupError(`${describeLock(this.#lock)} is in the cluster already, and may be in use`);
+  read(): Promise<LockObject | null> {
+    return this.#session.get(this.#place);
   }
 
   async write(actor: Actor, request: SimulatedLockRequest): Promise<WriteResponse> {
@@ -95,31 +83,22 @@ export class LiveCluster implements TestCluster {
   }
 
   /**
-   * Releases the test's lock and then deletes it. lockwarden remembers the lease of a lock that is deleted while held, which would affect
-   * the next test of the same lock. If the release is rejected, waits for the lease to expire before deleting. Also works after the test
-   * run was aborted.
-   *
-   * @param isReused false if no later test uses this lock, which skips the wait
+   * Releases the test's lock and then deletes it. lockwarden remembers the lease of a lock that is deleted while held, and would still show
+   * it after the test. Also works after the run was aborted.
    */
-  async removeLock(isReused = true): Promise<void> {
+  async removeLock(): Promise<void> {
     const { admin } = this.#session;
     const path = objectPath(this.#place);
     await this.#releaseAsHolder();
     const object = await this.#session.get(this.#place, new AbortController().signal);
-    if (object === null || !this.#isOwn(object)) return;
+    if (object === null) return;
     const record = storedRecordOf(this.#lock.kind, object);
     if (record !== null && record.holder !== '') {
       const body = releasedLock(this.#lock.kind, object, this.nowMs());
       const query = { fieldManager: 'lockwarden-test' };
-      const { status } = await send(admin, { method: 'PUT', path, query, body });
-      if (status >= 300 && isReused) await sleep(record.leaseDurationMs);
+      await send(admin, { method: 'PUT', path, query, body });
     }
-    const preconditions = { uid: object.metadata?.uid };
-    await send(admin, {
-      method: 'DELETE',
-      path,
-      body: { apiVersion: 'v1', kind: 'DeleteOptions', preconditions },
-    });
+    await send(admin, { method: 'DELETE', path });
   }
 
   /**
@@ -135,7 +114,6 @@ export class LiveCluster implements TestCluster {
     let object: unknown = stored;
     if (stored === null)
       object = (await this.#send(actor, { method: 'POST', body: newLock(this.#lock, record, nowMs) })).body;
-    else if (!this.#isOwn(stored)) return;
     else if (storedRecordOf(kind, stored)?.holder !== record.holder)
       object = (
         await this.#send(actor, { method: 'PUT', body: lockObjectWithRecord(kind, stored, record, nowMs) })
@@ -152,16 +130,11 @@ export class LiveCluster implements TestCluster {
       contentType: request.method === 'PATCH' ? mergePatchType : 'application/json',
     });
     if (!isObject(reply.body) || request.method === 'DELETE') return reply;
-    if (request.method === 'POST') this.#session.ownLocks.add(readLock(this.#lock.kind, reply.body).uid);
     const record = storedRecordOf(this.#lock.kind, reply.body);
     if (record === null || record.holder === this.#holder?.record.holder) return reply;
     if (record.holder !== '') this.#holder = { actor, record };
     else if (actor.name === this.#holder?.actor.name) this.#holder = null;
     return reply;
-  }
-
-  #isOwn({ metadata }: LockObject): boolean {
-    return this.#session.ownLocks.has(metadata?.uid ?? '');
   }
 }
 

@@ -15,11 +15,6 @@ export class CreatedObjectTracker {
     this.#paths.push(...paths);
   }
 
-  /** Takes back the last registration of an API path, so that the cleanup does not delete the object. */
-  untrack(path: string): void {
-    this.#paths.splice(this.#paths.lastIndexOf(path), 1);
-  }
-
   /** Creates an object and registers it for deletion at cleanup, unless the API server rejects the creation. */
   async create<T>(path: string, send: () => Promise<T>): Promise<T> {
     // Register the object before sending the request, because it may be created even if the response is lost.
@@ -27,7 +22,8 @@ export class CreatedObjectTracker {
     try {
       return await send();
     } catch (error) {
-      if (error instanceof KubeError && error.status !== null) this.untrack(path);
+      if (error instanceof KubeError && error.status !== null)
+        this.#paths.splice(this.#paths.lastIndexOf(path), 1);
       throw error;
     }
   }

@@ -1,74 +1,84 @@
 /**
- * Marks the locks of running policy tests with labels on lockwarden's own namespace, so that replicas do not report the tests' staged
- * thefts as real ones.
+ * Marks the stages of running tests with labels on lockwarden's own namespace. The mark of a lock keeps its thefts out of all reports, and
+ * that of a namespace keeps the cluster's policies out of it. Replicas that know only the first kind ignore the second.
  */
 import { isKubeErrorOfKind } from '../../../kube-client/errors.ts';
-import { lockApiLocation } from '../../../kube-client/lock-resources.ts';
 import type { Namespace } from '../../../kube-client/objects.ts';
 import { objectPath, type ObjectApiLocation } from '../../../kube-client/paths.ts';
 import { patch } from '../../../kube-client/requests.ts';
 import { labelsOf } from '../../../kube-client/resource.ts';
 import { namespaces } from '../../../kube-client/resources.ts';
-import type { LockRef } from '../../../core/lock.ts';
+import { nameStoodFor, testMarkPrefix } from '../../../policy/test-namespaces.ts';
+import type { Labels } from '../../../policy/selector.ts';
 import {
   lockUnderTestLabelKey,
   lockUnderTestExpiriesByLabel,
   lockUnderTestLabelValue,
 } from '../../../webhook/policies/test-marks.ts';
+import { CreatedObjectTracker } from './created.ts';
 import type { TestClusterConnection } from './session.ts';
+import type { Stage } from './stage.ts';
 
 /**
- * LIMIT: the label that marks a lock as under test expires this long after the planned end of the test steps. The margin covers setup and
- * cleanup, and the expiry ends the marking if the command is killed.
+ * LIMIT: a mark expires this long after the planned end of the steps, and then another run may delete the stage. The margin covers setup and
+ * cleanup on a slow cluster.
  */
-const marginMs = 120_000;
+const marginMs = 600_000;
 
-export class TestLockMarkerLabels {
+export class TestMarks {
   readonly #session: TestClusterConnection;
   readonly #namespace: ObjectApiLocation<Namespace>;
-  readonly #labels = new Set<string>();
+  #labels: readonly string[] = [];
 
   constructor(session: TestClusterConnection, ownNamespace: string) {
     this.#session = session;
     this.#namespace = { ...namespaces, name: ownNamespace };
   }
 
-  /**
-   * Labels lockwarden's namespace to mark `locks` as under test, and removes expired labels of earlier runs. A lock that exists already is
-   * in real use, and is not marked. Resolves to false if the user may not patch the namespace.
-   */
-  async add(locks: readonly LockRef[], durationMs: number): Promise<boolean> {
-    const session = this.#session;
-    for (const lock of locks)
-      if ((await session.get(lockApiLocation(lock))) === null) this.#labels.add(lockUnderTestLabelKey(lock));
-    const nowMs = session.nowMs();
+  /** Marks the stages, and removes what killed runs have left. Resolves to false if the user may not patch lockwarden's namespace. */
+  async add(stages: readonly Stage[], durationMs: number): Promise<boolean> {
+    const value = lockUnderTestLabelValue(this.#session.nowMs() + durationMs + marginMs);
     try {
-      const marks = [...lockUnderTestExpiriesByLabel(labelsOf((await session.get(this.#namespace)) ?? {}))];
-      const expired = marks.filter(([, untilMs]) => untilMs <= nowMs).map(([label]) => label);
-      const value = lockUnderTestLabelValue(nowMs + durationMs + marginMs);
+      const expired = await this.#sweep();
+      this.#labels = stages.flatMap((stage) => [
+        lockUnderTestLabelKey(stage.test.lock),
+        ...[...stage.namespaces.keys()].map((name) => testMarkPrefix + name),
+      ]);
       await this.#patch({ ...labelled(expired, null), ...labelled(this.#labels, value) });
       return true;
     } catch (error) {
       if (!isKubeErrorOfKind(error, 'forbidden')) throw error;
-      this.#labels.clear();
+      this.#labels = [];
       return false;
     }
   }
 
-  /**
-   * Removes the label that marks `lock` as under test, or all of this suite's labels if no lock is given. Also works after the test run was
-   * aborted. Returns a description of labels that could not be removed.
-   */
-  async remove(lock?: LockRef): Promise<readonly string[]> {
-    const labels = [...this.#labels].filter(
-      (label) => lock === undefined || label === lockUnderTestLabelKey(lock),
-    );
-    if (labels.length === 0) return [];
-    for (const label of labels) this.#labels.delete(label);
-    return this.#patch(labelled(labels, null)).then(
+  /** Also works after the run was aborted. Describes the labels that could not be removed. */
+  async remove(): Promise<readonly string[]> {
+    if (this.#labels.length === 0) return [];
+    return this.#patch(labelled(this.#labels, null)).then(
       () => [],
-      () => [`the test’s labels on ${objectPath(this.#namespace)}, which expire by themselves`],
+      () => [`the test’s labels on ${objectPath(this.#namespace)}, which a later run removes`],
     );
+  }
+
+  /** Deletes the namespaces whose marks have expired, and returns the keys of all expired marks. */
+  async #sweep(): Promise<readonly string[]> {
+    const session = this.#session;
+    const own = await this.#labelsOf(this.#namespace);
+    const marks = [...lockUnderTestExpiriesByLabel(own)];
+    const expired = marks.filter(([, untilMs]) => untilMs <= session.nowMs()).map(([key]) => key);
+    const left = new CreatedObjectTracker(session.admin);
+    for (const name of expired.map((key) => key.slice(testMarkPrefix.length))) {
+      const place = { ...namespaces, name };
+      if (nameStoodFor(name, await this.#labelsOf(place), own) !== null) left.track(objectPath(place));
+    }
+    await left.removeAll();
+    return expired;
+  }
+
+  async #labelsOf(place: ObjectApiLocation<Namespace>): Promise<Labels> {
+    return labelsOf((await this.#session.get(place)) ?? {});
   }
 
   #patch(labels: Readonly<Record<string, string | null>>): Promise<unknown> {
@@ -76,6 +86,6 @@ export class TestLockMarkerLabels {
   }
 }
 
-function labelled(labels: Iterable<string>, value: string | null): Record<string, string | null> {
-  return Object.fromEntries([...labels].map((label) => [label, value]));
+function labelled(labels: readonly string[], value: string | null): Record<string, string | null> {
+  return Object.fromEntries(labels.map((label) => [label, value]));
 }

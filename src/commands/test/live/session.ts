@@ -3,14 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../../kube-client/errors.ts';
-import { listPages } from '../../../kube-client/list.ts';
-import { lockResources, type LockObject } from '../../../kube-client/lock-resources.ts';
 import type { ObjectApiLocation } from '../../../kube-client/paths.ts';
 import { get, getApiResources } from '../../../kube-client/requests.ts';
-import type { WatchedObject, WatchedResource } from '../../../kube-client/resource.ts';
 import { sampleServerTime } from '../../../kube-client/server-time.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { lockKinds, type LockRef } from '../../../core/lock.ts';
 import { withDateHeaderSample, serverTimeAt, unknownApiServerClock } from '../../../core/server-clock.ts';
 import { serverMs } from '../../../core/time.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
@@ -29,8 +25,6 @@ export class TestClusterConnection {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** Aborts the test run. The objects that the tests have created are still deleted. */
   readonly signal: AbortSignal;
-  /** The uids of the locks that the tests have created, to tell them from locks in real use. */
-  readonly ownLocks = new Set<string>();
   #serverClock = unknownApiServerClock;
 
   constructor(config: KubeConfig, clock: TestClusterConnection['clock'], signal: AbortSignal) {
@@ -72,25 +66,6 @@ export class TestClusterConnection {
   async serves(apiVersion: string): Promise<boolean> {
     const resources = getApiResources(this.admin, apiVersion, { signal: this.signal });
     return (await resources.catch(nullOnErrorKind('not-found'))) !== null;
-  }
-
-  async list<T>(resource: WatchedResource<T>, signal = this.signal): Promise<readonly WatchedObject<T>[]> {
-    const objects: WatchedObject<T>[] = [];
-    const passes = ({ object }: WatchedObject<T>): boolean => resource.passes?.(object) ?? true;
-    await listPages(this.admin, resource, (page) => objects.push(...page.filter(passes)), signal);
-    return objects;
-  }
-
-  /** Lists the locks in a namespace that the tests did not create, and that may be in real use. Also works after an abort. */
-  async otherLocksIn(namespace: string): Promise<readonly LockRef[]> {
-    const { signal } = new AbortController();
-    const lists = lockKinds.map(async (kind) => {
-      const objects = await this.list<LockObject>({ ...lockResources[kind], namespace }, signal);
-      return objects
-        .filter(({ uid }) => !this.ownLocks.has(uid))
-        .map(({ name }) => ({ kind, namespace, name }));
-    });
-    return (await Promise.all(lists)).flat();
   }
 }
 

@@ -1,47 +1,39 @@
-/** Creates the policies of a test suite on a real cluster. Policies that exist already are neither changed nor deleted. */
-import { isDeepStrictEqual } from 'node:util';
+/** Creates the namespaces and policies of a test on a real cluster. */
 import { objectPath, type ResourceCollection } from '../../../kube-client/paths.ts';
 import { create, getOrThrow } from '../../../kube-client/requests.ts';
+import { namespaces } from '../../../kube-client/resources.ts';
 import { pollUntil } from '../../../runtime/until.ts';
 import { apiVersion, policyResources, type LockPolicyObject } from '../../../policy/api.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
-import type { SuitePolicy } from '../suite.ts';
 import type { CreatedObjectTracker } from './created.ts';
 import { testSetupError, type TestClusterConnection } from './session.ts';
+import type { Stage } from './stage.ts';
 
 /** LIMIT: the longest wait for a policy's Ready condition. A policy takes effect within two seconds, and its status follows. */
 const readyMs = 20_000;
 
-type Wanted = Pick<SuitePolicy, 'ref' | 'spec'>;
-
-export async function createPolicy(
-  { ref, spec }: Wanted,
+/** The lock's namespace owns the policies, so that deleting it after a killed run also deletes the ClusterLockPolicies. */
+export async function createStage(
+  stage: Stage,
   { admin }: TestClusterConnection,
   created: CreatedObjectTracker,
 ): Promise<void> {
-  const collection = collectionOf(ref);
-  const body = { apiVersion, kind: ref.kind, metadata: { name: ref.name }, spec };
-  await created.create(objectPath({ ...collection, name: ref.name }), () => create(admin, collection, body));
-}
-
-/**
- * Checks that a policy which exists in the cluster has the same spec as the test suite's policy of that name.
- *
- * @throws LockwardenError if the specs differ
- */
-export async function requireSamePolicySpec(
-  { ref, spec }: Wanted,
-  stored: unknown,
-  { admin }: TestClusterConnection,
-): Promise<void> {
-  // The stored policy includes the API server's defaults, so compare it with a dry-run creation of the suite's policy. `generateName` keeps
-  // the dry run from conflicting with the stored policy.
-  const body = { apiVersion, kind: ref.kind, metadata: { generateName: ref.name }, spec };
-  const desired = await create(admin, collectionOf(ref), body, { query: { dryRun: 'All' } });
-  if (isDeepStrictEqual(stored, desired.spec)) return;
-  throw testSetupError(
-    `${describePolicy(ref)} already exists with another spec; remove it, or use another cluster`,
-  );
+  const ownerReferences = [];
+  for (const [name, labels] of stage.namespaces) {
+    const path = objectPath({ ...namespaces, name });
+    const { metadata } = await created.create(path, () =>
+      create(admin, namespaces, { metadata: { name, labels } }),
+    );
+    if (name === stage.test.lock.namespace)
+      ownerReferences.push({ apiVersion: 'v1', kind: 'Namespace', name, uid: metadata?.uid });
+  }
+  for (const { ref, spec } of stage.policies) {
+    const collection = collectionOf(ref);
+    const body = { apiVersion, kind: ref.kind, metadata: { name: ref.name, ownerReferences }, spec };
+    await created.create(objectPath({ ...collection, name: ref.name }), () =>
+      create(admin, collection, body),
+    );
+  }
 }
 
 /** Waits until a policy's Ready condition is True for its current generation. Throws if lockwarden reports it as not ready. */

@@ -20,7 +20,7 @@ export const toleratedRequestDelayMs = 500;
 const scaleStep = 1.25;
 
 /** The timing variation without request latency, in which each step happens exactly when the test file says. */
-const punctual: TimingVariation = { phaseMs: 500, delaysMs: [0] };
+export const punctual: TimingVariation = { phaseMs: 500, delaysMs: [0] };
 
 /**
  * Offline tests run with two extreme timings. Both start just before a whole second, and delay every other request into the next second.

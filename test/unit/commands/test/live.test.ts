@@ -4,9 +4,7 @@ import { textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import type { SuiteResult } from '../../../../src/commands/test/result.ts';
 import { KubeError } from '../../../../src/kube-client/errors.ts';
 import { LiveActors } from '../../../../src/commands/test/live/actors.ts';
-import { LiveCluster } from '../../../../src/commands/test/live/cluster.ts';
 import { CreatedObjectTracker } from '../../../../src/commands/test/live/created.ts';
-import { TestLockMarkerLabels } from '../../../../src/commands/test/live/marks.ts';
 import { LiveSuiteRunner } from '../../../../src/commands/test/live/run.ts';
 import { TestClusterConnection } from '../../../../src/commands/test/live/session.ts';
 import {
@@ -53,8 +51,6 @@ function run(...texts: readonly string[]): Promise<readonly SuiteResult[]> {
   vi.spyOn(session, 'measureTime').mockResolvedValue();
   vi.spyOn(session, 'sleep').mockResolvedValue();
   vi.spyOn(session, 'nowMs').mockReturnValue(Date.parse(now));
-  const marking = vi.spyOn(TestLockMarkerLabels.prototype, 'add').mockResolvedValue(true);
-  onTestFinished(() => marking.mockRestore());
   const installation = { namespace: 'own', obstacle: null, isStarting: false, isAuditOnly: false };
   return new LiveSuiteRunner(session, { progress: vi.fn(), intervalMs: 1_000 }, () =>
     Promise.resolve(installation),
@@ -77,14 +73,9 @@ it.each([
   await expect(run(text)).rejects.toThrow(message);
 });
 
-const shop = '/api/v1/namespaces/shop';
-const leases = '/apis/coordination.k8s.io/v1/namespaces/shop/leases';
+const own = '/api/v1/namespaces/own';
 const idle = 'lock: { namespace: shop }\ntests: [{ name: t, steps: [{ actor: a, action: freeze }] }]\n';
 const withLabel = (label: string): string => `${idle}namespaces: [{ name: shop, labels: { ${label} } }]`;
-const listOf = (...names: string[]): JsonObject => ({
-  metadata: { resourceVersion: '1' },
-  items: names.map((name) => ({ metadata: { name, uid: name, resourceVersion: '1' } })),
-});
 
 /** Answers as a protected cluster with these objects, and accepts all writes, which it collects. Actors are not created. */
 function serve(objects: Record<string, JsonObject> = {}): readonly Asked[] {
@@ -92,10 +83,9 @@ function serve(objects: Record<string, JsonObject> = {}): readonly Asked[] {
   onTestFinished(() => createActors.mockRestore());
   const writes: Asked[] = [];
   const reply = (request: Asked): void => {
-    const { pathname, searchParams } = request.url;
+    const { pathname } = request.url;
     if (request.method !== 'GET') writes.push(request);
     if (request.method !== 'GET' || pathname in objects) request.reply(ok, objects[pathname] ?? {});
-    else if (searchParams.has('limit')) request.reply(ok, listOf());
     else if (pathname.includes('lockwarden'))
       request.reply(ok, { status: { conditions: [{ type: 'Ready', status: 'True' }] } });
     else request.reply(missing, failure(missing, 'NotFound'));
@@ -109,51 +99,57 @@ async function errorsOf(...texts: readonly string[]): Promise<readonly unknown[]
   return (await run(...texts)).map(({ tests }) => tests[0]?.why);
 }
 
-it('fails only the suite whose labels an existing namespace lacks', async () => {
-  const writes = serve({ [shop]: {} });
-  expect(await errorsOf(idle, withLabel('tier: prod'), idle)).toEqual([
-    null,
-    'the suite cannot run: the namespace `shop` already exists, without the suite’s label tier=prod',
-    null,
-  ]);
-  expect(writes).toEqual([]);
-});
+const staged = expect.stringMatching(/^locktest-[0-9a-f]{10}$/) as string;
 
-it('stops a suite before its first write if it would affect other locks, and names them', async () => {
-  const writes = serve({ [shop]: {}, '/api/v1/namespaces': listOf('shop'), [leases]: listOf('a', 'b') });
-  const [why] = await errorsOf(`${idle}policies: [${policy('{ failurePolicy: Fail }')}]`);
-  expect(why).toContain('locks that it did not create: lease/shop/a and lease/shop/b;');
-  expect(writes).toEqual([]);
-});
-
-it('creates a namespace once, gives it the labels of each suite, and deletes it', async () => {
+it('plays in a new namespace with the labels of the named one, marked from before its creation until its deletion', async () => {
   const writes = serve();
-  expect(await errorsOf(...['tier: prod', 'tier: prod', 'team: a'].map(withLabel))).toEqual([
-    null,
-    null,
-    null,
-  ]);
+  expect(await errorsOf(withLabel('tier: prod'))).toEqual([null]);
+  const name = textAt(writes[1]?.body, 'metadata', 'name');
+  const marked = (value: unknown) => ({ metadata: { labels: { [`test.lockwarden.dev/${name}`]: value } } });
   expect(writes).toMatchObject([
-    { method: 'POST', body: { metadata: { name: 'shop', labels: { tier: 'prod' } } } },
-    { method: 'PATCH', body: { metadata: { labels: { tier: null, team: 'a' } } } },
-    { method: 'DELETE', url: { pathname: shop } },
+    { method: 'PATCH', url: { pathname: own }, body: marked(expect.stringMatching(/^\d+$/)) },
+    {
+      method: 'POST',
+      body: { metadata: { name: staged, labels: { tier: 'prod', 'lockwarden.dev/stands-for': 'shop' } } },
+    },
+    { method: 'DELETE', url: { pathname: `/api/v1/namespaces/${name}` } },
+    { method: 'PATCH', url: { pathname: own }, body: marked(null) },
   ]);
 });
 
-it('neither relabels nor deletes its namespace once somebody else has put a lock there', async () => {
-  const writes = serve({ [leases]: listOf('theirs') });
-  expect(await errorsOf(idle, withLabel('team: a'))).toEqual([
-    null,
-    expect.stringContaining('lease/shop/theirs'),
+it('deletes the namespace of a killed run, but neither that of a running one nor a real one', async () => {
+  const [past, future] = [-1, 60].map((seconds) => String(Date.parse(now) / 1_000 + seconds));
+  const marks = { 'locktest-killed': past, 'locktest-running': future, 'locktest-real': past, shop: past };
+  const labels = Object.fromEntries(
+    Object.entries(marks).map(([name, until]) => [`test.lockwarden.dev/${name}`, until]),
+  );
+  const ofTest = { metadata: { labels: { 'lockwarden.dev/stands-for': 'shop' } } };
+  const writes = serve({
+    [own]: { metadata: { labels } },
+    '/api/v1/namespaces/locktest-killed': ofTest,
+    '/api/v1/namespaces/locktest-running': ofTest,
+    '/api/v1/namespaces/locktest-real': {},
+    '/api/v1/namespaces/shop': ofTest,
+  });
+  await run(idle);
+  expect(writes.slice(0, 2)).toMatchObject([
+    { method: 'DELETE', url: { pathname: '/api/v1/namespaces/locktest-killed' } },
+    { method: 'PATCH', body: { metadata: { labels: { 'test.lockwarden.dev/locktest-killed': null } } } },
   ]);
-  expect(writes).toMatchObject([{ method: 'POST' }]);
+  expect(JSON.stringify(writes[1]?.body)).not.toContain('running');
 });
 
-it('gives each generated namespace a unique name and the labels of the default namespace', async () => {
+it('writes nothing for a test that needs the real namespace, and names the line once', async () => {
   const writes = serve();
-  await run(withLabel('tier: prod').replaceAll('shop', 'locktest'));
-  expect(textAt(writes[0]?.body, 'metadata', 'name')).toMatch(/^locktest-\w{6}-1$/);
-  expect(writes[0]?.body).toMatchObject({ metadata: { labels: { tier: 'prod' } } });
+  const [result] = await run(
+    timeline(['1s b takeOver allow'], { lock: 'namespace: lockwarden-system' }).replace(
+      '    steps',
+      '    coveredBy: []\n    steps',
+    ),
+  );
+  expect(result?.tests[0]?.why).toMatch(/^line 9 needs the real name of a namespace/);
+  expect(result?.tests[0]?.cause).toBeUndefined();
+  expect(writes).toEqual([]);
 });
 
 it.each([
@@ -163,9 +159,9 @@ it.each([
   const writes = serve();
   const results = await run(`policies: [${policy(`{ deadHolder: ${deadHolder} }`, 'p', 'LockPolicy')}]
 tests: [{ name: t, steps: [{ actor: frozen, action: freeze }, { actor: leader, action: crash }] }]`);
-  const crash = writes.find(({ method }) => method === 'PATCH');
+  const crash = writes.find(({ url }) => url.pathname.endsWith('/status'));
   const terminated = { containerID: 'locktest://crashed', exitCode: 137, finishedAt: now };
-  expect(crash?.url.pathname).toMatch(/^\/api\/v1\/namespaces\/locktest-\w{6}-1\/pods\/leader\/status$/);
+  expect(crash?.url.pathname).toMatch(/^\/api\/v1\/namespaces\/locktest-\w{10}\/pods\/leader\/status$/);
   expect(crash).toMatchObject({
     method: 'PATCH',
     headers: { 'content-type': 'application/merge-patch+json' },
@@ -193,13 +189,9 @@ it('deletes only what it may have created, the newest first, and reports leftove
   expect(await created.removeAll()).toEqual([]);
 });
 
-it.each([
-  ['at once if each has its own namespace', '{}', 2],
-  ['one after another if their actors share a namespace', '{ namespace: shop }', 1],
-])('runs tests %s', async (_, actor, expected) => {
+it('runs tests at once, even if they name the same namespace', async () => {
   serve();
   const [running, counts] = [new Set<LiveActors>(), [0]];
-  const read = vi.spyOn(LiveCluster.prototype, 'read').mockResolvedValue(null);
   vi.spyOn(LiveActors.prototype, 'create').mockImplementation(function (this: LiveActors) {
     counts.push(running.add(this).size);
     return Promise.resolve();
@@ -208,8 +200,8 @@ it.each([
     running.delete(this);
     return Promise.resolve([]);
   });
-  onTestFinished(() => [read, remove].forEach((spy) => spy.mockRestore()));
+  onTestFinished(() => remove.mockRestore());
   const tests = ['t', 'u'].map((name) => `{ name: ${name}, steps: [{ actor: a, action: freeze }] }`);
-  await run(`actors: { a: ${actor} }\ntests: [${tests.join()}]`);
-  expect(counts).toEqual([0, 1, expected]);
+  await run(`lock: { namespace: shop }\ntests: [${tests.join()}]`);
+  expect(counts).toEqual([0, 1, 2]);
 });

@@ -42,8 +42,8 @@ it.each<StepVerdict>([
   expect(meetsExpectation({ ...expected, kind: 'deny' }, expected, false)).toBe(false);
 });
 
-it('looks for the expected text in the warning of the expected reason, and ignores the suffix of a generated namespace', () => {
-  const warnings = [ours, 'lease/locktest-0a1b2c-12/x: it is odd [lockwarden W1 RenewTimeSkewed]'];
+it('looks for the expected text in the warning of the expected reason', () => {
+  const warnings = [ours, 'lease/locktest/x: it is odd [lockwarden W1 RenewTimeSkewed]'];
   const has = (says: string): boolean =>
     meetsExpectation(
       stepOutcomeOfResponse({ status: 200, warnings }),

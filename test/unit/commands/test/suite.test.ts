@@ -60,10 +60,9 @@ tests:
     const text = `${header}policies: [p.yaml, ${policy('{ enforcement: Warn }')}]\n${oneStep(step)}`;
     const { suite, files } = readSuite(suitePath, text);
     expect(suite?.policies).toEqual([
-      { ref: { kind: 'LockPolicy', namespace: 'locktest', name: 'local' }, hasNamespace: false, spec: {} },
+      { ref: { kind: 'LockPolicy', namespace: 'locktest', name: 'local' }, spec: {} },
       {
         ref: { kind: 'ClusterLockPolicy', namespace: '', name: 'p' },
-        hasNamespace: false,
         spec: { enforcement: 'Warn' },
       },
     ]);

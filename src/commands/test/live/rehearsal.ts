@@ -1,0 +1,36 @@
+/** Plays a test offline on its stage, to find out before the first write whether it depends on the real name of a namespace. */
+import { PolicyStore } from '../../../policy/store.ts';
+import { testMarkPrefix } from '../../../policy/test-namespaces.ts';
+import { namespaceNameLabel } from '../../../policy/selector.ts';
+import { webhooksForPolicies } from '../../../inspect/admission/webhooks.ts';
+import { OfflineCluster } from '../offline/cluster.ts';
+import { punctual } from '../offline/run.ts';
+import { hasTestPassed, TestStepRunner } from '../play.ts';
+import { offlineOwnNamespace, type Suite } from '../suite.ts';
+import type { Test } from '../test-case.ts';
+import type { Stage } from './stage.ts';
+
+/** Why a test that passes offline cannot pass on its stage. Null if it can, or if it also fails offline. */
+export async function whyStageDiffers(test: Test, suite: Suite, stage: Stage): Promise<string | null> {
+  const cluster = new OfflineCluster(stage.test.lock, stagedSuite(suite, stage), punctual);
+  const staged = await new TestStepRunner(stage.test, cluster, 1, stage.restore).play();
+  if (hasTestPassed(staged)) return null;
+  const original = await new TestStepRunner(test, new OfflineCluster(test.lock, suite, punctual), 1).play();
+  if (!hasTestPassed(original)) return null;
+  const step = staged.steps.at(-1);
+  const needs =
+    step?.action === 'write'
+      ? 'a fence, which `lockwarden fence prove` tries in a cluster'
+      : 'the real name of a namespace, and in a cluster each test has its own';
+  return `line ${step?.line ?? test.line} needs ${needs}; run this test without --cluster`;
+}
+
+export function stagedSuite(suite: Suite, { namespaces, policies }: Stage): Suite {
+  const store = new PolicyStore(offlineOwnNamespace);
+  const marks = [...namespaces.keys()].map((name) => [testMarkPrefix + name, ''] as const);
+  store.putNamespace(offlineOwnNamespace, Object.fromEntries(marks));
+  for (const [name, labels] of namespaces)
+    store.putNamespace(name, { ...labels, [namespaceNameLabel]: name });
+  for (const policy of policies) store.put({ ...policy, generation: 1 });
+  return { ...suite, fences: [], store, webhooks: webhooksForPolicies(store, offlineOwnNamespace) };
+}

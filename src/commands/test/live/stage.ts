@@ -1,0 +1,94 @@
+/**
+ * Moves a test to its stage: new namespaces that stand for those which the suite names, with copies of the policies that cover nothing
+ * else. So a test meets no real lock, and two runs share no object. No I/O.
+ */
+import { testNamespacePrefix } from '../../../core/lock.ts';
+import type { ClusterLockPolicySpec } from '../../../policy/api.ts';
+import { isExcludedNamespace } from '../../../policy/built-in.ts';
+import type { Policy } from '../../../policy/policy.ts';
+import { namespaceNameLabel, type Labels } from '../../../policy/selector.ts';
+import { standsForLabel, testPolicyPrefix } from '../../../policy/test-namespaces.ts';
+import type { Suite, SuitePolicy } from '../suite.ts';
+import type { Actor, Test, UserOrServiceAccount } from '../test-case.ts';
+import { usersAndAccountsOfTest } from './actors.ts';
+import { Renaming } from './renaming.ts';
+
+export interface Stage {
+  /** The test with the names of the stage. */
+  readonly test: Test;
+  readonly namespaces: ReadonlyMap<string, Labels>;
+  readonly policies: readonly SuitePolicy[];
+  /** Puts the suite's names back into a message. */
+  readonly restore: (text: string) => string;
+}
+
+/** LIMIT: the longest name of an object. */
+const nameMax = 253;
+
+/** @param newId makes a unique end for a namespace's name. All have the same length. */
+export function stageOf(test: Test, suite: Suite, newId: () => string): Stage {
+  const accounts = usersAndAccountsOfTest(test).filter((as) => as.kind === 'account');
+  const named = new Set([test.lock, ...accounts].map(({ namespace }) => namespace));
+  const names = new Renaming(new Map([...named].map((name) => [name, testNamespacePrefix + newId()])));
+  const labelsOf = (name: string): Labels => {
+    const { [namespaceNameLabel]: _, ...labels } = suite.namespaces.get(name) ?? {};
+    return { ...labels, [standsForLabel]: name };
+  };
+  const prefix = testPolicyPrefix(names.namespace(test.lock.namespace));
+  return {
+    test: movedTest(test, names),
+    namespaces: new Map([...named].map((name) => [names.namespace(name), labelsOf(name)])),
+    policies: movedPolicies(test.lock.namespace, suite, names),
+    restore: (text) => names.restore(text.replaceAll(prefix, '')),
+  };
+}
+
+function movedTest(test: Test, names: Renaming): Test {
+  const moveUser = (as: UserOrServiceAccount): UserOrServiceAccount =>
+    as.kind === 'account'
+      ? { ...as, namespace: names.namespace(as.namespace) }
+      : { ...as, name: names.subject(as.name), groups: as.groups.map((each) => names.subject(each)) };
+  const move = <T extends { readonly actor: Actor }>(owner: T): T => ({
+    ...owner,
+    actor: { ...owner.actor, as: moveUser(owner.actor.as) },
+  });
+  const lock = { ...test.lock, namespace: names.namespace(test.lock.namespace) };
+  return { ...test, lock, start: test.start && move(test.start), steps: test.steps.map(move) };
+}
+
+/**
+ * Copies the policies that select the namespace `named`. A selector confines each ClusterLockPolicy to the stage. Its namespace pattern only
+ * keeps the order of precedence: the more specific the original, the longer the pattern.
+ */
+function movedPolicies(named: string, { store }: Suite, names: Renaming): readonly SuitePolicy[] {
+  const namespace = names.namespace(named);
+  const policies = store
+    .policiesFor(named)
+    .filter(({ spec }) => !isExcludedNamespace(named) || spec.match?.namespaces?.includes(named) === true);
+  const rankOf = ({ scope }: Policy): number => scope.namespaceRank(named, store.labelsOf(named)) ?? 0;
+  const ranks = [...new Set(policies.map(rankOf))].sort((a, b) => a - b);
+  return policies.map((policy) => {
+    const { ref } = policy;
+    const spec = movedSettings(policy.spec, names);
+    if (ref.kind === 'LockPolicy') return { ref: { ...ref, namespace }, spec };
+    const { excludeNamespaces: _, ...kept } = spec.match ?? {};
+    const match = {
+      ...kept,
+      namespaces: [`${namespace.slice(0, testNamespacePrefix.length + ranks.indexOf(rankOf(policy)))}*`],
+      namespaceSelector: { matchLabels: { [namespaceNameLabel]: namespace } },
+    };
+    const name = (testPolicyPrefix(namespace) + ref.name).slice(0, nameMax);
+    return { ref: { ...ref, name }, spec: { ...spec, match } };
+  });
+}
+
+function movedSettings(original: ClusterLockPolicySpec, names: Renaming): ClusterLockPolicySpec {
+  const spec = structuredClone(original);
+  const { candidates = {}, exempt = {}, conditions = [] } = spec;
+  candidates.serviceAccounts &&= candidates.serviceAccounts.map((each) => names.account(each));
+  candidates.holderExpression &&= names.expression(candidates.holderExpression);
+  exempt.users &&= exempt.users.map((each) => names.subject(each));
+  exempt.groups &&= exempt.groups.map((each) => names.subject(each));
+  for (const condition of conditions) condition.expression = names.expression(condition.expression);
+  return spec;
+}

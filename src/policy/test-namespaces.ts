@@ -1,0 +1,28 @@
+/**
+ * `lockwarden test --cluster` plays each test in namespaces of its own, which stand for those that the suite names. Only the test's policies
+ * apply there. A namespace counts as a test's only while lockwarden's own Namespace marks it, so a tenant cannot escape a floor this way.
+ */
+import { testNamespacePrefix } from '../core/lock.ts';
+import type { PolicyRef } from './policy-ref.ts';
+import type { Labels } from './selector.ts';
+
+/** Begins the key of each label on lockwarden's Namespace that marks a lock or a namespace as a test's. */
+export const testMarkPrefix = 'test.lockwarden.dev/';
+/** The label of a test's namespace that has the name which it stands for. */
+export const standsForLabel = 'lockwarden.dev/stands-for';
+
+/** The name that a test's namespace stands for. Null for any other namespace. */
+export function nameStoodFor(namespace: string, labels: Labels, ownLabels: Labels): string | null {
+  const isMarked =
+    namespace.startsWith(testNamespacePrefix) && Object.hasOwn(ownLabels, testMarkPrefix + namespace);
+  return isMarked ? (labels[standsForLabel] ?? null) : null;
+}
+
+/** Begins the names of the ClusterLockPolicies of the test that plays in `namespace`. */
+export function testPolicyPrefix(namespace: string): string {
+  return `${namespace}-`;
+}
+
+export function isPolicyOfTest({ kind, name }: PolicyRef, namespace: string): boolean {
+  return kind === 'LockPolicy' || name.startsWith(testPolicyPrefix(namespace));
+}
