@@ -3,8 +3,7 @@ apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
 policies: [policy.yaml]
 
-# A test cluster does not have this one of the three locks. Tests never use an existing lock.
-lock: { namespace: kube-system, name: cloud-controller-manager, start: { holder: leader } }
+lock: { namespace: kube-system, name: kube-scheduler, start: { holder: leader } }
 
 actors:
   leader: {}
