@@ -122,7 +122,7 @@ describe('while awake, the stand-in', () => {
     const failure = await take(name);
     expectRejection(failure, `lockwarden is down: lease/${ns.name}/${name}: another identity takes the lock`);
     expect(failure?.message).toMatch(
-      /held by a; free in at most (60|59|58) s; to stop such rejections: lockwarden suspend, or kubectl delete \w+ lockwarden-switch; \[lockwarden U15 PrematureTakeover, switch\]$/,
+      /held by a; free in at most (60|59|58) s; to stop such rejections: lockwarden suspend; \[lockwarden U15 PrematureTakeover, switch\]$/,
     );
   });
 

@@ -9,10 +9,11 @@ import {
   type WritesThatWouldBeRejected,
 } from './may-enforce.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
-import { enforcementLabel, isExcludedNamespace } from '../../policy/built-in.ts';
+import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { Table, type Column } from '../../text/print/table.ts';
+import { printable } from '../../text/print/text.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
-import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../text/print/words.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 import {
   describeReportTimeCoverage,
   isWholePeriodCovered,
@@ -25,7 +26,6 @@ export interface EnforcementReadinessLayout {
   readonly colour: boolean;
   /** The number of terminal columns that the table must fit into. Null for `-o wide`, which prints all columns in full. */
   readonly width: number | null;
-  readonly ownNamespace: string;
 }
 
 /** LIMIT: `--may-enforce` prints a `review show` command for at most this many rejected writers, which is enough to begin with. */
@@ -48,7 +48,7 @@ const wideColumns: readonly Column<WritesThatWouldBeRejected>[] = [
 
 export function renderEnforcementReadinessReport(
   answer: EnforcementReadinessReport,
-  { colour, width, ownNamespace }: EnforcementReadinessLayout,
+  { colour, width }: EnforcementReadinessLayout,
 ): string {
   const { coverage, changesJudged, refused } = answer;
   const judged = changesJudged === 0 ? 'no change' : `at least ${countWithNoun(changesJudged, 'change')}`;
@@ -69,7 +69,7 @@ export function renderEnforcementReadinessReport(
     ].join('\n'),
     table.print(refused).trimEnd(),
     policiesOf(answer).trimEnd(),
-    nextStep(answer, ownNamespace),
+    nextStep(answer),
   ]);
 }
 
@@ -106,7 +106,7 @@ export function enforcementReadinessHeadline({
   return `Not known yet: no covered lock in ${where} has changed hands.`;
 }
 
-function nextStep(answer: EnforcementReadinessReport, ownNamespace: string): string {
+function nextStep(answer: EnforcementReadinessReport): string {
   const { coverage, heldBackBy, refused, namespace } = answer;
   if (answer.answer === 'no') return writerByWriter(refused);
   if (answer.answer === 'yes' && heldBackBy !== null) {
@@ -115,7 +115,7 @@ function nextStep(answer: EnforcementReadinessReport, ownNamespace: string): str
     if (isEnforcing(heldBackBy))
       return 'Enforcement is already on. `lockwarden status` shows whether it works.';
     return namespace === null
-      ? howToEnforce(heldBackBy, ownNamespace)
+      ? `To enforce, ${printable(heldBackBy.changes.join(', and '))}.`
       : 'To enforce, apply this policy with `kubectl apply`.';
   }
   if (!answer.namespaceExists) return 'Check the name after -n.';
@@ -156,15 +156,4 @@ function roughly(ms: number): string {
 
 function isEnforcing(heldBack: SettingsPreventingEnforcement | null): boolean {
   return heldBack?.byDefault === null && heldBack.policies.length === 0;
-}
-
-function howToEnforce({ byDefault, policies }: SettingsPreventingEnforcement, ownNamespace: string): string {
-  const steps = [
-    ...(policies.length > 0 ? [`set \`enforcement: Deny\` in ${joinAsEnglishList(policies)}`] : []),
-    ...(byDefault === 'flag' ? ['remove --enforcement from the replicas (the Helm value auditOnly)'] : []),
-    ...(byDefault === 'label'
-      ? [`run \`kubectl label namespace ${ownNamespace} ${enforcementLabel}-\``]
-      : []),
-  ];
-  return `To enforce, ${steps.join(', and ')}.`;
 }

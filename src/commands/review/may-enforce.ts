@@ -6,15 +6,20 @@ import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts'
 import { formatPolicyAsYaml, type ExceptionPolicy } from '../../inspect/locks/exception.ts';
 import { enforcementLabel, isExcludedNamespace } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import type { PolicyStore } from '../../policy/store.ts';
 import {
   computeReportTimeCoverage,
   totalLengthOfPeriodsMs,
   clipPeriodsToBounds,
   type ReportTimeCoverage,
 } from '../../features/summary/coverage.ts';
+import { joinAsEnglishList } from '../../text/print/words.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
-import { readPolicies, type ReportedPolicyStatus } from '../../inspect/cluster/policies.ts';
+import {
+  changeOfDefaultInSource,
+  policyToEdit,
+  readPolicies,
+  type LoadedPolicies,
+} from '../../inspect/cluster/policies.ts';
 import {
   PolicyBasedRejectionPredictor,
   logBasedRejectionPredictor,
@@ -63,6 +68,8 @@ export interface SettingsPreventingEnforcement {
    */
   readonly byDefault: 'label' | 'flag' | null;
   readonly policies: readonly string[];
+  /** What to change so that it lasts, as clauses. */
+  readonly changes: readonly string[];
 }
 
 /**
@@ -89,10 +96,7 @@ export function policyToEnforceInNamespace(namespace: string): ExceptionPolicy {
   return { ref, spec: { enforcement: 'Deny' }, comments: [`Enforces the rules in ${namespace}.`] };
 }
 
-interface ClusterPolicies {
-  readonly store: PolicyStore;
-  readonly statuses: readonly ReportedPolicyStatus[];
-}
+type ClusterPolicies = Omit<LoadedPolicies, 'errors'>;
 
 /**
  * Reads the policies and namespace labels that apply to the reviewed locks. Null if the user may not read all of them. @throws KubeError
@@ -101,10 +105,10 @@ export async function readAllPoliciesOrNull(
   sources: LogSourceOptions,
   io: LogReaderIo,
 ): Promise<ClusterPolicies | null> {
-  const { store, statuses, caveats } = await withKubeClient(kubeconfigOf(sources), (client) =>
+  const { caveats, ...policies } = await withKubeClient(kubeconfigOf(sources), (client) =>
     readPolicies(client, sources.namespace ?? null, sources.lockwardenNamespace),
   );
-  if (caveats[0] === undefined) return { store, statuses };
+  if (caveats[0] === undefined) return policies;
   io.onCaveat(caveats[0]);
   return null;
 }
@@ -152,7 +156,7 @@ export async function checkEnforcementReadiness(
     policies: locks
       .flatMap(({ exception }) => (exception ? formatPolicyAsYaml(exception) : []))
       .join('---\n'),
-    heldBackBy: store && heldBackIn(store, sources),
+    heldBackBy: policies && heldBackIn(policies, sources),
   };
 }
 
@@ -202,16 +206,27 @@ function rejectionsOfLock(
 }
 
 function heldBackIn(
-  store: PolicyStore,
+  loaded: ClusterPolicies,
   { namespace, lockwardenNamespace }: LogSourceOptions,
 ): SettingsPreventingEnforcement {
+  const { store } = loaded;
   const all = [...store.policies].flatMap(({ inForce }) => inForce ?? []);
   const policies = (namespace === undefined ? all : store.policiesFor(namespace)).filter(
     isBlanketNonEnforcingPolicy,
   );
   const source = store.labelsOf(lockwardenNamespace)[enforcementLabel] === undefined ? 'flag' : 'label';
-  return {
-    byDefault: store.enforcement === 'Deny' ? null : source,
-    policies: policies.map(({ ref }) => describePolicy(ref)).sort(),
+  const byDefault = store.enforcement === 'Deny' ? null : source;
+  const names = policies.map(({ ref }) => describePolicy(ref)).sort();
+  const byHand = {
+    flag: 'remove --enforcement from the replicas (the Helm value auditOnly)',
+    label: `run \`kubectl label namespace ${lockwardenNamespace} ${enforcementLabel}-\``,
   };
+  const toEdit = joinAsEnglishList(names.map((name) => policyToEdit(loaded, name)));
+  const changes = [
+    ...(names.length > 0 ? [`set \`enforcement: Deny\` in ${toEdit}`] : []),
+    ...(byDefault === null
+      ? []
+      : [changeOfDefaultInSource(loaded, lockwardenNamespace) ?? byHand[byDefault]]),
+  ];
+  return { byDefault, policies: names, changes };
 }

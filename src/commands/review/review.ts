@@ -173,13 +173,7 @@ async function answer(options: ReviewCommandOptions, io: ReviewCommandIo): Promi
     io.stdout.write(
       formatAsJsonOrYaml({ ...result, coverage: reportTimeCoverageAsJson(result.coverage) }, output),
     );
-  else
-    io.stdout.write(
-      renderEnforcementReadinessReport(result, {
-        ...layoutOf(output, io),
-        ownNamespace: sources.lockwardenNamespace,
-      }),
-    );
+  else io.stdout.write(renderEnforcementReadinessReport(result, layoutOf(output, io)));
   return { yes: 0, no: exitCodeForFindings, 'not known': 1 }[result.answer];
 }
 

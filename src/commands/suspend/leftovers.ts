@@ -1,7 +1,13 @@
 /** Finds the parts of lockwarden that still reject writes during a suspension. Each result is a sentence with a remedy. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
-import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../kube-client/objects.ts';
+import type {
+  AdmissionPolicy,
+  AdmissionPolicyBinding,
+  KubeObject,
+  WebhookConfiguration,
+} from '../../kube-client/objects.ts';
+import { beforeDeleting, ownerOf } from '../../kube-client/owner.ts';
 import { create } from '../../kube-client/requests.ts';
 import {
   admissionPolicies,
@@ -27,35 +33,55 @@ import type { TheftDryRunResult, RejectingLockwardenComponent } from './probes.t
 const removeWebhook = 'kubectl delete validatingwebhookconfiguration lockwarden';
 const removeBinding = 'kubectl delete validatingadmissionpolicybinding';
 
-const explanations: Readonly<Record<RejectingLockwardenComponent, string>> = {
-  replica: `a replica still rejects: it is of an earlier release, or cannot watch the suspension. Run: ${removeWebhook}`,
-  'closed entry': `a policy still fails closed. Run: ${removeWebhook}`,
-  'stand-in': `the stand-in still rejects. Run: ${removeBinding} lockwarden-switch`,
-};
+const explanations: Readonly<Record<RejectingLockwardenComponent, readonly [why: string, command: string]>> =
+  {
+    replica: [
+      'a replica still rejects: it is of an earlier release, or cannot watch the suspension',
+      removeWebhook,
+    ],
+    'closed entry': ['a policy still fails closed', removeWebhook],
+    'stand-in': ['the stand-in still rejects', `${removeBinding} lockwarden-switch`],
+  };
 
-export function describeRejectionsWhileSuspended(results: readonly TheftDryRunResult[]): readonly string[] {
-  return Object.entries(explanations).flatMap(([rejecter, sentence]) => {
+/** @param object what the command deletes, or another object of the same installation */
+function run(command: string, object: KubeObject | null): string {
+  return `${beforeDeleting(ownerOf(object))}Run: ${command}`;
+}
+
+function describeRejections(
+  results: readonly TheftDryRunResult[],
+  configuration: WebhookConfiguration | null,
+): readonly string[] {
+  return Object.entries(explanations).flatMap(([rejecter, [why, command]]) => {
     const rejected = results.find(({ outcome }) => outcome === rejecter);
-    return rejected === undefined ? [] : `${describeLock(rejected.lock)}: ${sentence}`;
+    return rejected === undefined
+      ? []
+      : `${describeLock(rejected.lock)}: ${why}. ${run(command, configuration)}`;
   });
 }
 
 /**
- * Finds lockwarden's webhooks and admission policies that would ignore a suspension. They are inspected directly, because dry runs cannot
- * reveal a stand-in that is inactive at the moment, or a fence, which rejects only certain pods.
+ * Finds what has rejected a dry run, or would ignore the suspension. Webhooks and admission policies are inspected too, because dry runs
+ * cannot reveal a stand-in that is inactive at the moment, or a fence, which rejects only certain pods.
  *
  * @throws KubeError
  */
-export async function objectsIgnoringSuspension(
+export async function findLeftovers(
   client: KubeClient,
   ownNamespace: string,
+  results: readonly TheftDryRunResult[],
 ): Promise<readonly string[]> {
-  const found = await Promise.all([
+  const configuration = foundObjectOrNull(await readObjectIfPermitted(client, webhookConfigurationPlace));
+  const [authorizer, policies] = await Promise.all([
     deafAuthorizer(client, ownNamespace),
-    deafEntries(client, ownNamespace),
     deafPolicies(client, ownNamespace),
   ]);
-  return found.flat();
+  const ofWebhook = [...authorizer, ...deafEntries(configuration, ownNamespace)];
+  return [
+    ...describeRejections(results, configuration),
+    ...ofWebhook.map((why) => `${why}. ${run(removeWebhook, configuration)}`),
+    ...policies,
+  ];
 }
 
 async function deafAuthorizer(client: KubeClient, namespace: string): Promise<readonly string[]> {
@@ -74,23 +100,22 @@ async function deafAuthorizer(client: KubeClient, namespace: string): Promise<re
   if (review === null || (reason.includes(suspensionRoleBindingName) && review.status?.allowed === true))
     return [];
   return [
-    `the API server does not see the suspension (${reason || 'RBAC is off, or the RoleBinding is wrong'}), so the stand-in, fences and policies that fail closed still reject. Run: ${removeWebhook}`,
+    `the API server does not see the suspension (${reason || 'RBAC is off, or the RoleBinding is wrong'}), so the stand-in, fences and policies that fail closed still reject`,
   ];
 }
 
-async function deafEntries(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
-  const configuration = foundObjectOrNull(await readObjectIfPermitted(client, webhookConfigurationPlace));
+function deafEntries(configuration: WebhookConfiguration | null, ownNamespace: string): readonly string[] {
   const registered = ownNamespaceInWebhookSelector(configuration) ?? ownNamespace;
   if (registered !== ownNamespace)
     return [
-      `the webhook configuration is left from an installation in \`${registered}\`, and ignores this suspension. Run: ${removeWebhook}`,
+      `the webhook configuration is left from an installation in \`${registered}\`, and ignores this suspension`,
     ];
   const deaf = (configuration?.webhooks ?? []).filter(
     (entry) => entry.name?.startsWith('fail') === true && !hasSuspensionCheck(entry),
   );
   return deaf.length === 0
     ? []
-    : [`an earlier release has written the webhook configuration, and ${explanations['closed entry']}`];
+    : [`an earlier release has written the webhook configuration, and ${explanations['closed entry'][0]}`];
 }
 
 /**
@@ -112,7 +137,7 @@ async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<r
     const what = deaf.get(binding.spec?.policyName ?? '');
     const denies = binding.spec?.validationActions?.includes('Deny') === true;
     return what !== undefined && denies
-      ? `${what} still rejects. Run: ${removeBinding} ${metadataNameOf(binding)}`
+      ? `${what} still rejects. ${run(`${removeBinding} ${metadataNameOf(binding)}`, binding)}`
       : [];
   });
   return [...unread, ...rejecting];

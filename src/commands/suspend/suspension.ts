@@ -22,7 +22,7 @@ import { requireOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import { readPolicies } from '../../inspect/cluster/policies.ts';
 import { readHealthOnlySnapshot } from '../../inspect/cluster/read-cluster.ts';
 import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
-import { objectsIgnoringSuspension, describeRejectionsWhileSuspended } from './leftovers.ts';
+import { findLeftovers } from './leftovers.ts';
 import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './probes.ts';
 
 /**
@@ -85,14 +85,11 @@ export async function verifySuspensionTookEffect(
     const probes = await chooseTheftDryRuns(client, store, namespace);
     for (;;) {
       const isLast = clock.monotonicMs() >= deadline;
-      const [results, deaf] = await Promise.all([
-        sendTheftDryRuns(client, probes),
-        objectsIgnoringSuspension(client, namespace),
-      ]);
-      const rejections = describeRejectionsWhileSuspended(results);
+      const results = await sendTheftDryRuns(client, probes);
+      const leftovers = await findLeftovers(client, namespace, results);
       const passed = results.filter(({ outcome }) => outcome === 'passed').length;
-      if (isLast || rejections.length + deaf.length === 0)
-        return { problems: [...rejections, ...deaf, ...unchecked(results)], passed };
+      if (isLast || leftovers.length === 0)
+        return { problems: [...leftovers, ...unchecked(results)], passed };
       await sleep(retryMs);
     }
   } catch (error) {

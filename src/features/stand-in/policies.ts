@@ -255,7 +255,7 @@ function inNamespaces(operator: 'In' | 'NotIn', names: readonly string[]): Admis
 
 const messageStart = "'lease/' + request.namespace + '/' + request.name + ': '";
 
-const howToStop = `to stop such rejections: lockwarden suspend, or kubectl delete validatingadmissionpolicybinding ${standInAdmissionPolicyNames.locks}`;
+const howToStop = 'to stop such rejections: lockwarden suspend';
 
 function messageEnd(rule: string): string {
   return celString(`${howToStop}; [lockwarden ${rule}, switch]`);

@@ -4,6 +4,7 @@
  * INVARIANT: no command ranks problems by itself. The headlines, advice and exit codes of all commands come from this ranking.
  */
 import { describeLock } from '../../core/lock.ts';
+import { beforeDeleting, ownerOf } from '../../kube-client/owner.ts';
 import {
   findFailureBlockingCallsOrProof,
   describeFailure,
@@ -27,7 +28,12 @@ import type { WebhookNotCalledReason } from './health.ts';
 import { foundObjectOrNull } from './installation.ts';
 import { holderPodsGuessedMessage } from './lock-loader.ts';
 import type { LockWithRejectedCandidates } from './lockouts.ts';
-import { invalidPoliciesIn, policiesRejectingCurrentHolder } from './policies.ts';
+import {
+  changeOfDefaultInSource,
+  invalidPoliciesIn,
+  policiesRejectingCurrentHolder,
+  policyToEdit,
+} from './policies.ts';
 import { isEnforcementStateKnown } from './rows/claims.ts';
 import { isAbandonedLock, problemsOfLockRow, type LockRow } from './rows/lock-rows.ts';
 import { isCausedByLockwardenOutage } from './rows/row-findings.ts';
@@ -121,6 +127,11 @@ function logCommand({ ownNamespace }: ClusterSnapshot): string {
   return `kubectl -n ${ownNamespace} logs -l app.kubernetes.io/name=lockwarden --tail=50`;
 }
 
+/** Whoever manages the webhook configuration manages the other objects of the installation too. */
+function pauseAdvice({ configuration }: ClusterSnapshot['objects']): string {
+  return beforeDeleting(ownerOf(foundObjectOrNull(configuration)));
+}
+
 export function rejectedCandidatesProblem({
   lockedOut: [first, ...others],
 }: Pick<ClusterProblemInputs, 'lockedOut'>): Found {
@@ -159,7 +170,7 @@ function twoInstallations({ snapshot: { objects } }: ClusterProblemInputs): Foun
     };
   return {
     headline: `There are two installations: ${registered} has the webhook, and ${bound} has taken its ClusterRoleBinding.`,
-    remedy: `Run \`kubectl -n ${bound} delete deployment lockwarden\`, and repeat the command that installed lockwarden in ${registered}. Do not uninstall either, because they share objects (docs/install-options.md#two-installations).`,
+    remedy: `${pauseAdvice(objects)}Run \`kubectl -n ${bound} delete deployment lockwarden\`, and repeat the command that installed lockwarden in ${registered}. Do not uninstall either, because they share objects (docs/install-options.md#two-installations).`,
   };
 }
 
@@ -354,6 +365,8 @@ export function howToEnforceByDefault(
   )
     return null;
   if (store.enforcement === 'Deny') return 'change the ClusterLockPolicy that covers all namespaces';
+  const inSource = changeOfDefaultInSource(context.policies, ownNamespace);
+  if (inSource !== null) return printable(inSource);
   if (store.labelsOf(ownNamespace)[enforcementLabel] === undefined)
     return 'start the replicas without --enforcement (the Helm value auditOnly)';
   // Print the command that removes the namespace's enforcement label, because a label that was set by hand survives applying other
@@ -477,7 +490,7 @@ function bypassesUnread({
  * Reports an API server whose admission policies see an outdated cache of Leases, which breaks the stand-in and fences. The webhook still
  * rejects every theft, so the cluster stays protected, and the exit code is unchanged.
  */
-function frozenView({ snapshot: { own } }: ClusterProblemInputs): Found {
+function frozenView({ snapshot: { own, objects } }: ClusterProblemInputs): Found {
   if (own.standIn !== 'Frozen' && own.standIn !== 'Stuck') return null;
   const restart =
     'Restart the API servers when you can, and set fences to Warn until then (docs/troubleshooting.md#a-frozen-view).';
@@ -489,7 +502,7 @@ function frozenView({ snapshot: { own } }: ClusterProblemInputs): Found {
   return {
     headline:
       'An API server’s view of Leases is frozen, so the stand-in rejects in the webhook’s place, and logs nothing.',
-    remedy: `If that lasts, run \`kubectl delete validatingadmissionpolicybinding lockwarden-switch\`. ${restart}`,
+    remedy: `If that lasts, run \`kubectl delete validatingadmissionpolicybinding lockwarden-switch\`. ${pauseAdvice(objects)}${restart}`,
   };
 }
 
@@ -504,7 +517,7 @@ function chore({ snapshot, rows, survey, hasCertificateFindings }: ClusterProble
     problemsOfLockRow(row).some(({ code }) => !isCausedByLockwardenOutage(code, row, ownNamespace)),
   );
   const remedy = [
-    policy !== undefined && `Correct ${policy.policy}.`,
+    policy !== undefined && `Correct ${printable(policyToEdit(context.policies, policy.policy))}.`,
     own.failures.length > 0 && failureRemedy,
     own.standIn === 'Missing' && 'To restore the stand-in, repeat the command that installed lockwarden.',
     own.standIn === 'Unproven' && 'To see whether the stand-in works, ask again in half a minute.',

@@ -3,6 +3,8 @@ import { namespaces } from '../../kube-client/resources.ts';
 import { get } from '../../kube-client/requests.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
+import type { KubeObject } from '../../kube-client/objects.ts';
+import { ownerOf, ownerOfLabel, sourceOf, type Owner } from '../../kube-client/owner.ts';
 import { labelsOf } from '../../kube-client/resource.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import {
@@ -10,6 +12,7 @@ import {
   enforcementFlagOf,
 } from '../../webhook/registration/webhook-configuration.ts';
 import { policyResources, type PolicyStatus } from '../../policy/api.ts';
+import { enforcementLabel } from '../../policy/built-in.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { unvalidatedPolicyFromApiObject } from '../../policy/stored-object.ts';
@@ -22,6 +25,8 @@ export interface LoadedPolicies {
   readonly statuses: readonly ReportedPolicyStatus[];
   /** The errors of denied or failed requests for policies and namespace labels. If there are any, `store` may be incomplete. */
   readonly errors: readonly KubeError[];
+  /** The tool that sets the default enforcement, with the label or else with the flag. */
+  readonly defaultOwner?: Owner | null;
 }
 
 export const policiesUnreadMessage = 'what policies say is not complete';
@@ -35,9 +40,16 @@ export async function readPoliciesCollectingErrors(
   const configuration = toObjectReadResult(await resultOrKubeError(get(client, webhookConfigurationPlace)));
   const store = new PolicyStore(ownNamespace, enforcementFlagOf(foundObjectOrNull(configuration)));
   const statuses: ReportedPolicyStatus[] = [];
+  let defaultOwner = ownerOf(foundObjectOrNull(configuration));
+  const putNamespace = (name: string, object: KubeObject): void => {
+    const labels = labelsOf(object);
+    store.putNamespace(name, labels);
+    if (name === ownNamespace && enforcementLabel in labels)
+      defaultOwner = ownerOfLabel(object, enforcementLabel);
+  };
   const readLabels = async (name: string): Promise<void> => {
     const object = await get(client, { ...namespaces, name });
-    if (object !== null) store.putNamespace(name, labelsOf(object));
+    if (object !== null) putNamespace(name, object);
   };
   const all = { ...namespaces, metadataOnly: true };
   const reads = [
@@ -45,13 +57,13 @@ export async function readPoliciesCollectingErrors(
     // Read the labels of lockwarden's own namespace too, because one of them sets the cluster's default enforcement.
     ...(isOfOneNamespace && namespace !== null
       ? [namespace, ownNamespace].map(readLabels)
-      : [forEachListedObject(client, all, ({ name, object }) => store.putNamespace(name, labelsOf(object)))]),
+      : [forEachListedObject(client, all, ({ name, object }) => putNamespace(name, object))]),
   ];
   const results = [
     configuration.kind === 'unread' && configuration.failure,
     ...(await Promise.all(reads.map(resultOrKubeError))),
   ];
-  return { store, statuses, errors: results.filter((each) => each instanceof KubeError) };
+  return { store, statuses, defaultOwner, errors: results.filter((each) => each instanceof KubeError) };
 }
 
 /**
@@ -82,6 +94,25 @@ export async function readPolicies(
     ...policies,
     caveats: errors.map((error) => describeUnreadData({ consequence: policiesUnreadMessage, error })),
   };
+}
+
+/** How to end a mild default that a tool sets, as a clause. Null if no tool does. */
+export function changeOfDefaultInSource(
+  { store, defaultOwner = null }: Omit<LoadedPolicies, 'errors'>,
+  ownNamespace: string,
+): string | null {
+  if (defaultOwner === null) return null;
+  const setting =
+    enforcementLabel in store.labelsOf(ownNamespace)
+      ? `the label ${enforcementLabel} (the component audit-only, or the Helm value auditOnly)`
+      : '--enforcement (the Helm value auditOnly)';
+  return `remove ${setting} from ${sourceOf(defaultOwner)}`;
+}
+
+/** Names a policy for advice to edit it, with the place where an edit lasts if a tool manages it. */
+export function policyToEdit({ statuses }: Pick<LoadedPolicies, 'statuses'>, policy: string): string {
+  const owner = statuses.find((each) => each.policy === policy)?.owner ?? null;
+  return owner === null ? policy : `${policy} (in ${sourceOf(owner)})`;
 }
 
 /** A policy whose status condition `LocksOut` says that a lock's present holder could not acquire its lock again. */
@@ -124,6 +155,7 @@ export function lacksPermissionToReleaseLocks({ statuses }: LoadedPolicies, name
 
 export interface ReportedPolicyStatus {
   readonly policy: string;
+  readonly owner: Owner | null;
   readonly createdMs: number | null;
   readonly conditions: NonNullable<PolicyStatus['conditions']>;
   readonly releaseDeniedIn: readonly string[];
@@ -141,6 +173,7 @@ function listPolicies(
       store.put(unvalidatedPolicyFromApiObject(ref, policy.object));
       statuses.push({
         policy: describePolicy(ref),
+        owner: ownerOf(policy.object, ['spec']),
         createdMs: parseTimestampMs(policy.object.metadata?.creationTimestamp ?? ''),
         conditions: policy.object.status?.conditions ?? [],
         releaseDeniedIn: policy.object.status?.releaseDeniedIn ?? [],

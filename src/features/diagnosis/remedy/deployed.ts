@@ -3,7 +3,7 @@
  */
 import type { Container, Deployment, Pod } from '../../../kube-client/objects.ts';
 import { quoteForShell } from '../../../text/print/shell.ts';
-import { findToolManagingWorkload, type ToolManagingWorkload } from './owner.ts';
+import { ownerOf, type Owner } from '../../../kube-client/owner.ts';
 
 export interface WorkloadObject {
   readonly kind: 'deployment' | 'statefulset' | 'daemonset';
@@ -26,7 +26,7 @@ export interface CandidateWorkloadAndContainer extends CandidatePodWithWorkload 
   readonly container: Container | null;
   /** The JSON Patch path of the container in the workload's object; null if the workload's template has no such container. */
   readonly path: string | null;
-  readonly owner: ToolManagingWorkload | null;
+  readonly owner: Owner | null;
 }
 
 /**
@@ -46,7 +46,7 @@ export function findElectingContainerInWorkload(
   const index = ofTemplate.findIndex(isIt);
   return {
     ...candidate,
-    owner: workload && findToolManagingWorkload(workload.object),
+    owner: workload && ownerOf(workload.object, ['spec', 'template', 'spec', 'containers']),
     container: ofTemplate[index] ?? ofPod.find(isIt) ?? null,
     path: index === -1 ? null : `/spec/template/spec/containers/${index}`,
   };

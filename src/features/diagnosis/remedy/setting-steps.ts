@@ -2,7 +2,7 @@
 import { joinAsEnglishList } from '../../../text/print/words.ts';
 import { adviceWhereToEditWorkload } from './deployed.ts';
 import type { LeaderElectionDurations } from './durations.ts';
-import { isManagedByServerSideApply } from './owner.ts';
+import { isManagedByServerSideApply } from '../../../kube-client/owner.ts';
 import { settingThatDisablesElection, riskOfDisablingElectionWarning } from './pod-hints.ts';
 import { durationOptionNamesOfLibrary, type KnownProgramElectionSettings } from './programs.ts';
 import {

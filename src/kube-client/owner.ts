@@ -1,42 +1,68 @@
 /**
- * Finds the tool that manages a workload, such as Helm, Argo CD or an operator. Such a tool would undo a kubectl patch, or fail on the
+ * Finds the tool that manages an object, such as Helm, Argo CD or an operator. Such a tool would undo a kubectl patch, or fail on the
  * patch at its next upgrade. Pure.
  */
-import type { KubeObject, ObjectMeta } from '../../../kube-client/objects.ts';
-import { jsonValueAt } from '../../../core/locks/json.ts';
+import type { KubeObject, ObjectMeta } from './objects.ts';
+import { jsonValueAt } from '../core/locks/json.ts';
 
-export interface ToolManagingWorkload {
+export interface Owner {
   readonly name: string;
-  /** Where the tool takes the workload's settings from, as a phrase such as "the values of its release NAME". */
+  /** Where the tool takes the object's settings from, as a phrase such as "the values of its release NAME". */
   readonly place: string;
   readonly hasChart: boolean;
 }
 
 interface Marks {
-  /** The workload's labels and annotations, merged into one map. */
+  /** The object's labels and annotations, merged into one map. */
   readonly tags: NonNullable<ObjectMeta['labels']>;
-  /** The field managers that own fields of the containers in the workload's pod template. */
+  /** The field managers that own the field in question. */
   readonly writers: readonly string[];
   readonly parent: NonNullable<ObjectMeta['ownerReferences']>[number] | undefined;
 }
 
 const managedBy = 'app.kubernetes.io/managed-by';
 
-export function findToolManagingWorkload({ metadata = {} }: KubeObject): ToolManagingWorkload | null {
+/** The field managers that own a field, such as `['metadata', 'labels', 'team']`. */
+export function writersOf({ metadata }: KubeObject, field: readonly string[]): readonly string[] {
+  const path = field.map((key) => `f:${key}`);
+  return (metadata?.managedFields ?? [])
+    .filter((each) => jsonValueAt(each.fieldsV1, ...path) !== undefined)
+    .map((each) => each.manager ?? '');
+}
+
+/** @param field the field that the user would edit; by default, any */
+export function ownerOf(object: KubeObject | null, field: readonly string[] = []): Owner | null {
+  if (object === null) return null;
+  const { metadata = {} } = object;
   const marks = {
     tags: { ...metadata.labels, ...metadata.annotations },
-    writers: (metadata.managedFields ?? [])
-      .filter(
-        (each) => jsonValueAt(each.fieldsV1, 'f:spec', 'f:template', 'f:spec', 'f:containers') !== undefined,
-      )
-      .map((each) => each.manager ?? ''),
+    writers: writersOf(object, field),
     parent: metadata.ownerReferences?.[0],
   };
   // Helm is checked after cloud providers, operators, Flux and Argo CD, which may all install a chart with Helm's labels.
   return provider(marks) ?? operator(marks) ?? flux(marks) ?? argo(marks) ?? helm(marks) ?? otherTool(marks);
 }
 
-function provider({ tags, writers }: Marks): ToolManagingWorkload | null {
+/** Like `ownerOf`, but a label that was set with kubectl has no owner, because it is in no tool's source. */
+export function ownerOfLabel(object: KubeObject, label: string): Owner | null {
+  const field = ['metadata', 'labels', label];
+  const writers = writersOf(object, field);
+  const isByHand = writers.length > 0 && writers.every((each) => each.startsWith('kubectl'));
+  return isByHand ? null : ownerOf(object, field);
+}
+
+/** The owner's place, for a sentence that has not named the owner. */
+export function sourceOf({ name, place }: Owner): string {
+  return place.replace(/\bits\b/, () => `${name}’s`);
+}
+
+/** The sentence to put before advice to delete an object, with its final space. Empty unless a sync would bring the object back. */
+export function beforeDeleting(owner: Owner | null): string {
+  const isSynced = owner?.name === 'Argo CD' || owner?.name === 'Flux';
+  return isSynced ? `First pause the sync of ${owner.name}, which would undo the deletion. ` : '';
+}
+
+function provider({ tags, writers }: Marks): Owner | null {
   const isAddOn =
     writers.includes('eks') ||
     tags[managedBy] === 'EKS' ||
@@ -46,7 +72,7 @@ function provider({ tags, writers }: Marks): ToolManagingWorkload | null {
   return isAddOn ? { name: 'Your provider', place, hasChart: false } : null;
 }
 
-function operator({ parent }: Marks): ToolManagingWorkload | null {
+function operator({ parent }: Marks): Owner | null {
   if (parent === undefined) return null;
   const { kind = '', name = '' } = parent;
   const place =
@@ -56,7 +82,7 @@ function operator({ parent }: Marks): ToolManagingWorkload | null {
   return { name: 'An operator', place, hasChart: false };
 }
 
-function flux({ tags, writers }: Marks): ToolManagingWorkload | null {
+function flux({ tags, writers }: Marks): Owner | null {
   const release = tags['helm.toolkit.fluxcd.io/name'] ?? '';
   if (release !== '' || writers.includes('helm-controller'))
     return { name: 'Flux', place: `the values of its HelmRelease ${release}`.trim(), hasChart: true };
@@ -66,23 +92,23 @@ function flux({ tags, writers }: Marks): ToolManagingWorkload | null {
     : null;
 }
 
-function argo({ tags, writers }: Marks): ToolManagingWorkload | null {
+function argo({ tags, writers }: Marks): Owner | null {
   const id = (tags['argocd.argoproj.io/tracking-id'] ?? '') || (tags['argocd.argoproj.io/instance'] ?? '');
   if (id === '' && !writers.some((each) => each.startsWith('argocd'))) return null;
   const place = `the source of its Application ${id.split(':')[0] ?? ''}`.trim();
   return { name: 'Argo CD', place, hasChart: tags[managedBy] === 'Helm' };
 }
 
-function helm({ tags, writers }: Marks): ToolManagingWorkload | null {
+function helm({ tags, writers }: Marks): Owner | null {
   const release = tags['meta.helm.sh/release-name'] ?? '';
   return release !== '' || tags[managedBy] === 'Helm' || writers.includes('helm')
     ? { name: 'Helm', place: `the values of its release ${release}`.trim(), hasChart: true }
     : null;
 }
 
-function otherTool({ tags, writers }: Marks): ToolManagingWorkload | null {
-  // `kustomize` and `kubectl` would not undo a patch, so they are ignored. kubebuilder's template has the label `kustomize`.
-  const label = (tags[managedBy] ?? '').replace(/^(?:kustomize|kubectl).*/, '');
+function otherTool({ tags, writers }: Marks): Owner | null {
+  // `kustomize` and `kubectl` would not undo a patch. kubebuilder's template has the label `kustomize`, and our manifests `lockwarden`.
+  const label = (tags[managedBy] ?? '').replace(/^(?:(?:kustomize|kubectl).*|lockwarden)$/, '');
   const tool = label || writers.find((each) => /operator|controller|terraform|pulumi|^deploy@/i.test(each));
   return tool === undefined ? null : { name: tool, place: 'its configuration', hasChart: false };
 }
