@@ -137,7 +137,7 @@ function secretFor(state: CaSecretState, before: Secret | null, fence: number): 
     metadata: {
       name: caSecretName,
       ...metadata,
-      labels: { ...metadata?.labels, ...labels },
+      labels: { ...labels, ...metadata?.labels },
       annotations: { ...metadata?.annotations, [fenceAnnotation]: String(fence) },
     },
   };

@@ -8,6 +8,7 @@
 import type { ObjectApiLocation } from './paths.ts';
 import { create, getOrThrow, remove, update, type RequestOptions } from './requests.ts';
 import type { KubeObject } from './objects.ts';
+import { writersOf } from './owner.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
 import { defaultRequestTimeoutMs, type KubeClient } from './client.ts';
 import { isKubeErrorOfKind, isObjectNotFoundError, KubeError } from './errors.ts';
@@ -55,6 +56,7 @@ const repairCapMs = 30_000;
 const quietMs = 2 * repairCapMs;
 /** LIMIT: a forbidden create is retried this often. A newly granted permission is then used soon, and the retries are cheap. */
 const createRejectedMs = 10_000;
+const fieldManager = 'lockwarden';
 
 export class ObjectReconciler<T extends KubeObject> {
   readonly #options: ObjectReconcilerOptions<T>;
@@ -124,7 +126,7 @@ export class ObjectReconciler<T extends KubeObject> {
     // INVARIANT: `#mayHaveChanged` is cleared before the object is read, so that a change during the read causes another read.
     this.#mayHaveChanged = false;
     const stored = await this.read(conditions.signal);
-    const wanted = stored === null ? desired : withManagerOf(stored, desired);
+    const wanted = stored === null ? desired : yieldingLabels(stored, desired);
     const changed = stored === null ? ['the whole object'] : drift(stored, wanted);
     if (changed.length > 0) {
       const waitMs = isApplied ? this.#nextRepairAt - this.#options.clock.monotonicMs() : 0;
@@ -207,22 +209,29 @@ export class ObjectReconciler<T extends KubeObject> {
 function writeOptions(conditions: ReconcileWriteOptions): RequestOptions {
   if (conditions.signal.aborted) throw new KubeError('aborted', 'the object is not kept any more');
   const timeoutMs = Math.min(conditions.writeTimeoutMs(), defaultRequestTimeoutMs);
-  return { query: { fieldManager: 'lockwarden' }, timeoutMs };
+  return { query: { fieldManager }, timeoutMs };
 }
 
 const managerLabel = 'app.kubernetes.io/managed-by';
 
 /**
- * Returns `desired` with the stored object's `app.kubernetes.io/managed-by` label. The tool that installed the object applies that label
- * again on upgrades, and Helm 4 fails with a conflict if it was changed. An object of a Helm release always gets the value `Helm`, because
- * older lockwarden versions overwrite the label.
+ * Returns `desired` without the labels that somebody else has set on the stored object. A GitOps tool would set them again without end, and
+ * Helm 4 would fail with a conflict. Labels under `lockwarden.dev/` are state, which only lockwarden knows.
  */
-function withManagerOf<T extends KubeObject>({ metadata }: T, desired: T): T {
+export function yieldingLabels<T extends KubeObject>(stored: T, desired: T): T {
+  const isOurs = ([key]: readonly [string, unknown]): boolean =>
+    key.startsWith('lockwarden.dev/') ||
+    writersOf(stored, ['metadata', 'labels', key]).every((writer) => writer === fieldManager);
+  const wanted = { ...desired.metadata?.labels, ...installerLabel(stored) };
+  const labels = Object.fromEntries(Object.entries(wanted).filter(isOurs));
+  return { ...desired, metadata: { ...desired.metadata, labels } };
+}
+
+/** The label that names the tool which installed an object. Earlier versions overwrote Helm's. */
+function installerLabel({ metadata }: KubeObject): Readonly<Record<string, string>> {
   const isHelms = (metadata?.annotations?.['meta.helm.sh/release-name'] ?? '') !== '';
   const manager = isHelms ? 'Helm' : (metadata?.labels?.[managerLabel] ?? '');
-  if (manager === '') return desired;
-  const labels = { ...desired.metadata?.labels, [managerLabel]: manager };
-  return { ...desired, metadata: { ...desired.metadata, labels } };
+  return manager === '' ? {} : { [managerLabel]: manager };
 }
 
 /** Whether somebody else changed, created or deleted the object between the reconciler's read and its write. */

@@ -6,7 +6,7 @@ import { admissionPolicies, admissionPolicyBindings } from '../../kube-client/re
 import { get, patch } from '../../kube-client/requests.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { isTransientError, isKubeErrorOfKind, nullOnErrorKind } from '../../kube-client/errors.ts';
-import { ObjectReconciler } from '../../kube-client/object-reconciler.ts';
+import { ObjectReconciler, yieldingLabels } from '../../kube-client/object-reconciler.ts';
 import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
 import { list } from '../../kube-client/list.ts';
 import { Loop } from '../../runtime/loop.ts';
@@ -210,7 +210,8 @@ export class FenceReconciler implements LeaderTask {
             `${kindSlashNameOf(object)} was applied by hand, and stays as it is. Delete it, or give this LockFence another name`,
           );
       for (const object of desired) {
-        if (driftedSpecFieldPaths(stored.get(kindSlashNameOf(object)), object).length > 0)
+        const found = stored.get(kindSlashNameOf(object));
+        if (found === undefined || driftedSpecFieldPaths(found, yieldingLabels(found, object)).length > 0)
           await this.#write(object, term);
         stored.delete(kindSlashNameOf(object));
       }

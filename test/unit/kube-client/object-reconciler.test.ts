@@ -83,11 +83,27 @@ describe('an object that is kept', () => {
     ['gets Helm’s label back', 'lockwarden', { 'meta.helm.sh/release-name': 'a' }, 'Helm', ['PUT 2']],
   ])('%s', async (_name, before, annotations, after, writes) => {
     const by = (manager: string): JsonObject => ({ 'app.kubernetes.io/managed-by': manager });
-    store.set({ metadata: { labels: by(before), annotations }, spec: { size: 1 } });
+    store.set({ metadata: { labels: by(before), annotations }, spec: { size: 1 } }, before);
     await keep({ metadata: { labels: by('lockwarden') }, spec: { size: 1 } });
     expect(store.writes.lines).toEqual(writes);
     await keep({ metadata: { labels: by('lockwarden') }, spec: { size: 2 } });
     expect(store.object).toMatchObject({ metadata: { labels: by(after) }, spec: { size: 2 } });
+  });
+
+  test.each([
+    ['app.kubernetes.io/managed-by', 'argocd-controller', 'theirs'],
+    ['app.kubernetes.io/version', 'helm', 'theirs'],
+    ['app.kubernetes.io/name', 'kustomize-controller', 'theirs'],
+    ['app.kubernetes.io/version', 'lockwarden', 'ours'],
+    ['lockwarden.dev/enforcement-flag', 'kubectl-label', 'ours'],
+  ])('has the label %s, after %s set it, as %s', async (key, manager, value) => {
+    const annotations = { 'meta.helm.sh/release-name': 'earlier' };
+    const labels = { 'app.kubernetes.io/managed-by': 'Helm', [key]: 'theirs' };
+    store.set({ metadata: { labels, annotations }, spec: { size: 1 } }, manager);
+    await keep({ metadata: { labels: { [key]: 'ours' } }, spec: { size: 1 } });
+    expect(store.writes.lines).toEqual(value === 'ours' ? ['PUT 2'] : []);
+    await keep({ metadata: { labels: { [key]: 'ours' } }, spec: { size: 2 } });
+    expect(store.object).toMatchObject({ metadata: { labels: { [key]: value } }, spec: { size: 2 } });
   });
 
   test('is compared again after a conflict', async () => {

@@ -33,10 +33,10 @@ export class Store {
   }
 
   /** Somebody else writes or deletes. */
-  set(object: JsonObject | null): void {
+  set(object: JsonObject | null, manager?: string): void {
     const metadata = { ...objectAt(object, 'metadata'), name: ownWebhookConfigurationName };
     if (object === null) this.#model.objects.delete(ownWebhookConfigurationApiPath);
-    else this.#model.api.store({ ...object, kind: 'ValidatingWebhookConfiguration', metadata });
+    else this.#model.api.store({ ...object, kind: 'ValidatingWebhookConfiguration', metadata }, manager);
   }
 
   #intercept(asked: Asked): boolean {
