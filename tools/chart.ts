@@ -1,9 +1,10 @@
 /** Generates the Helm chart from the kustomize base. Each component's changes to the base become `if` blocks that a value enables. */
+import { createHash } from 'node:crypto';
 import { globSync } from 'node:fs';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { textAt, type JsonObject } from '../src/core/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../src/core/locks/json.ts';
 import { ownVersion } from '../src/runtime/version.ts';
 import { withValues } from './chart-values.ts';
 import { changesOf, type Change } from './line-diff.ts';
@@ -31,7 +32,16 @@ export const switches: Readonly<Record<string, string>> = {
 
 const header = 'Generated from manifests/ by `npm run render`. Do not edit.';
 const folder = 'charts/lockwarden';
+const crdChart = `${folder}/charts/crds`;
 const preamble = `{{- /* ${header} */ -}}\n{{- $namespace := include "lockwarden.namespace" . }}\n`;
+
+/** Helm reads YAML 1.1, in which more words need quotes. */
+const yamlOptions = {
+  lineWidth: 0,
+  aliasDuplicateObjects: false,
+  sortMapEntries: true,
+  version: '1.1',
+} as const;
 
 /** The lines of each object, by kind and name. */
 type Lines = ReadonlyMap<string, readonly string[]>;
@@ -50,16 +60,21 @@ export async function renderedChart(): Promise<ReadonlyMap<string, string>> {
       new Map([...base, ...monitoring.filter(([key]) => key.startsWith(kind))]),
     );
 
+  const crds = (await objectsWith([])).filter(({ kind }) => kind === 'CustomResourceDefinition');
+  const digest = createHash('sha256').update(JSON.stringify(crds)).digest('hex').slice(0, 16);
   const files = new Map([
     [`${folder}/Chart.yaml`, `# ${header}\n` + stringify(description(), { singleQuote: true })],
+    ...crdChartFiles(crds, digest),
   ]);
   for (const key of new Set([base, ...variants.values()].flatMap((objects) => [...objects.keys()]))) {
-    const [kind = ''] = key.split('/');
+    const [kind = '', name = ''] = key.split('/');
     const own = base.get(key) ?? [];
     const objectVariants = new Map([...variants].map(([when, objects]) => [when, objects.get(key) ?? []]));
     const text = withValues(key, template(own, conditionalChanges(own, objectVariants)));
     const path = `${folder}/templates/${kind.replace(/\B[A-Z]/g, '-$&').toLowerCase()}.yaml`;
-    files.set(path, (files.get(path) ?? preamble) + text);
+    const isEarly = kind === 'CustomResourceDefinition' && base.has(key);
+    const condition = `{{- if include "lockwarden.rendersCrd" (list . "${name}" "${digest}") }}\n`;
+    files.set(path, (files.get(path) ?? preamble) + (isEarly ? `${condition}${text}{{- end }}\n` : text));
   }
   return files;
 }
@@ -79,7 +94,31 @@ function description(): object {
     version: ownVersion(),
     appVersion: ownVersion(),
     kubeVersion: '>=1.30.0-0',
+    dependencies: [{ name: 'crds', version: ownVersion(), condition: 'crds.enabled' }],
   };
+}
+
+/**
+ * A release can hold policies only if their CRDs exist before it, and only the folder `crds` is installed that early. It is in a chart of
+ * its own, so that a value can turn it off. It cannot be a template, so it names the release of the manual, which then owns the CRDs.
+ */
+function crdChartFiles(crds: readonly JsonObject[], digest: string): readonly (readonly [string, string])[] {
+  const marked = crds.map((crd) => {
+    const metadata = objectAt(crd, 'metadata');
+    const labels = { ...objectAt(metadata, 'labels'), 'app.kubernetes.io/managed-by': 'Helm' };
+    const annotations = {
+      ...objectAt(metadata, 'annotations'),
+      'lockwarden.dev/digest': digest,
+      'meta.helm.sh/release-name': 'lockwarden',
+      'meta.helm.sh/release-namespace': 'lockwarden-system',
+    };
+    return `---\n${stringify({ ...crd, metadata: { ...metadata, labels, annotations } }, yamlOptions)}`;
+  });
+  const chart = { apiVersion: 'v2', name: 'crds', version: ownVersion() };
+  return [
+    [`${crdChart}/Chart.yaml`, `# ${header}\n${stringify(chart)}`],
+    [`${crdChart}/crds/policies.yaml`, `# ${header}\n${marked.join('')}`],
+  ];
 }
 
 async function linesWith(components: readonly string[]): Promise<Lines> {
@@ -94,14 +133,8 @@ const knownLines = new WeakMap<JsonObject, readonly string[]>();
 function linesOf(object: JsonObject): readonly string[] {
   const known = knownLines.get(object);
   if (known !== undefined) return known;
-  // Helm reads YAML 1.1, in which more words need quotes. The `{{` of alerts and dashboards are not meant for Helm.
-  const options = {
-    lineWidth: 0,
-    aliasDuplicateObjects: false,
-    sortMapEntries: true,
-    version: '1.1',
-  } as const;
-  const lines = `---\n${stringify(object, options)}`.replaceAll('{{', '{{ "{{" }}').trimEnd().split('\n');
+  // The `{{` of alerts and dashboards are not meant for Helm.
+  const lines = `---\n${stringify(object, yamlOptions)}`.replaceAll('{{', '{{ "{{" }}').trimEnd().split('\n');
   knownLines.set(object, lines);
   return lines;
 }
@@ -154,6 +187,7 @@ if (import.meta.main) {
   const files = await renderedChart();
   for (const old of globSync(join(root, folder, 'templates/*.yaml')))
     if ((await readFile(old, 'utf8')).includes(header)) await rm(old);
+  await mkdir(join(root, crdChart, 'crds'), { recursive: true });
   for (const [path, text] of files) await writeFile(join(root, path), text);
   console.log(`${folder}: ${files.size} files`);
 }

@@ -6,3 +6,7 @@ type: application
 version: 0.2.0-dev
 appVersion: 0.2.0-dev
 kubeVersion: '>=1.30.0-0'
+dependencies:
+  - name: crds
+    version: 0.2.0-dev
+    condition: crds.enabled

@@ -82,6 +82,15 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
     expect(annotations).toEqual([{}]);
   });
 
+  it.each([
+    [[], 2],
+    [['--include-crds', '--api-versions=apps/v1/Deployment'], 2],
+    [['--include-crds', '--api-versions=apps/v1/Deployment', 'fences=true'], 3],
+    [['--include-crds', 'crds.enabled=false'], 0],
+  ])('prints each CRD at most once with %j', async (flags, count) =>
+    expect(ofKind(await chartWith(...flags), 'CustomResourceDefinition')).toHaveLength(count),
+  );
+
   it('combines values in the same way as components', async () => {
     const values = ['auditOnly', 'clientCa', 'hostNetwork', 'openshift', 'fences', 'readApi'];
     const components = values.map((value) => switches[value] ?? '');

@@ -56,6 +56,11 @@ async function policyNames(): Promise<readonly string[]> {
   return listAt(await getObject(client, policies), 'items').map((each) => textAt(each, 'metadata', 'name'));
 }
 
+async function kindsInRelease(namespace: string): Promise<readonly unknown[]> {
+  const flags = ['-n', namespace, `--kubeconfig=${controlPlane.kubeconfig}`];
+  return objectsIn(await helm('get', 'manifest', 'lockwarden', ...flags)).map(({ kind }) => kind);
+}
+
 /** Starts a replica with the flags of the Deployment, because no kubelet runs here. */
 async function startReplica(namespace: string): Promise<void> {
   const deployment = await getObject(client, `/apis/apps/v1/namespaces/${namespace}/deployments/lockwarden`);
@@ -80,6 +85,8 @@ test(
       policy('first'),
     );
     expect(await policyNames()).toEqual(['first']);
+    // Only objects in the manifest are pruned by Helm, and restored by Flux.
+    expect(await kindsInRelease('platform')).toContain('ClusterLockPolicy');
     await startReplica('platform');
 
     const spec = { holderIdentity: 'a', leaseDurationSeconds: 600, renewTime: microTime() };
@@ -112,6 +119,26 @@ test(
     expect(await findOwnNamespace(client)).toBeNull();
   },
 );
+
+test('an upgrade updates outdated CRDs, once the release owns them', { timeout }, async () => {
+  const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions/lockpolicies.lockwarden.dev';
+  const shortNames = async () => listAt(await getObject(client, path), 'spec', 'names', 'shortNames');
+  await release('install', 'platform', chart);
+  const current = await shortNames();
+  const body = {
+    metadata: { annotations: { 'lockwarden.dev/digest': null } },
+    spec: { names: { shortNames: ['earlier'] } },
+  };
+  await client.request({ method: 'PATCH', path, body, contentType: 'application/merge-patch+json' });
+  await expect(release('upgrade', 'platform', chart)).rejects.toThrow('ownership');
+  await release('upgrade', 'platform', chart, '--take-ownership', '--force-conflicts');
+  expect(await shortNames()).toEqual(current);
+  await release('upgrade', 'platform', chart);
+  expect(await kindsInRelease('platform')).toContain('CustomResourceDefinition');
+  await release('rollback', 'platform', '1');
+  await release('uninstall', 'platform');
+  expect(await shortNames()).toEqual(current);
+});
 
 test('a release stays where it is, and owns only a namespace that it has created', { timeout }, async () => {
   await release('install', 'platform', chart, '--set=namespaceOverride=lockwarden-system');

@@ -49,6 +49,25 @@ true
 {{- end -}}
 {{- end -}}
 
+{{- /*
+Not empty if the release holds a CRD that charts/crds installs too. Helm never upgrades those, so a template does. It is left out where it would
+only be in the way: if the CRD is up to date and not the release's, and under Argo CD, which applies charts/crds at every sync. Argo CD tells Helm
+the cluster's kinds, and a plain `helm template` knows only groups. The argument is (list $ NAME DIGEST).
+*/ -}}
+{{- define "lockwarden.rendersCrd" -}}
+{{- $root := first . -}}
+{{- if not (dig "crds" "enabled" true $root.Values.AsMap) -}}
+{{- else if include "lockwarden.hasCluster" $root -}}
+{{- $stored := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" (index . 1) -}}
+{{- $isCurrent := eq (dig "metadata" "annotations" "lockwarden.dev/digest" "" $stored) (last .) -}}
+{{- if or (not $isCurrent) (include "lockwarden.isOfRelease" (list $root $stored)) -}}
+true
+{{- end -}}
+{{- else if not ($root.Capabilities.APIVersions.Has "apps/v1/Deployment") -}}
+true
+{{- end -}}
+{{- end -}}
+
 {{- /* As in container runtimes, the first part of a repository is a registry if it has a dot or a port, or is localhost. */ -}}
 {{- define "lockwarden.image" -}}
 {{- $repository := .Values.image.repository | default "ghcr.io/lockwarden/lockwarden" -}}

@@ -1,5 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
+{{- if include "lockwarden.rendersCrd" (list . "clusterlockpolicies.lockwarden.dev" "491641c39a0871bb") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -539,6 +540,8 @@ spec:
       subresources:
         status: {}
 {{- end }}
+{{- end }}
+{{- if include "lockwarden.rendersCrd" (list . "lockpolicies.lockwarden.dev" "491641c39a0871bb") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -933,6 +936,7 @@ spec:
       storage: true
       subresources:
         status: {}
+{{- end }}
 {{- end }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 {{- if .Values.fences }}

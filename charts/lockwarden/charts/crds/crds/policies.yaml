@@ -1,0 +1,939 @@
+# Generated from manifests/ by `npm run render`. Do not edit.
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
+    lockwarden.dev/digest: 491641c39a0871bb
+    meta.helm.sh/release-name: lockwarden
+    meta.helm.sh/release-namespace: lockwarden-system
+  labels:
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: clusterlockpolicies.lockwarden.dev
+spec:
+  group: lockwarden.dev
+  names:
+    categories:
+      - lockwarden
+    kind: ClusterLockPolicy
+    listKind: ClusterLockPolicyList
+    plural: clusterlockpolicies
+    shortNames:
+      - clockpol
+    singular: clusterlockpolicy
+  scope: Cluster
+  versions:
+    - additionalPrinterColumns:
+        - description: How violations are handled. Empty if inherited from less specific policies.
+          jsonPath: .spec.enforcement
+          name: Enforcement
+          type: string
+        - description: The number of locks that the policy applies to.
+          jsonPath: .status.locksMatched
+          name: Locks
+          type: integer
+        - description: The number of writes rejected under this policy.
+          jsonPath: .status.rejections
+          name: Rejections
+          type: integer
+        - description: Whether the policy is in force.
+          jsonPath: .status.conditions[?(@.type=="Ready")].status
+          name: Ready
+          type: string
+        - description: How long the policy has existed.
+          jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+      name: v1alpha1
+      schema:
+        openAPIV3Schema:
+          description: ClusterLockPolicy configures the protection of leader-election locks across the cluster, and sets minimum requirements for LockPolicies.
+          properties:
+            apiVersion:
+              description: "`lockwarden.dev/v1alpha1`."
+              type: string
+            kind:
+              description: The kind of policy.
+              type: string
+            metadata:
+              type: object
+            spec:
+              description: Selects locks in the cluster, and configures their protection.
+              properties:
+                candidates:
+                  description: Who may take the lock. Renewals by the current holder are not checked.
+                  properties:
+                    holder:
+                      default: Any
+                      description: "How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name."
+                      enum:
+                        - Any
+                        - PodName
+                        - PodNamePrefix
+                      type: string
+                    holderExpression:
+                      description: A CEL expression that must be true when the lock is taken (HolderMismatch). It has the same variables as `conditions`.
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    serviceAccounts:
+                      description: ServiceAccounts that may take the lock (CandidateNotAllowed), as `namespace/name`. A LockPolicy also accepts `name` for one in its own namespace.
+                      items:
+                        maxLength: 506
+                        pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?\/)?[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                  type: object
+                conditions:
+                  description: Additional conditions for writes that change the state of the lock, except renewals (ConditionNotMet). The conditions of all matching policies apply.
+                  items:
+                    properties:
+                      expression:
+                        description: "A CEL expression that must be true. Variables: `operation`, `transition`, `lock` (kind, namespace, name), `before` and `after` (held, holder, leaseDurationSeconds, transitions), `lease` (state, elapsedSeconds, remainingSeconds), `requester` (username, groups, serviceAccount, pod). The function `like(text, pattern)` matches a pattern, in which `*` stands for zero or more characters."
+                        maxLength: 1024
+                        minLength: 1
+                        type: string
+                      message:
+                        description: "The denial message. Default: the expression."
+                        maxLength: 256
+                        type: string
+                      name:
+                        description: The name of the condition, shown in messages.
+                        maxLength: 63
+                        pattern: ^[A-Za-z]([-_A-Za-z0-9]*[A-Za-z0-9])?$
+                        type: string
+                    required:
+                      - name
+                      - expression
+                    type: object
+                  maxItems: 16
+                  type: array
+                  x-kubernetes-list-map-keys:
+                    - name
+                  x-kubernetes-list-type: map
+                deadHolder:
+                  description: How to handle a Lease whose holder dies before it expires.
+                  properties:
+                    action:
+                      default: Wait
+                      description: Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader.
+                      enum:
+                        - Wait
+                        - Record
+                        - Release
+                        - ReleaseSilent
+                      type: string
+                    container:
+                      description: The container that runs the election. If unset, all containers of the pod must have ended.
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  type: object
+                deletion:
+                  description: How the deletion of a live lock is handled. Tombstone allows it, and protects the name until the lease would have expired. Deny rejects it.
+                  enum:
+                    - Tombstone
+                    - Deny
+                  type: string
+                enforcement:
+                  description: "How violations are handled: Deny rejects them, Warn allows them with a warning to the client, and Audit only records them. This is an upper limit: rules that only warn in the profile still only warn under Deny. Inherited if unset; the built-in default is Deny."
+                  enum:
+                    - Deny
+                    - Warn
+                    - Audit
+                  type: string
+                exempt:
+                  description: Users and groups that get a warning instead of a rejection, for emergency access. Replaces both inherited lists.
+                  properties:
+                    groups:
+                      description: Exact group names.
+                      items:
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      maxItems: 64
+                      type: array
+                    users:
+                      description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
+                      items:
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      maxItems: 64
+                      type: array
+                  type: object
+                failurePolicy:
+                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
+                  enum:
+                    - Ignore
+                    - Fail
+                  type: string
+                floor:
+                  description: Minimum requirements that a LockPolicy cannot weaken.
+                  properties:
+                    enforcement:
+                      default: Audit
+                      description: "The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies reject gets at least this enforcement, whichever fields a LockPolicy sets. Default: Audit."
+                      enum:
+                        - Deny
+                        - Warn
+                        - Audit
+                      type: string
+                    exemptions:
+                      default: Forbidden
+                      description: "Whether a LockPolicy may exempt users and groups. Default: Forbidden."
+                      enum:
+                        - Allowed
+                        - Forbidden
+                      type: string
+                    rules:
+                      description: The weakest enforcement that a LockPolicy may set, per rule.
+                      items:
+                        properties:
+                          enforcement:
+                            description: How violations of this rule are handled.
+                            enum:
+                              - Deny
+                              - Warn
+                              - Audit
+                            type: string
+                          reason:
+                            description: The rule, identified by the reason in its denials.
+                            enum:
+                              - PrematureTakeover
+                              - PrematureRecreation
+                              - HandedOn
+                              - DeadHolderTakeover
+                              - LockOfAnotherKind
+                              - StaleRenewTime
+                              - StrippedTiming
+                              - StrippedRecord
+                              - ForeignRelease
+                              - ForeignRenewal
+                              - DuplicateIdentity
+                              - EvidenceTampered
+                              - LiveLockDeleted
+                              - UncertainExpiry
+                              - UntimedRecord
+                              - UnreadableRecord
+                              - RenewTimeSkewed
+                              - RenewTimeBackward
+                              - TransitionsOdd
+                              - AcquireTimeChanged
+                              - LeaseDurationOutOfBounds
+                              - CandidateNotAllowed
+                              - HolderMismatch
+                              - ConditionNotMet
+                              - CouldNotJudge
+                            type: string
+                        required:
+                          - reason
+                          - enforcement
+                        type: object
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-map-keys:
+                        - reason
+                      x-kubernetes-list-type: map
+                    toleranceMax:
+                      description: "The longest tolerance that a LockPolicy may set. If unset, the floor keeps the tolerance of the ClusterLockPolicies. Numbers with units: `500ms`, `15s`, `1m30s`."
+                      maxLength: 16
+                      pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
+                      type: string
+                  type: object
+                inspectRenewals:
+                  description: Whether plain renewals are also reviewed, at the cost of one webhook call each. Inherited if unset; the built-in default is false.
+                  type: boolean
+                leaseDuration:
+                  description: Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).
+                  properties:
+                    max:
+                      description: "The longest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
+                      maxLength: 16
+                      pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
+                      type: string
+                    min:
+                      description: "The shortest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
+                      maxLength: 16
+                      pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
+                      type: string
+                  type: object
+                  x-kubernetes-validations:
+                    - message: min must not be longer than max
+                      rule: "!has(self.min) || !has(self.max) || duration(self.min) <= duration(self.max)"
+                match:
+                  description: "Selects locks in the cluster. Default: all."
+                  properties:
+                    excludeNames:
+                      description: The lock names to exclude.
+                      items:
+                        description: A name, in which `*` matches zero or more characters.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9*]([-.a-z0-9*]*[a-z0-9*])?$
+                        type: string
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                    excludeNamespaces:
+                      description: The namespaces to exclude.
+                      items:
+                        description: A name, in which `*` matches zero or more characters.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9*]([-.a-z0-9*]*[a-z0-9*])?$
+                        type: string
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                    kinds:
+                      description: "The kinds of lock to match. Default: all."
+                      items:
+                        enum:
+                          - Lease
+                          - ConfigMap
+                          - Endpoints
+                        type: string
+                      maxItems: 3
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: set
+                    names:
+                      description: "The lock names to match; * stands for any characters. Default: all."
+                      items:
+                        description: A name, in which `*` matches zero or more characters.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9*]([-.a-z0-9*]*[a-z0-9*])?$
+                        type: string
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                    namespaceSelector:
+                      description: Restricts the matched namespaces by label.
+                      properties:
+                        matchExpressions:
+                          description: Requirements that must all be met.
+                          items:
+                            properties:
+                              key:
+                                description: The label’s key.
+                                maxLength: 317
+                                minLength: 1
+                                type: string
+                              operator:
+                                description: How the label is compared.
+                                enum:
+                                  - In
+                                  - NotIn
+                                  - Exists
+                                  - DoesNotExist
+                                type: string
+                              values:
+                                description: The label values. Required for In and NotIn, and not allowed otherwise.
+                                items:
+                                  maxLength: 63
+                                  type: string
+                                maxItems: 64
+                                type: array
+                            required:
+                              - key
+                              - operator
+                            type: object
+                            x-kubernetes-validations:
+                              - message: values go with In and NotIn, and only with those
+                                rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
+                          maxItems: 64
+                          type: array
+                        matchLabels:
+                          additionalProperties:
+                            maxLength: 63
+                            type: string
+                          description: Labels that the namespace must have, with these values.
+                          type: object
+                      type: object
+                    namespaces:
+                      description: "The namespaces to match. Default: all. Namespaces that lockwarden skips by default, such as kube-system and kube-public, match only by their full name."
+                      items:
+                        description: A name, in which `*` matches zero or more characters.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9*]([-.a-z0-9*]*[a-z0-9*])?$
+                        type: string
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                  type: object
+                message:
+                  description: Text that is added to each denial, such as whom to contact.
+                  maxLength: 256
+                  minLength: 1
+                  type: string
+                profile:
+                  description: "Compatible suits clients of every language. Strict also rejects what client-go never writes: odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time."
+                  enum:
+                    - Compatible
+                    - Strict
+                  type: string
+                rules:
+                  description: Enforcement per rule. Overrides `enforcement` and `profile`.
+                  items:
+                    properties:
+                      enforcement:
+                        description: How violations of this rule are handled.
+                        enum:
+                          - Deny
+                          - Warn
+                          - Audit
+                        type: string
+                      reason:
+                        description: The rule, identified by the reason in its denials.
+                        enum:
+                          - PrematureTakeover
+                          - PrematureRecreation
+                          - HandedOn
+                          - DeadHolderTakeover
+                          - LockOfAnotherKind
+                          - StaleRenewTime
+                          - StrippedTiming
+                          - StrippedRecord
+                          - ForeignRelease
+                          - ForeignRenewal
+                          - DuplicateIdentity
+                          - EvidenceTampered
+                          - LiveLockDeleted
+                          - UncertainExpiry
+                          - UntimedRecord
+                          - UnreadableRecord
+                          - RenewTimeSkewed
+                          - RenewTimeBackward
+                          - TransitionsOdd
+                          - AcquireTimeChanged
+                          - LeaseDurationOutOfBounds
+                          - CandidateNotAllowed
+                          - HolderMismatch
+                          - ConditionNotMet
+                          - CouldNotJudge
+                        type: string
+                    required:
+                      - reason
+                      - enforcement
+                    type: object
+                  maxItems: 64
+                  minItems: 1
+                  type: array
+                  x-kubernetes-list-map-keys:
+                    - reason
+                  x-kubernetes-list-type: map
+                tolerance:
+                  description: "How long before it expires a lease may be taken over, at most 10s. Inherited if unset; the built-in default is 1s. Numbers with units: `500ms`, `15s`, `1m30s`."
+                  maxLength: 16
+                  pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
+                  type: string
+                  x-kubernetes-validations:
+                    - message: at most 10s
+                      rule: duration(self) <= duration('10s')
+              type: object
+              x-kubernetes-validations:
+                - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
+                  rule: "!has(self.candidates) || !has(self.candidates.serviceAccounts) || self.candidates.serviceAccounts.all(account, account.contains('/'))"
+                - message: "the control plane is never made to wait for lockwarden: failurePolicy Fail cannot be had for kube-system, kube-public or kube-node-lease"
+                  rule: "!has(self.failurePolicy) || self.failurePolicy != 'Fail' || !has(self.match) || !has(self.match.namespaces) || !self.match.namespaces.exists(name, name in ['kube-system', 'kube-public', 'kube-node-lease'])"
+            status:
+              description: The state of the policy, as observed by lockwarden.
+              properties:
+                conditions:
+                  description: The current conditions of this object.
+                  items:
+                    properties:
+                      lastTransitionTime:
+                        description: When the status last changed.
+                        format: date-time
+                        type: string
+                      message:
+                        description: A human-readable explanation of the status.
+                        maxLength: 32768
+                        type: string
+                      observedGeneration:
+                        description: The generation that this condition describes.
+                        format: int64
+                        minimum: 0
+                        type: integer
+                      reason:
+                        description: A machine-readable reason for the status.
+                        maxLength: 1024
+                        minLength: 1
+                        type: string
+                      status:
+                        description: The status of the condition.
+                        enum:
+                          - "True"
+                          - "False"
+                          - Unknown
+                        type: string
+                      type:
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.
+                        maxLength: 316
+                        type: string
+                    required:
+                      - type
+                      - status
+                      - lastTransitionTime
+                      - reason
+                      - message
+                    type: object
+                  maxItems: 16
+                  type: array
+                  x-kubernetes-list-map-keys:
+                    - type
+                  x-kubernetes-list-type: map
+                lastValid:
+                  description: The last valid version. It stays in force while the policy is invalid, also after a restart.
+                  properties:
+                    generation:
+                      description: The generation of that version.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    spec:
+                      description: Its `spec`, as JSON.
+                      type: string
+                  required:
+                    - generation
+                    - spec
+                  type: object
+                locksMatched:
+                  description: The number of locks that the policy applies to.
+                  format: int64
+                  minimum: 0
+                  type: integer
+                observedGeneration:
+                  description: The generation that this status describes.
+                  format: int64
+                  minimum: 0
+                  type: integer
+                rejections:
+                  description: The number of writes rejected because of this policy.
+                  format: int64
+                  minimum: 0
+                  type: integer
+                releaseDeniedIn:
+                  description: The namespaces in which lockwarden lacks the permission to release this policy’s locks early.
+                  items:
+                    maxLength: 63
+                    type: string
+                  type: array
+              type: object
+          required:
+            - spec
+          type: object
+      served: true
+      storage: true
+      subresources:
+        status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
+    lockwarden.dev/digest: 491641c39a0871bb
+    meta.helm.sh/release-name: lockwarden
+    meta.helm.sh/release-namespace: lockwarden-system
+  labels:
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockpolicies.lockwarden.dev
+spec:
+  group: lockwarden.dev
+  names:
+    categories:
+      - lockwarden
+    kind: LockPolicy
+    listKind: LockPolicyList
+    plural: lockpolicies
+    shortNames:
+      - lockpol
+    singular: lockpolicy
+  scope: Namespaced
+  versions:
+    - additionalPrinterColumns:
+        - description: How violations are handled. Empty if inherited from less specific policies.
+          jsonPath: .spec.enforcement
+          name: Enforcement
+          type: string
+        - description: The number of locks that the policy applies to.
+          jsonPath: .status.locksMatched
+          name: Locks
+          type: integer
+        - description: The number of writes rejected under this policy.
+          jsonPath: .status.rejections
+          name: Rejections
+          type: integer
+        - description: Whether the policy is in force.
+          jsonPath: .status.conditions[?(@.type=="Ready")].status
+          name: Ready
+          type: string
+        - description: How long the policy has existed.
+          jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+      name: v1alpha1
+      schema:
+        openAPIV3Schema:
+          description: LockPolicy configures the protection of leader-election locks in its namespace.
+          properties:
+            apiVersion:
+              description: "`lockwarden.dev/v1alpha1`."
+              type: string
+            kind:
+              description: The kind of policy.
+              type: string
+            metadata:
+              type: object
+            spec:
+              description: Selects locks in the namespace, and configures their protection.
+              properties:
+                candidates:
+                  description: Who may take the lock. Renewals by the current holder are not checked.
+                  properties:
+                    holder:
+                      default: Any
+                      description: "How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name."
+                      enum:
+                        - Any
+                        - PodName
+                        - PodNamePrefix
+                      type: string
+                    holderExpression:
+                      description: A CEL expression that must be true when the lock is taken (HolderMismatch). It has the same variables as `conditions`.
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    serviceAccounts:
+                      description: ServiceAccounts that may take the lock (CandidateNotAllowed), as `namespace/name`. A LockPolicy also accepts `name` for one in its own namespace.
+                      items:
+                        maxLength: 506
+                        pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?\/)?[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                  type: object
+                conditions:
+                  description: Additional conditions for writes that change the state of the lock, except renewals (ConditionNotMet). The conditions of all matching policies apply.
+                  items:
+                    properties:
+                      expression:
+                        description: "A CEL expression that must be true. Variables: `operation`, `transition`, `lock` (kind, namespace, name), `before` and `after` (held, holder, leaseDurationSeconds, transitions), `lease` (state, elapsedSeconds, remainingSeconds), `requester` (username, groups, serviceAccount, pod). The function `like(text, pattern)` matches a pattern, in which `*` stands for zero or more characters."
+                        maxLength: 1024
+                        minLength: 1
+                        type: string
+                      message:
+                        description: "The denial message. Default: the expression."
+                        maxLength: 256
+                        type: string
+                      name:
+                        description: The name of the condition, shown in messages.
+                        maxLength: 63
+                        pattern: ^[A-Za-z]([-_A-Za-z0-9]*[A-Za-z0-9])?$
+                        type: string
+                    required:
+                      - name
+                      - expression
+                    type: object
+                  maxItems: 16
+                  type: array
+                  x-kubernetes-list-map-keys:
+                    - name
+                  x-kubernetes-list-type: map
+                deadHolder:
+                  description: How to handle a Lease whose holder dies before it expires.
+                  properties:
+                    action:
+                      default: Wait
+                      description: Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader.
+                      enum:
+                        - Wait
+                        - Record
+                        - Release
+                        - ReleaseSilent
+                      type: string
+                    container:
+                      description: The container that runs the election. If unset, all containers of the pod must have ended.
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  type: object
+                deletion:
+                  description: How the deletion of a live lock is handled. Tombstone allows it, and protects the name until the lease would have expired. Deny rejects it.
+                  enum:
+                    - Tombstone
+                    - Deny
+                  type: string
+                enforcement:
+                  description: "How violations are handled: Deny rejects them, Warn allows them with a warning to the client, and Audit only records them. This is an upper limit: rules that only warn in the profile still only warn under Deny. Inherited if unset; the built-in default is Deny."
+                  enum:
+                    - Deny
+                    - Warn
+                    - Audit
+                  type: string
+                exempt:
+                  description: Users and groups that get a warning instead of a rejection, for emergency access. Replaces both inherited lists.
+                  properties:
+                    groups:
+                      description: Exact group names.
+                      items:
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      maxItems: 64
+                      type: array
+                    users:
+                      description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
+                      items:
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      maxItems: 64
+                      type: array
+                  type: object
+                failurePolicy:
+                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
+                  enum:
+                    - Ignore
+                    - Fail
+                  type: string
+                inspectRenewals:
+                  description: Whether plain renewals are also reviewed, at the cost of one webhook call each. Inherited if unset; the built-in default is false.
+                  type: boolean
+                leaseDuration:
+                  description: Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).
+                  properties:
+                    max:
+                      description: "The longest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
+                      maxLength: 16
+                      pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
+                      type: string
+                    min:
+                      description: "The shortest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
+                      maxLength: 16
+                      pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
+                      type: string
+                  type: object
+                  x-kubernetes-validations:
+                    - message: min must not be longer than max
+                      rule: "!has(self.min) || !has(self.max) || duration(self.min) <= duration(self.max)"
+                match:
+                  description: "Selects locks in this namespace. Default: all."
+                  properties:
+                    excludeNames:
+                      description: The lock names to exclude.
+                      items:
+                        description: A name, in which `*` matches zero or more characters.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9*]([-.a-z0-9*]*[a-z0-9*])?$
+                        type: string
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                    kinds:
+                      description: "The kinds of lock to match. Default: all."
+                      items:
+                        enum:
+                          - Lease
+                          - ConfigMap
+                          - Endpoints
+                        type: string
+                      maxItems: 3
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: set
+                    names:
+                      description: "The lock names to match; * stands for any characters. Default: all."
+                      items:
+                        description: A name, in which `*` matches zero or more characters.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9*]([-.a-z0-9*]*[a-z0-9*])?$
+                        type: string
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                  type: object
+                message:
+                  description: Text that is added to each denial, such as whom to contact.
+                  maxLength: 256
+                  minLength: 1
+                  type: string
+                profile:
+                  description: "Compatible suits clients of every language. Strict also rejects what client-go never writes: odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time."
+                  enum:
+                    - Compatible
+                    - Strict
+                  type: string
+                rules:
+                  description: Enforcement per rule. Overrides `enforcement` and `profile`.
+                  items:
+                    properties:
+                      enforcement:
+                        description: How violations of this rule are handled.
+                        enum:
+                          - Deny
+                          - Warn
+                          - Audit
+                        type: string
+                      reason:
+                        description: The rule, identified by the reason in its denials.
+                        enum:
+                          - PrematureTakeover
+                          - PrematureRecreation
+                          - HandedOn
+                          - DeadHolderTakeover
+                          - LockOfAnotherKind
+                          - StaleRenewTime
+                          - StrippedTiming
+                          - StrippedRecord
+                          - ForeignRelease
+                          - ForeignRenewal
+                          - DuplicateIdentity
+                          - EvidenceTampered
+                          - LiveLockDeleted
+                          - UncertainExpiry
+                          - UntimedRecord
+                          - UnreadableRecord
+                          - RenewTimeSkewed
+                          - RenewTimeBackward
+                          - TransitionsOdd
+                          - AcquireTimeChanged
+                          - LeaseDurationOutOfBounds
+                          - CandidateNotAllowed
+                          - HolderMismatch
+                          - ConditionNotMet
+                          - CouldNotJudge
+                        type: string
+                    required:
+                      - reason
+                      - enforcement
+                    type: object
+                  maxItems: 64
+                  minItems: 1
+                  type: array
+                  x-kubernetes-list-map-keys:
+                    - reason
+                  x-kubernetes-list-type: map
+                tolerance:
+                  description: "How long before it expires a lease may be taken over, at most 10s. Inherited if unset; the built-in default is 1s. Numbers with units: `500ms`, `15s`, `1m30s`."
+                  maxLength: 16
+                  pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
+                  type: string
+                  x-kubernetes-validations:
+                    - message: at most 10s
+                      rule: duration(self) <= duration('10s')
+              type: object
+            status:
+              description: The state of the policy, as observed by lockwarden.
+              properties:
+                conditions:
+                  description: The current conditions of this object.
+                  items:
+                    properties:
+                      lastTransitionTime:
+                        description: When the status last changed.
+                        format: date-time
+                        type: string
+                      message:
+                        description: A human-readable explanation of the status.
+                        maxLength: 32768
+                        type: string
+                      observedGeneration:
+                        description: The generation that this condition describes.
+                        format: int64
+                        minimum: 0
+                        type: integer
+                      reason:
+                        description: A machine-readable reason for the status.
+                        maxLength: 1024
+                        minLength: 1
+                        type: string
+                      status:
+                        description: The status of the condition.
+                        enum:
+                          - "True"
+                          - "False"
+                          - Unknown
+                        type: string
+                      type:
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.
+                        maxLength: 316
+                        type: string
+                    required:
+                      - type
+                      - status
+                      - lastTransitionTime
+                      - reason
+                      - message
+                    type: object
+                  maxItems: 16
+                  type: array
+                  x-kubernetes-list-map-keys:
+                    - type
+                  x-kubernetes-list-type: map
+                lastValid:
+                  description: The last valid version. It stays in force while the policy is invalid, also after a restart.
+                  properties:
+                    generation:
+                      description: The generation of that version.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    spec:
+                      description: Its `spec`, as JSON.
+                      type: string
+                  required:
+                    - generation
+                    - spec
+                  type: object
+                locksMatched:
+                  description: The number of locks that the policy applies to.
+                  format: int64
+                  minimum: 0
+                  type: integer
+                observedGeneration:
+                  description: The generation that this status describes.
+                  format: int64
+                  minimum: 0
+                  type: integer
+                rejections:
+                  description: The number of writes rejected because of this policy.
+                  format: int64
+                  minimum: 0
+                  type: integer
+                releaseDeniedIn:
+                  description: The namespaces in which lockwarden lacks the permission to release this policy’s locks early.
+                  items:
+                    maxLength: 63
+                    type: string
+                  type: array
+              type: object
+          required:
+            - spec
+          type: object
+      served: true
+      storage: true
+      subresources:
+        status: {}
