@@ -69,7 +69,7 @@ Examples:
 
 As with kubectl, -n, -A, --context and --kubeconfig may come before the command.
 
-Both -o text and -o table give a command’s usual output.
+Both -o text and -o table give a command’s usual output. Every duration takes ms, s, m, h and d, as in 1d12h.
 
 Run \`lockwarden COMMAND --help\` for its flags and examples.`;
 

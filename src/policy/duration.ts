@@ -13,3 +13,10 @@ export function parseDurationToMs(text: string): number | null {
     ms += Number(number) * unitsMs[unit as keyof typeof unitsMs];
   return Math.round(ms);
 }
+
+/** Parses the duration of any flag, which may also count days: `7d`, `1d12h`. Null if the text is not a duration. */
+export function parseDurationFlagMs(text: string): number | null {
+  return parseDurationToMs(
+    text.replaceAll(/(?<![\d.])\d+(?:\.\d+)?d/g, (days) => `${24 * parseFloat(days)}h`),
+  );
+}

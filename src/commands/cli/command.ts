@@ -10,6 +10,7 @@ import {
   type ParseOptionsResult,
 } from 'commander';
 import { lockArgumentFormsText } from '../../core/kind-names.ts';
+import { mayMeanOpposite } from '../../text/input/nearest.ts';
 import { TerminalWidthHelp, wrapHelpParagraphs } from './help.ts';
 import { moveCommandBeforeFlags } from './leading-flags.ts';
 import { replaceFlagsWithEnvVariablesInError, rewordInvalidEnvVariableError } from './variables.ts';
@@ -88,7 +89,7 @@ export class CliCommand extends Command {
   override error(message: string, options?: ErrorOptions): never {
     const hint = options?.code === 'commander.excessArguments' ? this.#argumentHint : null;
     const next = hint ?? `see \`${this.fullName} --help\``;
-    return super.error(`${rewordInvalidEnvVariableError(message)}\n(${next})`, options);
+    return super.error(`${rewordInvalidEnvVariableError(withoutOppositeHint(message))}\n(${next})`, options);
   }
 
   argumentHint(hint: string): this {
@@ -186,6 +187,15 @@ export class CliCommand extends Command {
   #program(): CliCommand {
     return this.parent instanceof CliCommand ? this.parent.#program() : this;
   }
+}
+
+/** Commander would suggest `--force` for `--no-force`, and `suspend` for `unsuspend`. */
+function withoutOppositeHint(message: string): string {
+  return message.replace(
+    /'([^']+)'\n\(Did you mean (?:one of )?(.+)\?\)$/,
+    (all, typed: string, names: string) =>
+      names.split(', ').some((name) => mayMeanOpposite(typed, name)) ? `'${typed}'` : all,
+  );
 }
 
 /** Creates a flag that an environment variable can set too: for example, `LOCKWARDEN_HEALTH_PORT` sets `--health-port`. */

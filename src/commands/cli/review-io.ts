@@ -4,7 +4,7 @@ import { parseNamespace } from '../../webhook/replica/config.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { checkReadApiFlags } from '../../inspect/logs/read-api.ts';
 import { requireOneSource, type LogSourceOptions, type LogReaderIo } from '../../inspect/logs/source.ts';
-import { parseDurationToMs } from '../../policy/duration.ts';
+import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { printable } from '../../text/print/text.ts';
 import { processIo, type CommandIo } from './io.ts';
 import { ownNamespaceOf } from './own-namespace.ts';
@@ -37,8 +37,7 @@ const sinceMsMax = 366 * 24 * 3_600_000;
 /** Parses the duration of `--since` into milliseconds. Null if the flag was not given. */
 export function parseSince(text: string | undefined): number | null {
   if (text === undefined) return null;
-  const days = /^(\d{1,3})d$/.exec(text)?.[1];
-  const ms = days === undefined ? parseDurationToMs(text) : Number(days) * 24 * 3_600_000;
+  const ms = parseDurationFlagMs(text);
   if (ms !== null && ms > 0 && ms <= sinceMsMax) return ms;
   throw usageError(`--since does not take \`${text}\`: give a duration such as 30m, 12h or 7d`);
 }

@@ -3,7 +3,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { parseDurationToMs } from '../../policy/duration.ts';
+import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { printable } from '../../text/print/text.ts';
 import type { ProgressPrinter } from '../../text/print/progress.ts';
 
@@ -53,7 +53,7 @@ function unreachable(error: unknown): { readonly missing: string; readonly waitM
 
 /** @throws LockwardenError if the value of `--timeout` is not a duration */
 export function parseTimeoutFlagMs(text: string): number {
-  const ms = parseDurationToMs(text);
+  const ms = parseDurationFlagMs(text);
   if (ms !== null) return ms;
   throw usageError(`--timeout does not take \`${text}\`: give a duration such as 30s or 5m`);
 }

@@ -1,4 +1,5 @@
 /** `lockwarden locks`: lists a cluster's locks with their holders, policies and problems. Read-only. */
+import type { KubeClient } from '../../kube-client/client.ts';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { findingCodes, findingNeedsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
@@ -11,6 +12,7 @@ import { unreadDataOfSnapshot } from '../../inspect/cluster/snapshot.ts';
 import { WatchedCluster } from '../../inspect/cluster/watched-cluster.ts';
 import { lockListingOf, type LockListing } from './lock-listing.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
+import { cannotFail, requireNamespace } from '../cli/fail-on.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
 import { LocksPrinter, type LocksPrinterOptions } from './locks-table.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
@@ -49,6 +51,7 @@ export async function runLocksCommand(
     const scope = { client, clock: io.clock, namespace, ownNamespace };
     const read = await readClusterSnapshot(scope);
     const listing = lockListingOf(read.snapshot, namespace);
+    if (failOn.length > 0 && !options.watch) await requireFindable(client, listing, failOn);
     const printer = new LocksPrinter(options, io);
     printer.printAll(listing);
     if (hasFinding(listing, failOn)) return exitCodeForFindings;
@@ -61,6 +64,16 @@ export async function runLocksCommand(
       io,
     );
   });
+}
+
+async function requireFindable(
+  client: KubeClient,
+  { namespace, rows, state, limits, needWatch }: LockListing,
+  failOn: readonly FindingCode[],
+): Promise<void> {
+  if (namespace !== null && rows.length === 0) await requireNamespace(client, namespace);
+  if (state === 'NotInstalled' && limits.length === 0 && failOn.every((code) => needWatch.includes(code)))
+    throw cannotFail(`without lockwarden, only a watch shows ${failOn.join(' and ')}; add --watch`);
 }
 
 /** Implements `--watch`: prints each lock that changes, until Ctrl-C (exit code 0) or a problem named in `--fail-on` (exit code 3). */

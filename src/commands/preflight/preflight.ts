@@ -5,7 +5,7 @@
  */
 import { createKubeClient } from '../../kube-client/client.ts';
 import { formatTimeSpan } from '../../core/span.ts';
-import { parseDurationToMs } from '../../policy/duration.ts';
+import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
@@ -122,7 +122,7 @@ async function fromLogs(
 const forMsMax = 21 * 24 * 3_600_000;
 
 function watchTimeOf(text: string): number {
-  const ms = parseDurationToMs(text);
+  const ms = parseDurationFlagMs(text);
   if (ms !== null && ms > 0 && ms <= forMsMax) return ms;
   const advice = 'give a duration such as 30s, 5m or 24h, of 504h at most';
   throw usageError(`--for does not take \`${text}\`: ${advice}`);

@@ -1,6 +1,8 @@
 /** `lockwarden review`: lists from lockwarden's logs the writes that it has rejected, warned about or audited. Read-only. */
 import { enforcementActions, violationReasonDescriptions } from '../../core/reasons.ts';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
+import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
+import { isValidName } from '../../policy/names.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import { ruleSpecificationTextsById } from './clauses.ts';
 import { entryKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
@@ -16,10 +18,12 @@ import { LogCollector } from '../../inspect/logs/collector.ts';
 import { logPeriodStartMs, type LogSourceOptions } from '../../inspect/logs/source.ts';
 import { followLogs } from '../../inspect/logs/read.ts';
 import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { printable } from '../../text/print/text.ts';
 import { supportsColour, terminalWidthOrInfinity } from '../../text/print/terminal.ts';
 import { reportTimeCoverageAsJson, isWholePeriodCovered } from '../../features/summary/coverage.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
+import { cannotFail, requireNamespace } from '../cli/fail-on.ts';
 import { exitCodeForFindings } from '../cli/io.ts';
 import { parseLockArgument } from '../cli/lock-name.ts';
 import {
@@ -105,6 +109,10 @@ async function list(
   };
   // `--fail-on` also reads the logs of previous containers, so that a CI check does not miss rejections from before a restart.
   const sources = await locateLogSources({ ...options, previous: options.previous || failOn.length > 0 });
+  if (failOn.length > 0 && sources.namespace === sources.lockwardenNamespace)
+    throw cannotFail(
+      '-n names the namespace of the locks, and those in lockwarden’s own are excluded; leave out -n',
+    );
   const reading = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {
     onEntry(entry) {
       if (entry.kind !== 'rejection' || !isMatch(entry)) return;
@@ -118,6 +126,8 @@ async function list(
   const leftOut = matches.length - shown.length + newest.leftOut;
   const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;
   const missingNamespace = matches.length === 0 ? await findMissingRequestedNamespace(sources) : null;
+  if (failOn.length > 0 && missingNamespace !== null)
+    await withKubeClient(kubeconfigOf(sources), (client) => requireNamespace(client, missingNamespace));
   const mayMissFences = matches.length === 0 && (await clusterMayHaveFences(sources));
   printList(
     { matches, shown, leftOut, reading, source, missingNamespace, mayMissFences },
@@ -215,13 +225,19 @@ function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, 
   const reason = nonEmpty('--reason', options.reason);
   const isReason = (name: string): boolean => name.toLowerCase() === reason?.toLowerCase();
   const known = [...Object.keys(violationReasonDescriptions), ...Object.keys(ruleSpecificationTextsById)];
-  // An unknown `--reason` causes only a warning, because a newer version of lockwarden may have written the logs.
-  if (reason !== null && !known.some(isReason))
-    io.stderr.write(
-      `lockwarden: --reason: this version knows no reason \`${reason}\`${didYouMean(reason, known)}\n`,
-    );
+  // Without `--fail-on` this only warns, because a newer version of lockwarden may have written the logs.
+  const matchesNothing = (flag: string, why: string): void => {
+    if (options.failOn !== undefined) throw cannotFail(why);
+    io.stderr.write(`lockwarden: ${flag}: ${printable(why)}\n`);
+  };
+  if (reason !== null && !known.some(isReason)) {
+    const hint = didYouMean(reason, known) || '; give one, such as PrematureTakeover';
+    matchesNothing('--reason', `this version knows no reason \`${reason}\`${hint}`);
+  }
   const { namespace = null } = sources;
   const lock = options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace);
+  if (lock !== null && !isValidName(lock.name, 'lock'))
+    matchesNothing('--lock', `no lock can have the name \`${lock.name}\`; give one full name, in lower case`);
   const holder = nonEmpty('--holder', options.holder);
 
   return ({ record, lastMs }) =>

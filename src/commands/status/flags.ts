@@ -22,6 +22,7 @@ export function addStatusCommand(program: CliCommand): void {
     .description('Show whether a cluster is protected, by which replicas, and what is wrong.')
     .clusterFlags()
     .ownNamespaceFlag()
+    .option('-A, --all-namespaces', 'the whole cluster, even with -n; this is the default')
     .outputFlag('table', 'json', 'yaml')
     .option('--wait', 'wait until an API server asks lockwarden', false)
     .option('--enforcing', 'fail unless thefts are rejected; with --wait, wait for that', false)

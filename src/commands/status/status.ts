@@ -15,6 +15,7 @@ import { ownNamespaceOf } from '../cli/own-namespace.ts';
 export interface StatusOptions extends KubeconfigFlags {
   /** `-n`: the namespace in which lockwarden is installed, or a team's namespace, whose locks are then shown instead. */
   readonly namespace: string;
+  readonly allNamespaces?: boolean;
   readonly output: 'table' | DataFormat;
   /** `--wait`: whether to wait until an API server calls the webhook and, with `--enforcing`, until thefts are rejected. */
   readonly wait: boolean;
@@ -25,9 +26,11 @@ export interface StatusOptions extends KubeconfigFlags {
 
 /** Prints whether the cluster's locks are protected. Resolves to the exit code: 0 if lockwarden works as configured, else 1. */
 export async function runStatusCommand(options: StatusOptions, io: CommandIo = processIo()): Promise<number> {
-  const { output, enforcing = false } = options;
+  const { output, enforcing = false, allNamespaces = false } = options;
   const timeoutMs = parseTimeoutFlagMs(options.timeout);
-  const ownNamespace = await ownNamespaceOf(options, options.namespace);
+  // Beside `-A`, an `-n` may be a team's, from a shell alias.
+  const flags = allNamespaces ? { ...options, findsOwnNamespace: true } : options;
+  const ownNamespace = await ownNamespaceOf(flags, options.namespace);
   const config = kubeconfigOf(options);
   return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace: null, ownNamespace };
@@ -40,7 +43,7 @@ export async function runStatusCommand(options: StatusOptions, io: CommandIo = p
     const report = await readStatusReport(scope, contextNamespace(config));
     // `-n` may name a team's namespace, except with `--wait`, `--enforcing` or `-o json`, by which scripts check the installation itself.
     const isForScript = output !== 'table' || options.wait || enforcing;
-    const team = isForScript ? null : await detectTeamNamespaceScope(report, scope, io);
+    const team = isForScript || allNamespaces ? null : await detectTeamNamespaceScope(report, scope, io);
     if (team !== null) return printTeamNamespaceStatus(team, io);
     const { summary, ...data } = report;
     const colour = supportsColour(io.stdout, io.env);

@@ -3,7 +3,7 @@ import { usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { verifySuspensionTookEffect, recordSuspensionEvent, storeSuspension } from './suspension.ts';
 import { describeSuspension, suspensionTextLengthMax } from '../../webhook/judge/suspension.ts';
-import { parseDurationToMs } from '../../policy/duration.ts';
+import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
@@ -50,7 +50,7 @@ function reasonOf(text: string): string {
 }
 
 function lengthOf(text: string): number {
-  const ms = parseDurationToMs(text) ?? 0;
+  const ms = parseDurationFlagMs(text) ?? 0;
   if (ms >= 1_000 && ms <= durationMaxMs) return ms;
   throw usageError(
     `--for does not take \`${text}\`: give a duration between 1s and a year, such as 30m or 48h`,

@@ -3,13 +3,34 @@
 /** LIMIT: a misspelled name of at least this length may have two typos, and a very long one more. A shorter name may have only one. */
 const twoTyposLength = 5;
 
-/** Returns the known name that is most similar to a misspelled one. Null if none is similar enough. */
+/** Returns the known name that is most similar to a misspelled one. Null if none is similar enough, or its opposite may be meant. */
 export function nearestName(name: string, known: Iterable<string>): string | null {
   const typosMax = name.length >= twoTyposLength ? Math.max(2, Math.floor(name.length / 4)) : 1;
   const close = [...known]
     .map((entry) => ({ entry, typos: editDistance(name.toLowerCase(), entry.toLowerCase()) }))
     .filter(({ typos }) => typos <= typosMax);
-  return close.sort((a, b) => a.typos - b.typos)[0]?.entry ?? null;
+  const nearest = close.sort((a, b) => a.typos - b.typos)[0]?.entry;
+  return nearest === undefined || mayMeanOpposite(name, nearest) ? null : nearest;
+}
+
+const antonyms = [
+  ['include', 'exclude'],
+  ['min', 'max'],
+  ['start', 'stop'],
+] as const;
+const negations = ['not', 'no', 'non', 'un', 'in', 'dis', 'ex'];
+
+/** Whether what was typed is as close to an opposite of `name` as to `name`: `includeNames` is two letters from `excludeNames`. */
+export function mayMeanOpposite(typed: string, name: string): boolean {
+  const plain = (text: string): string => text.toLowerCase().replace('!', 'not').replaceAll('-', '');
+  const [text, word] = [plain(typed), plain(name)];
+  const opposites = [
+    ...antonyms.flatMap(([one, other]) => [word.replace(one, other), word.replace(other, one)]),
+    ...negations.map((negation) => negation + word),
+    word.replace(/^un|not/, ''),
+  ];
+  const typos = editDistance(text, word);
+  return opposites.some((each) => each !== word && editDistance(text, each) <= typos);
 }
 
 /** Returns "; did you mean X?" for an error message, or an empty string if no known name is similar. */

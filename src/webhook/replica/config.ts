@@ -10,7 +10,7 @@ import { enforcementActions, type Enforcement } from '../../core/reasons.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { jitterFactor } from '../../election/timing.ts';
 import { usageError, type LockwardenError } from '../../runtime/errors.ts';
-import { parseDurationToMs } from '../../policy/duration.ts';
+import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { logLevels, type LogLevel } from '../log/log-level.ts';
 
 /** The timing of the leader election among lockwarden's own replicas. The fields mean the same as in client-go. */
@@ -213,7 +213,7 @@ function certificatesOf(options: RawServeFlags): CertificateSource {
 
 function durationOf(flag: string, value: string | undefined, defaultMs: number): number {
   if (value === undefined) return defaultMs;
-  const ms = parseDurationToMs(value);
+  const ms = parseDurationFlagMs(value);
   if (ms !== null) return ms;
   throw invalid(flag, value, 'give a duration such as 500ms, 30s, 10m or 720h');
 }

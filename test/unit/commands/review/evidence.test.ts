@@ -123,9 +123,12 @@ it.each<[string, Installation, Partial<ReviewCommandOptions>, number]>([
 );
 
 describe('a namespace without rejections', () => {
-  it('is said not to exist, and the exit code stays', async () => {
+  it('is said not to exist, which is wrong usage only beside --fail-on', async () => {
     const { review } = await install(afterRollout());
-    const { out, code } = await review({ namespace: 'taem', failOn: 'any' });
+    expect((await review({ namespace: 'taem', failOn: 'any' })).err).toContain(
+      '--fail-on could find nothing',
+    );
+    const { out, code } = await review({ namespace: 'taem' });
     expect(out).toMatch(
       /^No rejections were found\. The namespace taem does not exist\.[^]*\nCheck the name after -n\.\n$/,
     );

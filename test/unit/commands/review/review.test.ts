@@ -25,6 +25,24 @@ describe('lockwarden review', () => {
     expect((await run({ output: 'wide' }, [first])).out).toMatch(/ first\n\n/);
   });
 
+  it.each([
+    [{ reason: 'PrematureTakover' }, 'did you mean `PrematureTakeover`?'],
+    [{ reason: 'U99' }, 'knows no reason `U99`'],
+    [{ lock: 'orders-*' }, 'no lock can have the name `orders-*`'],
+    [{ lock: 'lease/Orders' }, 'no lock can have the name `Orders`'],
+    [{ lock: 'laese/orders' }, 'did you mean `lease`?'],
+    [{ namespace: 'lockwarden-system' }, 'leave out -n'],
+    [{ namespace: 'Team' }, 'give the name of a namespace'],
+    [{ holder: '' }, '--holder is empty'],
+    [{ since: '0d' }, '--since does not take'],
+    [{ failOn: 'deny' }, 'did you mean `Deny`?'],
+  ])('%o can match nothing, and so is wrong usage beside --fail-on', (filter, advice) =>
+    expect(run({ failOn: 'Deny', ...filter }, [first])).rejects.toMatchObject({
+      code: 'UsageInvalid',
+      message: expect.stringContaining(advice) as string,
+    }),
+  );
+
   it('adds a summary to the first rejection of the same replica', async () => {
     const summary = rejectionLine('03:01:01', { reviewUid: 'first', count: 41, lastSeen: at('03:02:00') });
     const other = rejectionLine('03:01:00', { reviewUid: 'first', instance: 'replica-1' });

@@ -84,6 +84,13 @@ async function data(): Promise<ClusterStatus> {
   return JSON.parse((await run({ output: 'json' })).text) as ClusterStatus;
 }
 
+it('-A shows the whole cluster', async () => {
+  expect(await run({ allNamespaces: true })).toEqual(await run());
+  const service = { namespace: 'lockwarden-system' };
+  objects.set(configuration, { webhooks: [{ name: 'leases', clientConfig: { service } }] });
+  expect((await run({ allNamespaces: true, namespace: 'team' })).text).toBe((await run()).text);
+});
+
 describe('a task that fails at a replica', () => {
   const roster = `${own}/configmaps/lockwarden-replicas`;
   function report(task: string, agoMs = 0, reason = 'exceeded quota\u001b[2J'): void {
