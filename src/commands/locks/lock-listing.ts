@@ -8,6 +8,7 @@ import {
   locksWithRejectedCandidatesIn,
   type LockWithRejectedCandidates,
 } from '../../inspect/cluster/lockouts.ts';
+import { policyProblemsIn, type PolicyProblem } from '../../inspect/cluster/policy-problems.ts';
 import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { unreadDataOfSnapshot, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
 import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
@@ -20,6 +21,7 @@ export interface LockListing {
   readonly cause: ClusterProblem | null;
   readonly lockedOut: readonly LockWithRejectedCandidates[];
   readonly unmatchedPolicies: readonly UnmatchedPolicy[];
+  readonly policyProblems: readonly PolicyProblem[];
   /** The namespace whose locks are listed; null means all namespaces. */
   readonly namespace: string | null;
   readonly ownNamespace: string;
@@ -52,6 +54,7 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
     cause: worstProblemAffectingAllLocks(causes),
     lockedOut: locksWithRejectedCandidatesIn(snapshot, rows, namespace),
     unmatchedPolicies: unmatchedPoliciesIn(snapshot, rows, namespace),
+    policyProblems: policyProblemsIn(context.policies, namespace),
     namespace,
     ownNamespace,
     limits: unreadDataOfSnapshot(snapshot),

@@ -40,7 +40,8 @@ export function excludedAddOnLocksAdvice(
   return [fact, kubeSystemWebhookWarning, 'This policy covers no other lock:', '', policy.trimEnd()];
 }
 
-export function locksTableHeadline({ rows, cause, lockedOut, namespace, limits }: LockListing): string {
+export function locksTableHeadline(listing: LockListing): string {
+  const { rows, cause, lockedOut, namespace, limits, policyProblems } = listing;
   const noLeader = rejectedCandidatesProblem({ lockedOut })?.headline;
   if (noLeader != null) return noLeader;
   const locks = `${countWithNoun(rows.length, 'lock')}${namespace === null ? '' : ` of ${namespace}`}`;
@@ -50,9 +51,13 @@ export function locksTableHeadline({ rows, cause, lockedOut, namespace, limits }
   const problems = ofLocks(troubled, 'has a problem', 'have problems');
   if (cause !== null) return `${cause.headline ?? `${cause.why}.`} ${problems ?? ''}`.trimEnd();
   const leaseless = rows.filter(({ hasLease }) => !hasLease);
+  const [first] = policyProblems;
+  const ofPolicy = first && `${first.policy} may not do what it seems to say.`;
   const worst =
     problems ??
+    (first?.condition === 'LocksOut' ? `${first.policy} may leave a lock without a leader.` : null) ??
     ofLocks(rows.filter(canBeStolen), 'can be stolen') ??
+    ofPolicy ??
     ofLocks(leaseless, 'cannot be protected') ??
     ofLocks(rows.filter(isAbandonedLock), 'seems to be abandoned', 'seem to be abandoned') ??
     `No problem was found in ${locks}${limits.length === 0 ? '' : ', but not everything could be checked'}.`;
@@ -123,13 +128,18 @@ export function whyLocksCanBeStolenLines(
   });
 }
 
-export function nextStepAdviceForLocks({
-  rows,
-  state,
-  cause,
-  lockedOut,
-  namespace,
-}: Pick<LockListing, 'rows' | 'state' | 'cause' | 'lockedOut' | 'namespace'>): string {
+type Policies = Partial<Pick<LockListing, 'policyProblems' | 'unmatchedPolicies'>>;
+
+/** A policy that matches no lock counts only if a lock has a similar name. Otherwise its lock may just not exist yet. */
+export function policyStep({ policyProblems = [], unmatchedPolicies = [] }: Policies): string | null {
+  const [first] = [...policyProblems, ...unmatchedPolicies.filter(({ nearest }) => nearest !== null)];
+  return first === undefined ? null : `check ${first.policy}, for the reason above.`;
+}
+
+export function nextStepAdviceForLocks(
+  listing: Policies & Pick<LockListing, 'rows' | 'state' | 'cause' | 'lockedOut' | 'namespace'>,
+): string {
+  const { rows, state, cause, lockedOut, namespace } = listing;
   const noLeader = rejectedCandidatesProblem({ lockedOut });
   if (noLeader !== null) return uncapitalised(noLeader.remedy);
   // A lock without a lease duration or renew time (`untimed`) gets no advice, because no setting can protect it.
@@ -138,7 +148,8 @@ export function nextStepAdviceForLocks({
   if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
     return `${diagnoseCommand(namespace)} says why leaders were lost.`;
   if (!isBroken && problems.length > 0) return 'correct the problems above.';
-  if (cause !== null) return uncapitalised(cause.remedy);
+  const step = cause === null ? policyStep(listing) : uncapitalised(cause.remedy);
+  if (step !== null) return step;
   const exposed = rows.find(
     (row) => row.protection !== 'Enforcing' && row.hasLease && row.enforcement !== null,
   );

@@ -41,6 +41,7 @@ import {
   durationlessLocksNote,
   nextStepAdviceForLocks,
   adviceWhenNoLockFound,
+  policyStep,
 } from './locks-summary.ts';
 
 export interface LocksPrinterOptions {
@@ -58,6 +59,9 @@ const ranks: Readonly<Record<LocksPrinterOptions['sortBy'], (row: LockRow) => nu
   changes: ({ transitions }) => -(transitions ?? -1),
   findings: (row) => -problemsOfLockRow(row).length,
 };
+
+/** LIMIT: the first few clauses of a policy's condition fit into this length. `-o json` has all. */
+const policyLineMax = 1_024;
 
 /** Prints the list of locks and then, with `--watch`, each changed lock in the same columns. */
 export class LocksPrinter {
@@ -84,7 +88,7 @@ export class LocksPrinter {
     const { output, watch } = this.#options;
     const { stdout, stderr } = this.#io;
     const { namespace, limits, needWatch, blindSpots, unmatchedPolicies, addOnPolicy: policy } = listing;
-    const { lockedOut } = listing;
+    const { lockedOut, policyProblems } = listing;
     const locks = this.#sorted(listing.rows);
     if (!watch && (output === 'json' || output === 'yaml')) {
       const addOns = policy !== null && { addOns: { policy, caveat: kubeSystemWebhookWarning } };
@@ -99,6 +103,7 @@ export class LocksPrinter {
             ...(lockedOut.length > 0 && { lockedOut }),
             ...addOns,
             ...unmatched,
+            ...(policyProblems.length > 0 && { policyProblems }),
           },
           output,
         ),
@@ -116,13 +121,14 @@ export class LocksPrinter {
     if (hasOnlyLockouts) stdout.write(`${printable(locksTableHeadline(listing))}\n`);
     else if (locks.length === 0)
       stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
-    if (isTable && !isText) for (const line of unmatchedLines(listing)) stdout.write(`${line}\n`);
+    if (isTable && !isText) for (const line of policyLines(listing)) stdout.write(`${line}\n`);
     this.printLimits(limits);
     // The advice on what to do next is printed last, so that on a terminal it follows the warnings about unread data.
     if ((isText || hasOnlyLockouts) && !watch)
       stdout.write(`Next: ${printable(nextStepAdviceForLocks(shown))}\n`);
     // Without locks, the advice goes to standard error, because scripts take empty output for an empty list, as with kubectl.
-    else if (isTable && !watch) stderr.write(`Next: ${adviceWhenNoLockFound(namespace)}\n`);
+    else if (isTable && !watch)
+      stderr.write(`Next: ${policyStep(listing) ?? adviceWhenNoLockFound(namespace)}\n`);
   }
 
   printChanges(rows: readonly LockRow[]): void {
@@ -186,7 +192,7 @@ export class LocksPrinter {
     const gaps = state === 'Running' ? whyLocksCanBeStolenLines(rows, nameOf) : [];
     const notes = [
       uncertainProtectionNote(listing),
-      ...unmatchedLines(listing),
+      ...policyLines(listing),
       durationlessLocksNote(rows),
       isFolded ? excludedLocksSummaryLine(rows.filter(isQuiet)) : '',
       ...(state === 'Running' ? fenceAdviceForSplitBrain(rows.flatMap(findingsToPrintForLock)) : []),
@@ -203,8 +209,11 @@ export class LocksPrinter {
   }
 }
 
-function unmatchedLines({ unmatchedPolicies }: LockListing): readonly string[] {
-  return unmatchedPolicies.map((each) => printable(describeUnmatchedPolicy(each)));
+function policyLines({ policyProblems, unmatchedPolicies }: LockListing): readonly string[] {
+  return [
+    ...policyProblems.map(({ policy, message }) => printable(`${policy}: ${message}`, policyLineMax)),
+    ...unmatchedPolicies.map((each) => printable(describeUnmatchedPolicy(each))),
+  ];
 }
 
 function withoutOutage(row: LockRow, { state, ownNamespace }: LockListing): LockRow {

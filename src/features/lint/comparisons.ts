@@ -36,7 +36,7 @@ function* remarksOn(
   path: YamlFieldPath,
 ): Generator<LintRemark> {
   for (const [left, { op, args: text }] of comparedPairs(parse(expression).ast)) {
-    const variable = nameOf(left) ?? '';
+    const variable = variableNameOf(left) ?? '';
     const values = enumVariables.get(variable);
     if (values === undefined || op !== 'value' || typeof text !== 'string') continue;
     const possible = variable === 'transition' ? transitions : values;
@@ -62,10 +62,10 @@ function* comparedPairs(node: ASTNode): Generator<readonly [ASTNode, ASTNode]> {
 }
 
 /** The dotted name of a CEL variable, such as `transition` or `lease.state`. Null if the node is no variable. */
-function nameOf(node: ASTNode): string | null {
+export function variableNameOf(node: ASTNode): string | null {
   if (node.op === 'id') return node.args;
   if (node.op !== '.') return null;
   const [object, field] = node.args;
-  const parent = nameOf(object);
+  const parent = variableNameOf(object);
   return parent === null ? null : `${parent}.${field}`;
 }

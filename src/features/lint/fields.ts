@@ -102,9 +102,9 @@ function advice(name: string, parent: YamlFieldPath, kind: Kind): string {
   const other: Kind = kind === 'LockPolicy' ? 'ClusterLockPolicy' : 'LockPolicy';
   if (schemaAt(schemas[other], [...parent, name]) !== undefined) return `only a ${other} has it`;
   const known = Object.keys(schemaAt(schemas[kind], parent)?.properties ?? {});
-  const elsewhere = findField(schemas[kind], name);
-  const fallback = elsewhere === null ? `it has ${quotedList(known)}` : `did you mean \`${elsewhere}\`?`;
-  return didYouMean(name, known) ?? fallback;
+  const place = properPlace(schemas[kind], parent, name);
+  const moved = place && `did you mean \`${formatFieldPath([...place, name])}\`?`;
+  return didYouMean(name, known) ?? moved ?? `it has ${quotedList(known)}`;
 }
 
 /** Finds duplicates in lists that the API server treats as sets or keyed maps. */
@@ -178,12 +178,18 @@ function schemaAt(schema: JsonSchema, path: YamlFieldPath): JsonSchema | undefin
   );
 }
 
-/** The dotted path of the first field with the given name, at any depth of a schema. Null if there is none. */
-function findField({ properties = {}, items }: JsonSchema, name: string): string | null {
-  if (name in properties) return name;
-  for (const [key, property] of Object.entries(properties)) {
-    const found = findField(property, name);
-    if (found !== null) return `${key}.${found}`;
-  }
-  return items === undefined ? null : findField(items, name);
+/**
+ * Where a field belongs that is only indented wrongly: further out, or further in. A field of another branch means something else, as
+ * `candidates.serviceAccounts` does for `exempt.serviceAccounts`. And a move into or out of `exempt` would reverse a field's effect.
+ */
+function properPlace(schema: JsonSchema, parent: YamlFieldPath, name: string): YamlFieldPath | undefined {
+  if (parent.includes('exempt')) return undefined;
+  const outer = parent.map((_, index) => parent.slice(0, -1 - index));
+  return [...outer, ...placesIn(schemaAt(schema, parent) ?? {}, parent)]
+    .filter((place) => !place.includes('exempt') && place[0] !== 'status')
+    .find((place) => Object.hasOwn(schemaAt(schema, place)?.properties ?? {}, name));
+}
+
+function placesIn({ properties = {} }: JsonSchema, path: YamlFieldPath): readonly YamlFieldPath[] {
+  return [path, ...Object.entries(properties).flatMap(([key, inner]) => placesIn(inner, [...path, key]))];
 }

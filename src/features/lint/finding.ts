@@ -56,8 +56,10 @@ export const lintRules = {
   BelowFloor: 'warning',
   /** A policy sets `exempt`, `leaseDuration` or `candidates`, and so drops the inherited parts that it does not repeat. */
   DropsInherited: 'warning',
-  /** A user or group name in a policy's `exempt` matches nobody, because it contains a wildcard or has the wrong form. */
+  /** A name in `exempt` has a wildcard or the wrong form, or a ServiceAccount in `candidates` seems to be misspelt. */
   MatchesNobody: 'warning',
+  /** A condition rejects the holder's own release, or its renewal with a shorter lease. */
+  RejectsHolder: 'warning',
   /** A pattern in a policy's `excludeNames` or `excludeNamespaces` matches none of the names that the policy selects. */
   ExcludesNothing: 'warning',
   /** A policy's pattern seems to include locks that only an explicit name can select, such as those in `kube-system`. */

@@ -8,6 +8,7 @@ import {
   type Manifest,
   type SourceFile,
 } from '../../text/input/manifests.ts';
+import { textAt } from '../../core/locks/json.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { namespaceNameLabel, type Labels } from '../../policy/selector.ts';
 import { PolicyStore } from '../../policy/store.ts';
@@ -21,7 +22,8 @@ import {
 } from './finding.ts';
 import { lintRulesMissingRequiredSetting } from './needs.ts';
 import { lintSinglePolicy } from './policy-remarks.ts';
-import { isPolicy, readPolicy, type PolicyFromFile } from './read-policy.ts';
+import { isPolicy, lintDroppedNamespace, readPolicy, type PolicyFromFile } from './read-policy.ts';
+import { lintMisspeltCandidates } from './subjects.ts';
 
 /** The result of linting policy files: the findings, sorted by file and line, and the number of policies that were checked. */
 export interface LintResult {
@@ -42,12 +44,14 @@ interface Contents {
   /** The valid policies in the linted files, by their kind, namespace and name. */
   readonly policies: Map<string, PolicyFromFile>;
   readonly namespaces: Map<string, Labels>;
+  /** The ServiceAccounts in the linted files, as `namespace/name`. */
+  readonly accounts: Set<string>;
   /** The number of policies in the linted files, including invalid ones. */
   count: number;
 }
 
 export function lint(files: readonly SourceFile[], ownNamespace: string): LintResult {
-  const { findings, policies, namespaces, count } = readFiles(files, ownNamespace);
+  const { findings, policies, namespaces, accounts, count } = readFiles(files, ownNamespace);
   const context = { ownNamespace, namespaces };
   const byNamespace = Map.groupBy(policies.values(), ({ ref }) => ref.namespace);
   const conflicts = [...byNamespace.values()].flatMap((group) => [
@@ -64,7 +68,10 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
   });
   const all = [...policies.values()];
   const unmet = all.flatMap((policy) =>
-    locateLintRemarksInFile(policy.manifest, lintRulesMissingRequiredSetting(policy, all)),
+    locateLintRemarksInFile(policy.manifest, [
+      ...lintRulesMissingRequiredSetting(policy, all),
+      ...lintMisspeltCandidates(policy, accounts),
+    ]),
   );
   return {
     findings: sortByPlace([...findings, ...conflicts, ...combined, ...unmet], files),
@@ -104,7 +111,13 @@ const noPolicy = {
 } as const;
 
 function readFiles(files: readonly SourceFile[], ownNamespace: string): Contents {
-  const contents: Contents = { findings: [], policies: new Map(), namespaces: new Map(), count: 0 };
+  const contents: Contents = {
+    findings: [],
+    policies: new Map(),
+    namespaces: new Map(),
+    accounts: new Set(),
+    count: 0,
+  };
   for (const file of files) {
     const read = readManifests(file);
     if ('faults' in read) {
@@ -117,12 +130,14 @@ function readFiles(files: readonly SourceFile[], ownNamespace: string): Contents
     }
     for (const manifest of read.manifests) {
       if (manifest.value['kind'] === 'Namespace') addNamespace(contents, manifest);
+      if (manifest.value['kind'] === 'ServiceAccount') addAccount(contents, manifest);
       if (isPolicy(manifest)) addPolicy(contents, manifest, ownNamespace);
     }
     if (
       !read.manifests.some(
         (manifest) =>
-          isPolicy(manifest) || ['LockFence', 'Namespace'].includes(String(manifest.value['kind'])),
+          isPolicy(manifest) ||
+          ['LockFence', 'Namespace', 'ServiceAccount'].includes(String(manifest.value['kind'])),
       )
     )
       contents.findings.push(lintFindingAtPosition(file.name, { line: 1, column: 1 }, noPolicy));
@@ -137,6 +152,10 @@ function addNamespace({ namespaces }: Contents, { value }: Manifest): void {
   if (typeof name === 'string') namespaces.set(name, { [namespaceNameLabel]: name, ...asText });
 }
 
+function addAccount({ accounts }: Contents, { value }: Manifest): void {
+  accounts.add(`${textAt(value, 'metadata', 'namespace') || 'default'}/${textAt(value, 'metadata', 'name')}`);
+}
+
 function addPolicy(contents: Contents, manifest: Manifest, ownNamespace: string): void {
   const report = (remarks: Iterable<LintRemark>): number =>
     contents.findings.push(...locateLintRemarksInFile(manifest, remarks));
@@ -148,6 +167,7 @@ function addPolicy(contents: Contents, manifest: Manifest, ownNamespace: string)
   const earlier = contents.policies.get(describePolicy(policy.ref));
   contents.policies.set(describePolicy(policy.ref), policy);
   if (earlier !== undefined) report([duplicateOf(earlier)]);
+  report(lintDroppedNamespace(policy, ownNamespace));
   lintSinglePolicy(policy, ownNamespace).forEach(report);
 }
 

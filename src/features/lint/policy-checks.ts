@@ -12,6 +12,7 @@ import {
   describeMissingServiceAccounts,
   type HolderReelectionVerdict,
 } from './lock-out.ts';
+import { lintRulesMissingRequiredSetting } from './needs.ts';
 import {
   describeLintRemark,
   hasErrorSeverity,
@@ -19,7 +20,7 @@ import {
   lintSinglePolicy,
 } from './policy-remarks.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
-import type { Policy } from '../../policy/policy.ts';
+import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 import type { HolderPodResolver } from '../../webhook/facts/holders.ts';
@@ -47,7 +48,7 @@ const sortedForMs = 10_000;
  */
 const namespaceMsMax = 100;
 
-interface Options extends PickDependencies<'clock' | 'memories', 'namespace'> {
+interface Options extends PickDependencies<'clock' | 'memories', 'namespace' | 'inspectRenewals'> {
   readonly store: PolicyStore;
   readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
   readonly accounts: Pick<ServiceAccountNameWatch, 'has'>;
@@ -105,8 +106,23 @@ export class PolicyMistakeChecker {
     warnings.push(
       ...lintSinglePolicy(policy, namespace).flat().filter(warnsOfMisleadingValue).map(describeLintRemark),
     );
+    // A rule of a ClusterLockPolicy may wait for the settings of teams.
+    if (policy.ref.kind === 'LockPolicy') {
+      const others = [...among, ...this.#flagsAsPolicy()];
+      warnings.push(...Array.from(lintRulesMissingRequiredSetting(policy, others), describeLintRemark));
+    }
     this.#warnings.set(policy, { among, warnings });
     return warnings;
+  }
+
+  #flagsAsPolicy(): readonly Policy[] {
+    const ref = { kind: 'ClusterLockPolicy', namespace: '', name: 'flags' } as const;
+    const parsed = parsePolicy({
+      ref,
+      generation: 1,
+      spec: { inspectRenewals: this.#options.config.inspectRenewals },
+    });
+    return parsed.ok ? [parsed.policy] : [];
   }
 
   missingAccountsOf(policy: Policy): readonly string[] {

@@ -3,6 +3,7 @@ import { formatFieldPath, type Policy } from '../../policy/policy.ts';
 import { lintImpossibleCelComparisons } from './comparisons.ts';
 import { lintRules, lintRemarksPerPolicyMax, type LintRule, type LintRemark } from './finding.ts';
 import { lintValuesWithoutEffect } from './needs.ts';
+import { lintOwnWrites } from './own-writes.ts';
 import { lintNamePatterns } from './patterns.ts';
 import {
   lintDeadHolderAction,
@@ -22,6 +23,7 @@ export function lintSinglePolicy(policy: Policy, ownNamespace: string): readonly
     lintOverbroadExemptions(policy),
     lintExemptUserAndGroupNames(policy),
     lintImpossibleCelComparisons(policy),
+    lintOwnWrites(policy),
     lintValuesWithoutEffect(policy),
   ].map((remarks) => [...remarks].slice(0, lintRemarksPerPolicyMax));
 }
@@ -33,6 +35,9 @@ export function hasErrorSeverity({ rule }: LintRemark): boolean {
 const surprising: readonly LintRule[] = [
   'ExemptsEverybody',
   'MatchesNobody',
+  'RejectsHolder',
+  'ExcludesNothing',
+  'CoversLess',
   'NoEffect',
   'NeverReleased',
   'FailBeyondNames',

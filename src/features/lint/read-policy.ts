@@ -36,6 +36,26 @@ export function readPolicy(
 }
 
 /**
+ * Warns of a `metadata.namespace` that seems to limit a ClusterLockPolicy. Only a file shows it: kubectl and the API server drop it before
+ * any webhook is asked. Some tools add one to every manifest, so lockwarden's own is fine, and so is any beside a choice of namespaces.
+ */
+export function* lintDroppedNamespace(
+  { ref, spec, manifest }: PolicyFromFile,
+  ownNamespace: string,
+): Generator<LintRemark> {
+  const path = ['metadata', 'namespace'];
+  const namespace = valueAtFieldPath(manifest.value, path) ?? '';
+  if (ref.kind !== 'ClusterLockPolicy' || namespace === '' || namespace === ownNamespace) return;
+  if ((spec.match?.namespaces ?? spec.match?.namespaceSelector) !== undefined) return;
+  yield {
+    rule: 'NoEffect',
+    path,
+    message: `a ClusterLockPolicy has no namespace, so this one holds in the whole cluster, and not only in ${quoteValueForMessage(namespace)}`,
+    suggestion: 'name the namespace in `spec.match.namespaces`; if you mean the whole cluster, remove it',
+  };
+}
+
+/**
  * Removes null fields recursively, as the API server does.
  * SOURCE: https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions/#defaulting-and-nullable
  */
@@ -75,7 +95,6 @@ function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | 
   }
   if (spec === undefined || spec === null)
     return invalid(['spec'], 'the policy has no `spec`', 'give one, if only `spec: {}`');
-  // A namespace on a ClusterLockPolicy is no error: the API server ignores it, and some tools add one to every manifest.
   if (kind === 'ClusterLockPolicy') return { kind, name, namespace: '' };
   if (namespace === '') return { kind, name, namespace: defaultNamespace };
   if (typeof namespace === 'string' && isValidName(namespace, 'namespace')) return { kind, name, namespace };

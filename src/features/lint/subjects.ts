@@ -1,7 +1,7 @@
-/** Lints a policy's `exempt` for names that probably match nobody. It only warns, because authenticators may issue any name. */
+/** Lints `exempt` and `candidates` for names that probably match nobody. It only warns, because lint cannot know all names. */
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { Policy } from '../../policy/policy.ts';
-import type { LintRemark } from './finding.ts';
+import { didYouMean, type LintRemark } from './finding.ts';
 import { isValidName } from '../../policy/names.ts';
 
 type Mistake = readonly [why: string, suggestion: string];
@@ -22,6 +22,37 @@ export function* lintExemptUserAndGroupNames({ spec: { exempt } }: Policy): Gene
         suggestion,
       };
     }
+}
+
+/**
+ * Warns of candidates that are not among the ServiceAccounts in the files, but resemble one. Any other may be defined elsewhere.
+ *
+ * @param accounts as `namespace/name`
+ */
+export function* lintMisspeltCandidates(
+  { ref, spec }: Policy,
+  accounts: ReadonlySet<string>,
+): Generator<LintRemark> {
+  const listed = (spec.candidates?.serviceAccounts ?? []).map((each) =>
+    each.includes('/') ? each : `${ref.namespace}/${each}`,
+  );
+  for (const [index, account] of listed.entries()) {
+    if (accounts.has(account)) continue;
+    const prefix = account.slice(0, account.indexOf('/') + 1);
+    const others = [...accounts].filter((each) => each.startsWith(prefix) && !listed.includes(each));
+    const suggestion = didYouMean(
+      account.slice(prefix.length),
+      others.map((each) => each.slice(prefix.length)),
+    );
+    if (suggestion === null) continue;
+    const message = `these files have no ServiceAccount \`${account}\`, and one that is not listed cannot take the lock`;
+    yield {
+      rule: 'MatchesNobody',
+      path: ['spec', 'candidates', 'serviceAccounts', index],
+      message,
+      suggestion,
+    };
+  }
 }
 
 function mistakeInAny(name: string): Mistake | null {

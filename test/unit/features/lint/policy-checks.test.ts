@@ -111,8 +111,11 @@ describe('with a holder that the replica has checked', () => {
     ['only warns', { ...typo, enforcement: 'Warn' }],
     ['exempts it', { ...typo, exempt: { groups: ['g'] } }],
     ['covers other locks', { ...typo, match: { names: ['billing'] } }],
-    ['makes candidates wait', condition('lease.elapsedSeconds > 60.0')],
-    ['wants the transitions counted', condition('after.transitions == before.transitions + 1')],
+    ['makes candidates wait', condition('transition != "takeover" || lease.elapsedSeconds > 60.0')],
+    [
+      'wants the transitions counted',
+      condition('transition != "takeover" || after.transitions == before.transitions + 1'),
+    ],
   ])('a policy that %s gets no warning', async (_, spec) => {
     expect(apply(spec)).toBe('');
     expect(await conditionOf(spec)).toMatch(/^False HoldersAllowed/);
@@ -208,6 +211,22 @@ describe('what lint finds', () => {
     const spec = { exempt: { users: ['team/ci'] } };
     for (const text of [apply(spec), await conditionOf(spec, 'HasWarnings')])
       expect(text).toContain('`team/ci` exempts nobody');
+  });
+
+  it.each<[string, object]>([
+    ['RejectsHolder', condition('after.holder.startsWith("orders-")')],
+    ['ExcludesNothing', { match: { names: ['orders-*'], excludeNames: ['ordres-eu'] } }],
+    ['NeedsSetting', { rules: [{ reason: 'CandidateNotAllowed', enforcement: 'Deny' }] }],
+  ])('%s is said at apply, and as a warning in the status', async (rule, spec) => {
+    for (const text of [apply(spec), await conditionOf(spec, 'HasWarnings')])
+      expect(text).toContain(`[${rule}]`);
+  });
+
+  it.each([true, false])('a rule about renewals, with --inspect-renewals=%s', async (inspectRenewals) => {
+    const config = { ...context.config, inspectRenewals };
+    checks = new PolicyMistakeChecker({ ...context, config, store: policies.store, holders, accounts });
+    const spec = { rules: [{ reason: 'ForeignRenewal', enforcement: 'Deny' }] };
+    expect((await conditionOf(spec, 'HasWarnings')).includes('NeedsSetting')).toBe(!inspectRenewals);
   });
 
   it('a team learns that a floor locks its holder out', async () => {

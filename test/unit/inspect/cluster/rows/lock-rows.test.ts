@@ -209,6 +209,7 @@ describe('the holder’s pod', () => {
       state: 'Running',
       cause: null,
       lockedOut: [],
+      policyProblems: [],
       unmatchedPolicies: [],
       addOnPolicy: null,
       namespace: null,

@@ -13,7 +13,7 @@ spec:
     - name: listed
       expression: '!(transition in ["steal", "takeover", "grab"])' # ! ImpossibleComparison `transition` is never `steal` # ! ImpossibleComparison `transition` is never `grab`
     - name: not-asked
-      expression: transition == "renew" || after.held # ! ImpossibleComparison never `renew` where this expression is asked
+      expression: transition == "renew" || after.held # ! ImpossibleComparison never `renew` where this expression is asked # ! RejectsHolder own release
     - name: others
       expression: operation != "PATCH" && lock.kind != "Leases" # ! ImpossibleComparison never `PATCH` # ! ImpossibleComparison did you mean `Lease`?
     - name: nested

@@ -16,7 +16,7 @@ spec:
       reason: TransitionsOdd # ! DuplicateEntry `TransitionsOdd` stands twice in `spec.rules`
   conditions:
     - name: a
-      expression: after.held
+      expression: after.held # ! RejectsHolder own release
     - name: a # ! DuplicateEntry `a` stands twice in `spec.conditions`
       expression: before.held
   floor:

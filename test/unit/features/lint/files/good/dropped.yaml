@@ -3,7 +3,7 @@ apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:
   name: dropped
-  namespace: team
+  namespace: lockwarden-system
   labels: { empty }
   annotations:
 spec:

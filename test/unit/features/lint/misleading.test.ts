@@ -1,0 +1,130 @@
+/** Valid policies that do something else than they seem to say, and suggestions that would. */
+import { describe, expect, it } from 'vitest';
+import { clusterLockPolicyKindDefinition } from '../../../../src/policy/api.ts';
+import { jsonSchemaOfKind } from '../../../../src/policy/json-schema.ts';
+import { lockFenceKindDefinition } from '../../../../src/features/fences/api.ts';
+import type { JsonSchema } from '../../../../src/text/input/json-schema.ts';
+import { nearestName } from '../../../../src/text/input/nearest.ts';
+import { clusterPolicy, find, policy } from './support.ts';
+
+const said = (...texts: string[]): string =>
+  find(...texts)
+    .map(({ rule, message, suggestion }) => `${rule}: ${message}; ${suggestion}`)
+    .join('\n');
+
+describe('a condition', () => {
+  const about = (expression: string): string =>
+    said(policy(`conditions: [{ name: c, expression: '${expression}' }]`));
+
+  it.each([
+    'after.holder.startsWith("orders-")',
+    'like(after.holder, "orders-*") && requester.serviceAccount == "team/orders"',
+    'after.holder == requester.pod',
+    'after.holder in ["a", "b"]',
+    'size(after.holder) > 3',
+    'after.held',
+    'after.leaseDurationSeconds >= 10.0',
+    'after.leaseDurationSeconds >= before.leaseDurationSeconds',
+    'after.transitions == before.transitions + 1',
+    'lease.state != "live"',
+    'lease.elapsedSeconds > 60.0',
+    '!before.held',
+    'transition == "delete" ? true : after.holder.endsWith("-0")',
+  ])('%s rejects the holder’s release, until the suggestion is followed', (expression) => {
+    expect(about(expression)).toMatch(/^RejectsHolder: the holder’s own release/);
+    const form = /write `(.+?)`/.exec(about(expression))?.[1] ?? '';
+    expect(about(form.replace('…', expression))).toBe('');
+  });
+
+  it.each(['!after.held || after.holder != before.holder', '!after.held || lease.state != "live"'])(
+    '%s rejects a renewal',
+    (expression) => expect(about(expression)).toMatch(/^RejectsHolder: the holder’s own renewal/),
+  );
+
+  it.each([
+    '!after.held || after.holder.startsWith("orders-")',
+    'after.holder == "" || after.holder == requester.pod',
+    'transition != "release" || before.holder.startsWith(requester.pod)',
+    '!after.held || after.leaseDurationSeconds >= 10.0',
+    'requester.serviceAccount == "team/orders"',
+    '"leaders" in requester.groups',
+    'lock.name == "orders"',
+    'after.transitions < 100',
+    'operation != "DELETE"',
+  ])('%s lets a holder renew and release', (expression) => expect(about(expression)).toBe(''));
+});
+
+it.each([
+  ['staging', 'enforcement: Warn', true],
+  ['staging', 'match: { names: [orders] }', true],
+  ['staging', 'match: { namespaces: [staging] }', false],
+  ['staging', 'match: { namespaceSelector: { matchLabels: { a: b } } }', false],
+  ['lockwarden-system', 'enforcement: Warn', false],
+])('a ClusterLockPolicy in %s with %s is warned of: %s', (namespace, spec, isWarned) =>
+  expect(said(policy(spec, `name: c, namespace: ${namespace}`, 'ClusterLockPolicy'))).toMatch(
+    isWarned ? /^NoEffect: .*the whole cluster, and not only in `staging`/ : /^$/,
+  ),
+);
+
+it.each([
+  ['ordres', 'team', /^MatchesNobody: .*`team\/ordres`.*did you mean `orders`\?$/],
+  ['orders', 'team', /^$/],
+  ['billing', 'team', /^$/],
+  ['orders, orders2', 'team', /^$/],
+  ['ordres', 'other', /^$/],
+])('the candidates %s, beside the ServiceAccount `orders` of %s', (names, namespace, expected) => {
+  const account = `{ apiVersion: v1, kind: ServiceAccount, metadata: { name: orders, namespace: ${namespace} } }`;
+  expect(said(policy(`candidates: { serviceAccounts: [${names}] }`), account)).toMatch(expected);
+});
+
+describe('a suggestion', () => {
+  /** The names among which a suggestion is chosen: the fields of each object, and the values of each field. */
+  function choicesIn({ properties = {}, items, enum: values = [] }: JsonSchema): (readonly string[])[] {
+    const inner = [...Object.values(properties), ...(items ? [items] : [])];
+    return [Object.keys(properties), values, ...inner.flatMap(choicesIn)];
+  }
+  const schema = jsonSchemaOfKind(clusterLockPolicyKindDefinition);
+  const choices = [schema, jsonSchemaOfKind(lockFenceKindDefinition)].flatMap(choicesIn);
+  const pairs = ['include exclude', 'min max', 'allow deny', 'allowed forbidden', 'ignore fail', 'in notin'];
+  const oppositesOf = (name: string): string[] =>
+    [
+      ...['not', 'no', 'non', 'un', 'in', 'dis', 'exclude', '!'].map((prefix) => prefix + name),
+      ...pairs.flatMap((pair) => {
+        const [one = '', other = ''] = pair.split(' ');
+        return [name.replace(new RegExp(one, 'i'), other), name.replace(new RegExp(other, 'i'), one)].filter(
+          () => one !== 'in' || /^(Not)?In$/.test(name),
+        );
+      }),
+    ].filter((each) => each.toLowerCase() !== name.toLowerCase());
+
+  it('is never the opposite of what was written, for any field or value', () => {
+    const wrong = choices.flatMap((names) =>
+      names.flatMap((name) => oppositesOf(name).filter((typed) => nearestName(typed, names) === name)),
+    );
+    expect(choices.flat().length).toBeGreaterThan(100);
+    expect(wrong).toEqual([]);
+  });
+
+  it('is still made for any name that lacks its last letter', () => {
+    for (const names of choices)
+      for (const name of names.filter(({ length }) => length > 3))
+        expect(nearestName(name.slice(0, -1), names), name).toBe(name);
+  });
+
+  it('never moves a field into or out of `exempt`', () => {
+    const exempt = Object.keys(schema.properties?.['spec']?.properties?.['exempt']?.properties ?? {});
+    for (const name of new Set(choices.flat()))
+      expect(said(clusterPolicy(`exempt: { ${name}: [a] }`))).not.toContain('did you mean `spec');
+    for (const name of exempt)
+      for (const spec of [`${name}: [a]`, `candidates: { ${name}: [a] }`, `match: { ${name}: [a] }`])
+        expect(said(clusterPolicy(spec))).toMatch(/^UnknownField: (?!.*did you mean)/);
+  });
+
+  it.each([
+    ['match: { inculdeNames: [a] }', 'it has `kinds`, `names`'],
+    ['leaseDuration: { mix: 5s }', 'it has `min`, `max`'],
+    ['floor: { toleranceMin: 1s }', 'it has `enforcement`'],
+    ['serviceAccounts: [a/b]', 'did you mean `spec.candidates.serviceAccounts`?'],
+    ['match: { tolerance: 1s }', 'did you mean `spec.tolerance`?'],
+  ])('for %s is: %s', (spec, suggestion) => expect(said(clusterPolicy(spec))).toContain(suggestion));
+});
