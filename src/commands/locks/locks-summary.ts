@@ -49,13 +49,16 @@ export function locksTableHeadline(listing: LockListing): string {
     some.length === 0 ? null : `${some.length} of ${locks} ${some.length === 1 ? one : many}.`;
   const troubled = rows.filter((row) => problemsOfLockRow(row).length > 0);
   const problems = ofLocks(troubled, 'has a problem', 'have problems');
-  if (cause !== null) return `${cause.headline ?? `${cause.why}.`} ${problems ?? ''}`.trimEnd();
-  const leaseless = rows.filter(({ hasLease }) => !hasLease);
   const [first] = policyProblems;
+  const locksOut =
+    first?.condition === 'LocksOut' ? `${first.policy} may leave a lock without a leader.` : null;
   const ofPolicy = first && `${first.policy} may not do what it seems to say.`;
+  if (cause !== null)
+    return `${cause.headline ?? `${cause.why}.`} ${problems ?? locksOut ?? ofPolicy ?? ''}`.trimEnd();
+  const leaseless = rows.filter(({ hasLease }) => !hasLease);
   const worst =
     problems ??
-    (first?.condition === 'LocksOut' ? `${first.policy} may leave a lock without a leader.` : null) ??
+    locksOut ??
     ofLocks(rows.filter(canBeStolen), 'can be stolen') ??
     ofPolicy ??
     ofLocks(leaseless, 'cannot be protected') ??
@@ -145,11 +148,14 @@ export function nextStepAdviceForLocks(
   // A lock without a lease duration or renew time (`untimed`) gets no advice, because no setting can protect it.
   const problems = rows.flatMap(problemsOfLockRow).filter(({ code }) => code !== 'untimed');
   const isBroken = state === 'Down' || state === 'Elsewhere';
+  const ofPolicy = policyStep(listing);
+  if (!isBroken && ofPolicy !== null && listing.policyProblems?.[0]?.condition === 'LocksOut')
+    return ofPolicy;
   if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
     return `${diagnoseCommand(namespace)} says why leaders were lost.`;
   if (!isBroken && problems.length > 0) return 'correct the problems above.';
-  const step = cause === null ? policyStep(listing) : uncapitalised(cause.remedy);
-  if (step !== null) return step;
+  if (cause !== null) return uncapitalised(cause.remedy);
+  if (ofPolicy !== null) return ofPolicy;
   const exposed = rows.find(
     (row) => row.protection !== 'Enforcing' && row.hasLease && row.enforcement !== null,
   );

@@ -61,6 +61,14 @@ it.each<JsonObject>([
   expect(await problems()).toMatchObject([{ policy: 'lockpolicy/team/p', condition: condition['type'] }]);
 });
 
+it('a policy that locks out is the answer and the next step, also if protection is not known', async () => {
+  cluster.forbidden.add(ownWebhookConfigurationApiPath);
+  report({ type: 'LocksOut' });
+  const { text } = await locks();
+  expect(text.split('\n')[0]).toContain('lockpolicy/team/p may leave a lock without a leader.');
+  expect(text).toContain('Next: check lockpolicy/team/p');
+});
+
 it('an invalid policy is shown before a replica has seen it', async () => {
   report({ type: 'Ready' }, 'team', { tolerance: '1h' });
   expect(await problems()).toMatchObject([{ condition: 'Invalid' }]);

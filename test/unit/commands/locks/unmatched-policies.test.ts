@@ -63,6 +63,7 @@ it.each<[string | null, JsonObject, string | null]>([
 });
 
 it('a namespace without locks still has its policy pointed out', async () => {
+  cluster.objects.set('/api/v1/namespaces/empty', {});
   setPolicy('empty', { names: ['orders'] });
   expect(await remarkOfLocks('empty')).toBe('lockpolicy/empty/p matches no lock yet');
 });
