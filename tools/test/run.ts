@@ -4,7 +4,6 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { constants, setPriority } from 'node:os';
 import { resolve } from 'node:path';
 import { parseCLI } from 'vitest/node';
 import { messageOf } from '../../src/runtime/errors.ts';
@@ -12,16 +11,10 @@ import { findGo } from '../../src/commands/start/sandbox/go-program.ts';
 import { clientGo } from '../../test/support/control-plane.ts';
 import { allTests, needsGo, quickTests } from './selection.ts';
 
-async function passes(command: string, args: readonly string[], priority?: number): Promise<boolean> {
+async function passes(command: string, args: readonly string[]): Promise<boolean> {
   const child = spawn(command, args, { stdio: 'inherit' });
-  if (priority !== undefined && child.pid !== undefined) setPriority(child.pid, priority);
   const [code] = (await once(child, 'exit')) as [number | null];
   return code === 0;
-}
-
-/** The linter, which checks types too, gets only the time that tests leave over: a replica that is starved for two seconds lets a theft pass. */
-function lint(): Promise<boolean> {
-  return passes('npm', ['run', '-s', 'lint'], constants.priority.PRIORITY_LOW);
 }
 
 /** Resolves to the reason why Go cannot be used, or to null. */
@@ -40,7 +33,11 @@ const problem = await problemWithGo();
 const skipped = problem === null ? [] : chosen.filter(needsGo);
 const running = chosen.filter((path) => !skipped.includes(path));
 
-const [isClean, tests] = await Promise.all([lint(), passes('vitest', ['run', ...running, ...args])]);
+// The linter, which checks types too, ends before the unit tests do, so it does not slow the elections that follow them.
+const [isClean, tests] = await Promise.all([
+  passes('npm', ['run', '-s', 'lint']),
+  passes('vitest', ['run', ...running, ...args]),
+]);
 
 if (skipped.length > 0) {
   console.log(
