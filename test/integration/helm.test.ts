@@ -174,6 +174,12 @@ test(
       path: '/apis/monitoring.coreos.com/v1/namespaces/default/prometheuses',
       body,
     });
+    // Helm asks the aggregated discovery, which lists a kind some time after it is served.
+    const accept = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList';
+    await vi.waitFor(async () => {
+      const { body: groups } = await client.request({ method: 'GET', path: '/apis', accept });
+      expect(JSON.stringify(groups)).toContain('"prometheuses"');
+    }, patience);
     const values = '--set=serviceMonitor=true,prometheusRule.enabled=true';
     // The CRDs are there already, and do not belong to this release.
     const byHelm = await release(
