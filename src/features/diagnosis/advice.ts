@@ -4,7 +4,6 @@
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import { annotationLockKinds } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
-import { commandToEndLockout, ruleProtectsOnlyLastHolder } from '../lockouts/lockout.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
 import { joinAsEnglishList } from '../../text/print/words.ts';
 import { mayHaveReleased, type Circumstances } from './circumstances.ts';
@@ -64,13 +63,13 @@ export const adviceByLockLossCause: Readonly<Record<LockLossCause, (around: Circ
     if (admitter === null)
       return 'Find the slow webhook: `lockwarden locks` lists those that intercept this lock. Exclude Leases from it.';
     return admitter.includes('lockwarden')
-      ? endLockout(admitter, around)
+      ? `\`lockwarden review --cluster\` shows why ${admitter} rejected, and \`lockwarden status\` whether that goes on.`
       : `Repair ${admitter}, or exclude Leases from it.`;
   },
   TakenEarly: ({ loss }) =>
     `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}.${ifCamel(loss)} lockwarden rejects such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
   NoCandidate: () =>
-    'Restart the pods. Make the program exit, or stand again, when it loses the lock. Its log shows whether it tries and is rejected.',
+    'Restart a pod only if it should lead. Make the program exit, or stand again, when it loses the lock. Its log shows whether it tries and is rejected.',
   ProbeFailed: () =>
     'The probe killed the leader. Find out why it failed (`kubectl describe pod`), and give it a longer timeout or more attempts if the program was only busy. A probe that depends on the API server fails in every outage.',
   BadCertificate: (around) =>
@@ -97,15 +96,6 @@ export const adviceByLockLossCause: Readonly<Record<LockLossCause, (around: Circ
 export function blockerOf(around: Circumstances): string | null {
   const witnesses = [clearestFailure(around), errorBehindTimeouts(around), controlPlaneSign(around)];
   return witnesses.flatMap((each) => webhookOrPolicyNamedInError(each?.message ?? '') ?? [])[0] ?? null;
-}
-
-function endLockout(admitter: string, around: Circumstances): string {
-  const { lock, next } = around.loss;
-  const why = `\`lockwarden review\` and \`lockwarden status\` show why ${admitter} rejected.`;
-  if (next !== null) return why;
-  const words = (clearestFailure(around)?.message ?? '').split(/\W+/);
-  const isReleasable = !isLockNameIncomplete(lock) && words.some(ruleProtectsOnlyLastHolder);
-  return `${why} Only if no other pod leads, let this candidate in: ${commandToEndLockout({ lock, isReleasable })}`;
 }
 
 function grant(around: Circumstances): string {
@@ -180,13 +170,13 @@ export function unparsableLeaderAnnotationAdvice(lock: string): string {
     object === kind
       ? ''
       : ' (or endpoints/NAME; if the lock is only a Lease, something garbles the API server’s answers)';
-  return `Nobody can lead until the record is removed: \`${command}\`${other}. Find what wrote it, such as a deployment tool or a restore.`;
+  return `If the record is still unreadable, nobody can lead until it is removed: \`${command}\`${other}. Find what wrote it, such as a deployment tool or a restore.`;
 }
 
 /** Returns the advice for a lock that was lost for an unknown reason: which further evidence would reveal the reason. */
 function missing(around: Circumstances): string {
   const { loss, end } = around;
-  if (loss.owner !== undefined) return waitForOwner(loss.owner);
+  if (loss.owner !== undefined) return waitForOwner(loss.owner, loss.lock);
   if (loss.ending === 'waiting')
     return 'Nobody seems to renew this lock. `lockwarden locks` shows whether it has expired; if so, update the candidate’s client.';
   if (clearestFailure(around) !== null) return behindFailures(around);
@@ -217,9 +207,13 @@ function wouldTell({ isAudited, loss }: Circumstances, ...sources: readonly stri
   return `${joinAsEnglishList(unread, 'or').replace(/^the/, 'The')} would tell.`;
 }
 
-function waitForOwner(owner: string): string {
-  const pod = owner === '' ? 'POD' : quoteForShell(owner);
-  return `A healthy standby waits like this too, so look at the owner: \`kubectl get pod ${pod}\`. If it was evicted or has ended, it keeps the lock until you run \`kubectl delete pod ${pod}\`.`;
+function waitForOwner(owner: string, lock: string): string {
+  const namespace = lock.split('/')[1] ?? '';
+  const isNamed = owner !== '' && !isLockNameIncomplete(namespace);
+  const command = isNamed
+    ? `: \`kubectl get pod ${quoteForShell(owner)} -n ${quoteForShell(namespace)}\``
+    : '';
+  return `A healthy standby waits like this too, so look at the owner${command}. If it was evicted or has ended, it keeps the lock until it is deleted.`;
 }
 
 function behindFailures(around: Circumstances): string {

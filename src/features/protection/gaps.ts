@@ -34,7 +34,10 @@ const causes = {
     'the record has no duration or no renew time',
     'no setting helps: only its program can write them',
   ],
-  NoRecord: ['it has no election record that can be read', 'delete it, so that its program creates it again'],
+  NoRecord: [
+    'it has no election record that can be read',
+    'no setting helps: only its program can write one',
+  ],
   ShortLease: ['the lease is too short to prove that a takeover is early', 'use a lease of 3 s or more'],
   NoStamps: [
     'the lock has no stamps (managedFields), so its age cannot be proven',

@@ -38,18 +38,16 @@ export type ElectionRiskMessages = Readonly<Partial<Record<HazardCode, string | 
 
 const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
   'no-candidate':
-    'Restart the pods. Then make the program exit, or stand again, when it stops leading. For a lock that is used as a mutex, this is normal.',
-  'no-election': 'Turn the election on again, or run one replica with the strategy Recreate.',
+    'Restart a pod only if it should lead. Make the program exit, or stand again, when it stops leading.',
+  'no-election': 'Turn the election on again.',
   'shared-identity': sharedIdentityRemedy,
   'two-locks':
     'Finish or undo the rollout, so that only one revision runs. To rename a lock, stop all old pods before the new ones start.',
   'two-workloads': twoWorkloadsOneLockAdvice,
   'needs-policy': 'Give this policy to `kubectl apply -f -`.',
-  'stuck-rollout':
-    'If a readiness, liveness or startup probe waits for leadership, make it pass without, or use the strategy Recreate. Deleting the leader’s pod lets a new pod take over.',
+  'stuck-rollout': 'If a readiness, liveness or startup probe waits for leadership, make it pass without.',
   'near-miss': nearlyLostLockAdvice,
-  webhook:
-    'Exclude locks from that webhook’s rules, or give it `failurePolicy: Ignore` and a timeout below a third of the lease.',
+  webhook: 'Exclude locks from that webhook’s rules.',
 };
 
 /** LIMIT: a renewal so late that the leader nearly lost its lock is reported for as long as Kubernetes keeps the Event about it. */

@@ -82,11 +82,12 @@ it('advises no release once somebody leads', async () => {
     ]);
 });
 
-it('names a suspension where a release would not help', async () => {
+it('leaves the remedy for a policy to `status`, because a log may be old', async () => {
   const found = await incidentsOf(
     every(3, 30).map((seconds) => rejected(seconds, 'P1 LeaseDurationOutOfBounds')),
   );
-  expect(found).toMatchObject([{ advice: expect.stringContaining('lockwarden suspend') as unknown }]);
+  expect(found).toMatchObject([{ advice: expect.stringContaining('lockwarden status') as unknown }]);
+  expect(found[0]?.advice).not.toMatch(/suspend|release/);
 });
 
 it('joins the statements of a replica', async () => {
