@@ -23,6 +23,8 @@ export function testPolicyPrefix(namespace: string): string {
   return `${namespace}-`;
 }
 
-export function isPolicyOfTest({ kind, name }: PolicyRef, namespace: string): boolean {
-  return kind === 'LockPolicy' || name.startsWith(testPolicyPrefix(namespace));
+export function isPolicyOfTest(ref: PolicyRef, namespace: string): boolean {
+  return ref.kind === 'LockPolicy'
+    ? ref.namespace === namespace
+    : ref.name.startsWith(testPolicyPrefix(namespace));
 }

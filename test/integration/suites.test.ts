@@ -17,6 +17,7 @@ import type { Actor } from '../../src/commands/test/test-case.ts';
 import { files, read, root } from '../project/style/tree.ts';
 import { FaultyProxy } from '../support/faulty-proxy.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
+import { runLockwarden } from './support/serve-process.ts';
 import { ownNamespace } from './support/requests.ts';
 import { lockUnderTestLabelKey, lockUnderTestLabelValue } from '../../src/webhook/policies/test-marks.ts';
 import { isTrial } from '../support/effort.ts';
@@ -379,29 +380,47 @@ tests:
     },
   );
 
-  it('leaves nothing behind if it is interrupted', async () => {
-    const stopping = new AbortController();
-    const paths = await suite(
-      'ended',
-      policyText('{ deletion: Deny }') + early.replace('5s', '50s').replace('6s', '60s'),
-    );
-    const running = onCluster(paths, stopping.signal);
-    await vi.waitFor(async () => expect(await names('/api/v1/pods')).toEqual(['a', 'b']), eventually);
-    expect(await names(policies)).toEqual([expect.stringMatching(/^locktest-\w+-mine$/)]);
-    stopping.abort();
-    expect(await running).toMatchObject({
-      code: 1,
-      progress: expect.stringContaining('interrupted') as string,
-    });
-    expect(await names(policies)).toEqual([]);
-    expect(await names('/api/v1/pods')).toEqual([]);
-    const { body } = await admin.request({ method: 'GET', path: '/api/v1/namespaces' });
-    const own = listAt(body, 'items')
-      .map((item) => objectAt(item, 'metadata'))
-      .filter((metadata) => textAt(metadata, 'name').startsWith('locktest-'));
-    expect(own.length).toBeGreaterThan(0);
-    expect(own.filter((metadata) => textAt(metadata, 'deletionTimestamp') === '')).toEqual([]);
-  });
+  it(
+    'is left out of `locks` and `status`, and leaves nothing behind if it is interrupted',
+    { timeout: 120_000 },
+    async () => {
+      const stopping = new AbortController();
+      const paths = await suite(
+        'ended',
+        policyText('{ deletion: Deny }') + early.replace('5s', '500s').replace('6s', '600s'),
+      );
+      const running = onCluster(paths, stopping.signal);
+      await vi.waitFor(async () => expect(await names('/api/v1/pods')).toEqual(['a', 'b']), eventually);
+      expect(await names(policies)).toEqual([expect.stringMatching(/^locktest-\w+-mine$/)]);
+      await vi.waitFor(
+        async () => expect(await names('/apis/coordination.k8s.io/v1/leases')).toContain('lock'),
+        eventually,
+      );
+      // A killed run would leave this state.
+      for (const command of [['locks', '-A'], ['status']]) {
+        const { stdout } = await runLockwarden([
+          ...command,
+          '-o',
+          'json',
+          `--kubeconfig=${plane.kubeconfig}`,
+        ]);
+        expect(JSON.stringify(JSON.parse(stdout))).not.toMatch(/locktest-[0-9a-f]{10}/);
+      }
+      stopping.abort();
+      expect(await running).toMatchObject({
+        code: 1,
+        progress: expect.stringContaining('interrupted') as string,
+      });
+      expect(await names(policies)).toEqual([]);
+      expect(await names('/api/v1/pods')).toEqual([]);
+      const { body } = await admin.request({ method: 'GET', path: '/api/v1/namespaces' });
+      const own = listAt(body, 'items')
+        .map((item) => objectAt(item, 'metadata'))
+        .filter((metadata) => textAt(metadata, 'name').startsWith('locktest-'));
+      expect(own.length).toBeGreaterThan(0);
+      expect(own.filter((metadata) => textAt(metadata, 'deletionTimestamp') === '')).toEqual([]);
+    },
+  );
 });
 
 /** The webhook is not called for this namespace. */

@@ -86,11 +86,13 @@ export function problemsOfAllLocks(seen: SeenLocks): readonly LockProblem[] {
   );
 }
 
+/** Leaves out the locks of policy tests, which are stolen or abandoned on purpose. */
 function locksIn({ locks, context }: SeenLocks): readonly LockRef[] {
   const all = [...locks.all(), ...context.leaseless.values()].map(
     ({ lock }) => [describeLock(lock), lock] as const,
   );
-  return [...new Map(all).values()].sort(compareLocksByName);
+  const isReal = ({ namespace }: LockRef): boolean => context.policies.store.standsFor(namespace) === null;
+  return [...new Map(all).values()].filter(isReal).sort(compareLocksByName);
 }
 
 /** Builds one lock's table row. Null if the object does not exist or is not a lock, such as a ConfigMap without a leader annotation. */
