@@ -1,15 +1,6 @@
 /** Builds archives that need no Node installation: a single executable application and its data files. */
 import { execFileSync } from 'node:child_process';
-import {
-  copyFileSync,
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { bundle, root } from '../image/bundle.ts';
@@ -43,14 +34,14 @@ export async function buildExecutables(release: string, name: string): Promise<r
     return nodes()
       .filter(({ os }) => os === 'linux' || process.platform === 'darwin')
       .flatMap((node) => {
-        const executable = nodeOf(node.spec, work);
-        if (executable === null) {
+        const nodeFolder = nodeOf(node.spec, work);
+        if (nodeFolder === null) {
           console.warn(
             `no archive for ${node.os}-${node.arch}: ${node.spec} is not installed and cannot be downloaded`,
           );
           return [];
         }
-        return [archive({ ...node, executable, blob, work, release, name })];
+        return [archive({ ...node, nodeFolder, blob, work, release, name })];
       });
   } finally {
     rmSync(work, { recursive: true });
@@ -77,11 +68,10 @@ function nodes(): readonly Node[] {
   });
 }
 
-/** Path of the binary in that package. */
+/** The folder of that package. */
 function nodeOf(spec: string, work: string): string | null {
   const name = spec.split('@')[0] ?? '';
-  if (name === `node-${process.platform}-${process.arch}`)
-    return join(root, 'node_modules', name, 'bin/node');
+  if (name === `node-${process.platform}-${process.arch}`) return join(root, 'node_modules', name);
   const folder = join(work, name);
   mkdirSync(folder);
   try {
@@ -91,7 +81,7 @@ function nodeOf(spec: string, work: string): string | null {
     return null;
   }
   execFileSync('tar', ['-xzf', join(folder, readdirSync(folder)[0] ?? ''), '-C', folder]);
-  return join(folder, 'package/bin/node');
+  return join(folder, 'package');
 }
 
 /** Writes the bundle in the form that Node reads from its own executable. SOURCE: https://nodejs.org/docs/latest-v24.x/api/single-executable-applications.html */
@@ -110,14 +100,19 @@ function inject(blob: string, executable: string, os: string): void {
   if (os === 'darwin') run('codesign', ['--sign', '-', executable]);
 }
 
-function archive(build: Node & Record<'executable' | 'blob' | 'work' | 'release' | 'name', string>): Archive {
-  const { os, arch, executable, blob, work, release, name } = build;
+/** Copies Node's binary into an archive's folder, with its licence, which covers V8, OpenSSL and ICU too and must accompany every copy. */
+export function copyNode(nodeFolder: string, folder: string): string {
+  const executable = join(folder, 'bin/lockwarden');
+  cpSync(join(nodeFolder, 'bin/node'), executable);
+  cpSync(join(nodeFolder, 'LICENSE'), join(folder, 'NODE_LICENSE'));
+  return executable;
+}
+
+function archive(build: Node & Record<'nodeFolder' | 'blob' | 'work' | 'release' | 'name', string>): Archive {
+  const { os, arch, nodeFolder, blob, work, release, name } = build;
   const top = `${name}-${os}-${arch}`;
   const folder = join(work, top);
-  mkdirSync(join(folder, 'bin'), { recursive: true });
-  const output = join(folder, 'bin/lockwarden');
-  copyFileSync(executable, output);
-  inject(blob, output, os);
+  inject(blob, copyNode(nodeFolder, folder), os);
   for (const path of dataFiles) cpSync(join(root, path), join(folder, path), { recursive: true });
   for (const file of ['package.json', 'THIRD_PARTY_LICENSES'])
     cpSync(join(root, programFolder, file), join(folder, file));
