@@ -6,13 +6,17 @@ import { isFailedRequestOrWaitingFact, type DiagnosisEvidence } from '../../feat
 import { isLockNameIncomplete, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
 import { ConcurrentPodWritesDetector } from '../../features/diagnosis/work/overlaps.ts';
 import type { AuditEvent } from '../../inspect/audit-logs/audit-check.ts';
-import { extractLockWritesFromAuditEvent } from '../../inspect/audit-logs/audit-event.ts';
+import {
+  extractLockWritesFromAuditEvent,
+  lockKindOfObjectRef,
+} from '../../inspect/audit-logs/audit-event.ts';
 import {
   lockWriteAndPodDeletionFilter,
   lockAndControllerWriteFilter,
   filterFieldsOfAuditRequest,
 } from '../../inspect/audit-logs/audit-filters.ts';
 import { AuditLogLockHistories } from '../../inspect/audit-logs/audit-history.ts';
+import type { AuditRequestFields } from '../../inspect/audit-logs/audit-line.ts';
 import { readAuditLogs, unusableLogError, type AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
 import { PolicyTestRequestDetector } from '../../inspect/audit-logs/audit-tests.ts';
 import { AuditLogPodRequestReader } from '../../inspect/audit-logs/audit-pods.ts';
@@ -118,7 +122,9 @@ async function readOneLog(
 
 const noRequest = 'the audit log has no request for such a lock: check the name, and -n';
 const withoutContent =
-  'the audit log has Leases without their content, as GKE, EKS and AKS always have. It shows who wrote when and which requests failed, but not identities, lease durations or releases. So it cannot tell a handover from a theft; lockwarden’s log can';
+  'the audit log has Leases without their content, as GKE, EKS and AKS always have. It shows who wrote when and which writes failed, but not identities, lease durations or releases. So it cannot tell a handover from a theft; lockwarden’s log can';
+const withoutReads =
+  'the audit log has no read of a lock, as is usual on AKS and GKE, so it misses a candidate that may not read its lock';
 
 async function readAudit(
   question: LogFileDiagnosisOptions,
@@ -134,7 +140,13 @@ async function readAudit(
   const tests = new PolicyTestRequestDetector();
   let events = 0;
   let hidden: string | undefined;
-  const counts = await readAuditLogs(source, lockAndControllerWriteFilter, (event) => {
+  let reads = 0;
+  // Successful reads are only noticed here, because parsing them all would be slow.
+  const matches = (request: AuditRequestFields): boolean => {
+    if (request.verb === 'get' && lockKindOfObjectRef(request) !== null) reads += 1;
+    return lockAndControllerWriteFilter.matches(request);
+  };
+  const counts = await readAuditLogs(source, { ...lockAndControllerWriteFilter, matches }, (event) => {
     if (lockWriteAndPodDeletionFilter.matches(filterFieldsOfAuditRequest(event))) events += 1;
     if (tests.includes(event)) return;
     audit.read(event);
@@ -174,6 +186,7 @@ async function readAudit(
     incomplete.length > 0 &&
       `the audit log lacks writes to ${countWithNoun(incomplete.length, 'lock')}, such as ${incomplete[0] ?? ''}, so it may hide incidents: give the logs of all API servers together`,
     reading.writers.length > 0 && withoutContent,
+    locks.length > 0 && reads === 0 && withoutReads,
     isCut && 'the audit log has too many incidents, and the later ones are left out: give a shorter one',
   ];
   reading.caveats.push(...caveats.filter((each) => each !== false));

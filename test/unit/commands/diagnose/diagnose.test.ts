@@ -356,6 +356,16 @@ describe('an audit log', () => {
     },
   );
 
+  it.each([
+    ['update', 200, true],
+    ['get', 200, false],
+    ['get', 403, false],
+  ])('with a last %s answered by %i is said to lack reads: %s', async (verb, code, lacksReads) => {
+    const events = [audited(0, 'a', 'update', 'orders', 200), audited(2, 'a', verb, 'orders', code)];
+    const { text } = await run({ auditLog: [fileOf(events.join('\n'))] });
+    expect(text.includes('has no read of a lock')).toBe(lacksReads);
+  });
+
   it('is rejected if none of its events can be read', async () => {
     const undated = lines.join('\n').replaceAll('requestReceivedTimestamp', 'received');
     await expect(run({ auditLog: [fileOf(undated)] })).rejects.toThrow('7 events could not be read');

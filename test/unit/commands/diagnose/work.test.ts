@@ -385,6 +385,8 @@ describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (l
 });
 
 describe('diagnose with an audit log', () => {
+  const onlyWrites: unknown = expect.stringContaining('has no read of a lock');
+
   const scene = (): Scene => new Scene('RequestResponse');
   const twoLeaders = frozen(scene()).works(a, [40, 60]);
 
@@ -440,7 +442,7 @@ describe('diagnose with an audit log', () => {
     const log = scene().works(a, [0, 9]).works(b, [0.5, 9]).log + elsewhere;
     const { work, limits } = await diagnosed({ log }, { namespace: 'team' });
     expect(work.concurrent).toMatchObject([{ cause: 'NoElection' }]);
-    expect(limits).toEqual([]);
+    expect(limits).toEqual([onlyWrites]);
     expect((await diagnosed({ log }, { namespace: 'taem' })).text).toContain('check the name, and -n');
   });
 
@@ -454,7 +456,10 @@ describe('diagnose with an audit log', () => {
 
   it('says that the log names no pods', async () => {
     const { limits, text } = await diagnosed({ log: twoLeaders.log.replaceAll('pod-name', 'other') });
-    expect(limits).toEqual([expect.stringMatching(/names no pod for system:serviceaccount:team:app.*token/)]);
+    expect(limits).toEqual([
+      onlyWrites,
+      expect.stringMatching(/names no pod for system:serviceaccount:team:app.*token/),
+    ]);
     expect(text).not.toContain('No pods were seen');
   });
 
