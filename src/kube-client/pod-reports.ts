@@ -128,10 +128,10 @@ export function summarizePodProcesses(
       status.phase === 'Succeeded' &&
       (!isEnding || ['Never', 'OnFailure'].includes(spec.restartPolicy ?? '')),
     isScheduled: Boolean(spec.nodeName),
-    containers: statusesOf(pod).map(containerReport),
+    containers: [...statusesOf(pod), ...debuggersOf(pod)].map(containerReport),
     uuids: uuidsIn(JSON.stringify([metadata, spec])),
     hostNames: spec.hostNetwork === true ? null : [spec.hostname ?? '', spec.nodeName ?? ''],
-    restartsAll: [...(spec.containers ?? []), ...sidecarsOf(pod)]
+    restartsAll: containersOf(pod)
       .flatMap((container) => container.restartPolicyRules ?? [])
       .some((rule) => rule.action === 'RestartAllContainers'),
   };
@@ -150,17 +150,23 @@ function sidecarsOf({ spec }: Pod): readonly Container[] {
   return spec?.initContainers?.filter((each) => each.restartPolicy === 'Always') ?? [];
 }
 
-/**
- * The statuses of the containers that may run the lock's holder: regular containers, sidecars, and ephemeral containers that have not
- * exited. An exited ephemeral container (`kubectl debug`) is never restarted, so it says nothing about the holder.
- */
-function statusesOf(pod: Pod): readonly ContainerStatus[] {
+/** The containers that may run an election: regular ones and sidecars. */
+export function containersOf(pod: Pod): readonly Container[] {
+  return [...(pod.spec?.containers ?? []), ...sidecarsOf(pod)];
+}
+
+/** The statuses of `containersOf(pod)`. */
+export function statusesOf(pod: Pod): readonly ContainerStatus[] {
   const sidecars = sidecarsOf(pod).map(({ name }) => name);
   return [
     ...(pod.status?.containerStatuses ?? []),
     ...(pod.status?.initContainerStatuses?.filter(({ name }) => sidecars.includes(name)) ?? []),
-    ...(pod.status?.ephemeralContainerStatuses?.filter((each) => !hasExited(each)) ?? []),
   ];
+}
+
+/** An ephemeral container (`kubectl debug`) may run the holder until it exits. It is never restarted, so then it says nothing. */
+function debuggersOf({ status }: Pod): readonly ContainerStatus[] {
+  return status?.ephemeralContainerStatuses?.filter((each) => !hasExited(each)) ?? [];
 }
 
 /**

@@ -3,6 +3,7 @@
  * leaves no other trace. Pure.
  */
 import type { Pod } from '../../kube-client/objects.ts';
+import { containersOf, statusesOf } from '../../kube-client/pod-reports.ts';
 import { workloadKeyFromPodName } from '../../features/diagnosis/abandoned.ts';
 import { parseOptionalTimestampMs, namespacedPodName } from '../../features/diagnosis/pod-facts.ts';
 
@@ -50,7 +51,7 @@ const controllerWord =
 
 export function summarizePodForLogSearch(pod: Pod): PodSummaryForLogSearch {
   const key = namespacedPodName(pod);
-  const { containers = [], serviceAccountName = 'default' } = pod.spec ?? {};
+  const containers = containersOf(pod);
   const settings = containers.flatMap(({ command = [], args = [], env = [] }) => [
     ...command,
     ...args,
@@ -64,10 +65,8 @@ export function summarizePodForLogSearch(pod: Pod): PodSummaryForLogSearch {
     runs: runsOf(pod),
     hasElectionSetting: settings.some((each) => electionWord.test(each) && !each.endsWith('=false')),
     isNamedLikeController: controllerWord.test(names.join(' ')),
-    isUnwell: (pod.status?.containerStatuses ?? []).some(
-      ({ restartCount = 0, ready }) => restartCount > 0 || ready === false,
-    ),
-    hasOwnAccount: serviceAccountName !== 'default',
+    isUnwell: statusesOf(pod).some(({ restartCount = 0, ready }) => restartCount > 0 || ready === false),
+    hasOwnAccount: (pod.spec?.serviceAccountName ?? 'default') !== 'default',
   };
 }
 
@@ -77,8 +76,8 @@ function workloadOfPod(key: string): string {
 }
 
 /** The container runs that have a log. While a container waits for its restart, its current log is only the previous one. */
-function runsOf({ status }: Pod): readonly ContainerRun[] {
-  return (status?.containerStatuses ?? []).flatMap(({ name: container = '', state, lastState }) => {
+function runsOf(pod: Pod): readonly ContainerRun[] {
+  return statusesOf(pod).flatMap(({ name: container = '', state, lastState }) => {
     const runsSinceMs =
       state?.running === undefined ? null : (parseOptionalTimestampMs(state.running.startedAt) ?? 0);
     return [

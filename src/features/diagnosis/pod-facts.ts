@@ -1,5 +1,6 @@
 /** Reads evidence about a holder from its Pod (container terminations, deletion, running time) and from the Lease of its node. */
 import type { ContainerState, ContainerStatus, Lease, Pod } from '../../kube-client/objects.ts';
+import { containersOf, statusesOf } from '../../kube-client/pod-reports.ts';
 import { resolveHolderPod } from '../../core/holder-pod.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
 import { readLock } from '../../core/locks/registry.ts';
@@ -15,7 +16,7 @@ export function namespacedPodName({ metadata }: Pod): string {
 
 /** Returns the container terminations, the deletion and the running time that a Pod object showed at `seenMs`. */
 export function lifecycleFactsOfPod(pod: Pod, seenMs: number): readonly DiagnosisFact[] {
-  const statuses = pod.status?.containerStatuses ?? [];
+  const statuses = statusesOf(pod);
   const ends = statuses.flatMap((status) =>
     [status.lastState, status.state].flatMap((state) => endOf(pod, status, state) ?? []),
   );
@@ -56,7 +57,7 @@ function endOf(
   // reboot, and not when the container ended.
   if (atMs === null || reason === 'Unknown' || reason === 'ContainerStatusUnknown') return null;
   const container = status.name ?? '';
-  const containers = pod.spec?.containers ?? [];
+  const containers = containersOf(pod);
   const spec = containers.find(({ name }) => name === container);
   return {
     kind: 'ended',

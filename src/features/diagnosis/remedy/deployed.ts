@@ -2,6 +2,7 @@
  * Describes how a candidate is deployed: its pod, the workload that owns the pod, and the container that runs the leader election. Pure.
  */
 import type { Container, Deployment, Pod } from '../../../kube-client/objects.ts';
+import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { quoteForShell } from '../../../text/print/shell.ts';
 import { ownerOf, type Owner } from '../../../kube-client/owner.ts';
 
@@ -38,7 +39,7 @@ export function findElectingContainerInWorkload(
   electing: string | undefined,
 ): CandidateWorkloadAndContainer {
   const { pod, workload } = candidate;
-  const ofPod = pod.spec?.containers ?? [];
+  const ofPod = containersOf(pod);
   const ofTemplate = workload?.object.spec?.template?.spec?.containers ?? [];
   const only = [ofPod, ofTemplate].find((containers) => containers.length === 1)?.[0];
   const name = electing ?? only?.name;

@@ -1,5 +1,6 @@
 /** Reads from a pod's command-line flags and environment variables whether its leader election is turned on. Pure. */
 import type { Container, Pod } from '../../../kube-client/objects.ts';
+import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { commandLineFlagsOfContainer, envVarsOfContainer } from './settings.ts';
 
 export interface LeaderElectOnOffFlag {
@@ -15,8 +16,8 @@ export interface LeaderElectOnOffFlag {
 const switchName = /^(?:enable|(disable|no))?leaderelect(?:ion)?(?:enabled?|(disabled?))?$/;
 
 /** Returns the flag or variable that turns the election on in any container, or else one that turns it off; null if none does. */
-export function findLeaderElectFlagInPod({ spec }: Pod): LeaderElectOnOffFlag | null {
-  const flags = (spec?.containers ?? []).flatMap((container) => decidingFlagOf(container) ?? []);
+export function findLeaderElectFlagInPod(pod: Pod): LeaderElectOnOffFlag | null {
+  const flags = containersOf(pod).flatMap((container) => decidingFlagOf(container) ?? []);
   return flags.find(({ isOn }) => isOn) ?? flags[0] ?? null;
 }
 

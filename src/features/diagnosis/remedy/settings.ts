@@ -3,6 +3,7 @@
  * that change them. Pure.
  */
 import type { Container, Pod } from '../../../kube-client/objects.ts';
+import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { parseDurationToMs } from '../../../policy/duration.ts';
 import { quoteForShell } from '../../../text/print/shell.ts';
 import {
@@ -118,7 +119,7 @@ export function nameOfContainerRunningElection(pod: Pod): string | undefined {
     [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].some(
       ({ name }) => /leader.?elect/i.test(name) || means('leaseMs', name),
     );
-  const [only, ...others] = pod.spec?.containers?.filter(elects) ?? [];
+  const [only, ...others] = containersOf(pod).filter(elects);
   return others.length > 0 ? undefined : only?.name;
 }
 

@@ -3,6 +3,7 @@
  * at the time of the loss and at present. Pure.
  */
 import type { Container } from '../../../kube-client/objects.ts';
+import { containersOf } from '../../../kube-client/pod-reports.ts';
 import type { PodRef } from '../../../core/facts.ts';
 import { releasedLeaseDurationMs, type LockKind, type LockState } from '../../../core/lock.ts';
 import type { PodProcessStatus } from '../../../core/process.ts';
@@ -123,5 +124,5 @@ function losingContainer(
   const isLoser =
     namespacedPodName(pod) === loss.pod &&
     (parseOptionalTimestampMs(pod.metadata?.creationTimestamp) ?? 0) <= loss.atMs;
-  return pod.spec?.containers?.find(({ name }) => isLoser && name === container?.name);
+  return containersOf(pod).find(({ name }) => isLoser && name === container?.name);
 }

@@ -15,7 +15,7 @@ type NamedPod = Pick<WatchedObject<Pod>, 'namespace' | 'name'>;
 
 /** A pod that is not being deleted, with the workload and revision that its metadata shows. */
 export interface WorkloadPod extends PodWithWorkloadAndState, NamedPod {
-  /** The pod's revision: its label `pod-template-hash` or `controller-revision-hash`. */
+  /** The hash of the pod's template; empty if no label has it. */
   readonly revision: string;
   readonly createdMs: number;
 }
@@ -62,8 +62,11 @@ export function workloadNameOf(name: string, pod: Pod): string {
   return `${owner.kind.toLowerCase()}/${owner.name}`;
 }
 
+/** The labels of a Deployment's pods, a StatefulSet's or DaemonSet's, and an Argo Rollout's. */
+const revisionLabels = ['pod-template-hash', 'controller-revision-hash', 'rollouts-pod-template-hash'];
+
 function revisionOf({ metadata }: Pod): string {
-  return metadata?.labels?.['pod-template-hash'] ?? metadata?.labels?.['controller-revision-hash'] ?? '';
+  return revisionLabels.map((label) => metadata?.labels?.[label]).find(Boolean) ?? '';
 }
 
 /** Whether `replica` belongs to a newer revision than the leader's pod, so that a rollout means it to replace the leader. */

@@ -1,4 +1,5 @@
 /** Finds a rollout that has renamed the lock, so that the old and the new revision each have a leader. Pure. */
+import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { parseLockRef } from '../../../core/lock.ts';
 import { identityContainsNodeName, identityContainsPodName } from '../../../core/pod-names.ts';
 import {
@@ -39,7 +40,7 @@ export function describeRenamedLock(
   const isNew = own.every(({ createdMs }) => createdMs >= rolledOutMs);
   const isOld = older.every(({ createdMs }) => createdMs <= newer.createdMs);
   // If the new pod has more containers than the old one, the new lock may belong to a new sidecar with its own election.
-  const hasNewContainer = containersOf(newPod) > containersOf(oldPod);
+  const hasNewContainer = containerCount(newPod) > containerCount(oldPod);
   if (!isNew || !isOld || hasNewContainer || isOwnLock(newer, newPod)) return undefined;
   if (!wasLockRenamedByRollout(successionOf(newPod, own), successionOf(oldPod, older))) return undefined;
   const others = older.map(({ lock }) => lock).join(' and ');
@@ -53,8 +54,8 @@ function successionOf(
   return { pod, earlierPods: locks.flatMap(({ earlierPods }) => earlierPods) };
 }
 
-function containersOf({ object }: WorkloadPodWithObject): number {
-  return object.spec?.containers?.length ?? 0;
+function containerCount({ object }: WorkloadPodWithObject): number {
+  return containersOf(object).length;
 }
 
 /** Whether a Lease is named after its holder's pod or node. Some programs keep one Lease per pod or node, and those are not elections. */

@@ -7,6 +7,8 @@ import {
 } from '../../../../src/commands/diagnose/likely-pods.ts';
 import { PodLogSearch } from '../../../../src/commands/diagnose/pod-logs.ts';
 import { emptyDiagnosisEvidence } from '../../../../src/features/diagnosis/evidence.ts';
+import { lifecycleFactsOfPod } from '../../../../src/features/diagnosis/pod-facts.ts';
+import { findLeaderElectFlagInPod } from '../../../../src/features/diagnosis/remedy/election-flags.ts';
 import { leaseObject, timeAt } from '../../features/diagnosis/objects.ts';
 import { orders, t0 } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -98,6 +100,35 @@ it('says for whom a pod waits that began to stand a week ago', async () => {
     ]);
   const { text } = await run({ allNamespaces: false });
   expect(text.match(/.* waits .*/g)).toEqual(['  lease/team/orders: the pod team/b waits for a_1']);
+});
+
+it('reads the flags, logs and crashes of a sidecar, but not of another init container', () => {
+  const { metadata, spec, status } = pod('team', 'a');
+  const lastState = { terminated: { exitCode: 2, finishedAt: timeAt(-60) } };
+  const withSidecar = {
+    metadata,
+    spec: {
+      ...spec,
+      initContainers: [{ name: 'setup' }, { name: 'elector', restartPolicy: 'Always', ...elects }],
+    },
+    status: {
+      ...status,
+      initContainerStatuses: [
+        { name: 'setup', state: lastState },
+        { name: 'elector', restartCount: 1, lastState, state: { running: { startedAt: timeAt(-50) } } },
+      ],
+    },
+  };
+  expect(summarizePodForLogSearch(withSidecar)).toMatchObject({
+    hasElectionSetting: true,
+    isUnwell: true,
+    runs: [{ container: 'main' }, { container: 'elector', isPrevious: true }, { container: 'elector' }],
+  });
+  expect(findLeaderElectFlagInPod(withSidecar)).toEqual({ isOn: true, text: '--leader-elect' });
+  expect(lifecycleFactsOfPod(withSidecar, t0)).toMatchObject([
+    { kind: 'ended', container: 'elector', exitCode: 2, isOnly: false },
+    { kind: 'running', fromMs: t0 - 50_000 },
+  ]);
 });
 
 const noLocks = { losers: [], holders: [], lockNamespaces: [], unclearNamespaces: [] };

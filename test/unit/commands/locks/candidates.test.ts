@@ -248,6 +248,14 @@ describe('a workload with two locks', () => {
       renamed,
       pods,
     ],
+    [
+      'an Argo Rollout has renamed its lock',
+      `^renamed two-locks: .*${fresh} holds this one, and the old pod ${old} holds lease/team/orders$`,
+      renamed,
+      [old, fresh].map((name) =>
+        pod(name, { metadata: { labels: { 'rollouts-pod-template-hash': name.split('-')[1] ?? '' } } }),
+      ),
+    ],
   ]);
   isQuiet([
     ['the old pod is gone', renamed, [pod(fresh)]],
