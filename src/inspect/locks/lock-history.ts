@@ -16,7 +16,7 @@ import { holderPodOf } from '../../core/stored.ts';
 import { oneSecondIntervalFrom, type Interval, type MonotonicMs } from '../../core/time.ts';
 import type { LockEntry } from '../../webhook/judge/lock-table.ts';
 import { lockWriteEventFromWatch } from '../../features/history/watched-write.ts';
-import type { LockWriteEvent } from '../../features/history/event.ts';
+import { classifyNonHolderFieldManager, type LockWriteEvent } from '../../features/history/event.ts';
 import {
   mostRecentlyRenewedTerm,
   applyWriteToLeadershipHistory,
@@ -134,12 +134,14 @@ export class LockHistory {
     const term = this.#follow(event, at);
     const stamp = managedFieldsEntryOfWrite(previous, state);
     const agent = request?.agent ?? '';
-    this.#recordHolder(written, agent || (stamp?.manager ?? ''));
+    const writer = agent || (stamp?.manager ?? '');
+    this.#recordHolder(written, writer);
     const { holder, renewTime } = term?.record ?? emptyLockRecord;
     if (term === null || holder === null || renewTime === null) return;
     if (previous === null || (term.writes === 1 && this.#terms.contest === null))
       this.renewals.restart(arrivedAt);
     else this.renewals.renewed(previous, state, term, arrivedAt);
+    if (isKubectl(writer) || renewTime.raw === lockRecordOf(previous)?.renewTime?.raw) return;
     if (request !== null)
       this.#sampleClock(holder, renewTime, { min: arrivedAt - latencyMs, max: arrivedAt });
     else if (stamp?.at != null) this.#sampleClock(holder, renewTime, oneSecondIntervalFrom(stamp.at));
@@ -176,6 +178,7 @@ export class LockHistory {
     const { last, record } = this;
     const watched = this.offset.bounds();
     if (watched !== null || last === null || record?.holder == null) return watched;
+    if (last.state.stamps.entries.some((each) => each.ownsRenewTime && isKubectl(each.manager))) return null;
     const stamp = serverTimeOfLastRenewal(last.state);
     return stamp === null
       ? null
@@ -223,6 +226,11 @@ export class LockHistory {
     const sample = clockOffsetFromOneRenewal(renewTime, readAt);
     if (sample !== null) this.offset.renewed(holder, sample);
   }
+}
+
+/** A time that a person has typed says nothing about the holder's clock. */
+function isKubectl(writer: string): boolean {
+  return classifyNonHolderFieldManager(writer) === 'person';
 }
 
 /**

@@ -11,6 +11,7 @@ import {
 } from '../../../../../src/inspect/cluster/rows/lock-rows.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';
 import { leaderAnnotation } from '../../../../../src/core/locks/annotation.ts';
+import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
 import { testIo } from '../../../commands/support/io.ts';
 import { hourMs, lease, orders, t0, type Written } from '../../support/leases.ts';
@@ -243,6 +244,33 @@ describe('a watch', () => {
     const flapping = 'flapping: it was seen to change hands 4 times in the last 10m';
     expect(findingsOf(rowsOf(locks, {}, 81_000)[0])).toEqual([flapping]);
     expect(findingsOf(rowsOf(locks, {}, 660_000)[0]).join()).not.toContain('flapping');
+  });
+
+  it.each([
+    ['kubectl-patch', 'writes a renew time', -60_000],
+    ['kubectl-patch', 'changes only the holder', 3_000],
+    ['failover-tool', 'changes only the holder', 3_000],
+  ])('finds no wrong clock if %s %s', (manager, _, renewedAgoMs) => {
+    const typed = lease(orders, { holder: 'b', renewedAgoMs, version: 2 });
+    const owns = (...fields: string[]) => ({
+      'f:spec': Object.fromEntries(fields.map((each) => [each, {}])),
+    });
+    const stamp = (by: string, atMs: number, fieldsV1: JsonObject) => ({
+      manager: by,
+      operation: 'Update',
+      apiVersion: 'v1',
+      time: new Date(t0 + atMs).toISOString().replace('.000', ''),
+      fieldsV1,
+    });
+    const managedFields =
+      renewedAgoMs < 0
+        ? [stamp(manager, 5_000, owns('f:holderIdentity', 'f:renewTime'))]
+        : [stamp('elector', -3_000, owns('f:renewTime')), stamp(manager, 5_000, owns('f:holderIdentity'))];
+    const patched = { ...typed, metadata: { ...(typed['metadata'] as JsonObject), managedFields } };
+    const [listed, followed] = [lockStore(), watched([], 0)];
+    listed.found(orders, patched, monotonicMs(5_000));
+    followed.wrote(lockWriteFromWatchEvent(orders, 'UPDATE', patched, monotonicMs(5_000)));
+    for (const locks of [listed, followed]) expect(findingsOf(rowsOf(locks, {}, 5_500)[0])).toEqual([]);
   });
 
   it('measures the holder’s clock', () => {
