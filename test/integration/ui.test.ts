@@ -40,6 +40,10 @@ test('a browser finds a lock, its rejection and its next holder', { timeout: 400
     page.on('pageerror', (error) => complaints.push(error.message));
     await page.goto(served.url);
     await page.locator('i.rejected').waitFor();
+    expect(await page.locator('h1').textContent()).toBe('1 lock');
+    expect(await page.locator('.locks .protection').textContent()).toBe('not protected');
+    expect(await page.locator('#protection small').textContent()).toBe('Locks: 1 not protected');
+    expect(await page.locator('.seen').textContent()).toMatch(/^Watched since \d\d:\d\d UTC/);
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390);
 
     await page.keyboard.press('/');

@@ -71,7 +71,7 @@ function holderCell(row: LockRow): string {
   return row.pod === null ? (row.holder ?? emptyCell) : podCell(row);
 }
 
-function protectionCell({ protection, hasLease }: LockRow): string {
+export function protectionCell({ protection, hasLease }: LockRow): string {
   if (!hasLease && protection !== 'FailingClosed') return 'none: no lease';
   return protection === null ? 'not known' : protectionStates[protection][0];
 }

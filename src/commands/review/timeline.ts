@@ -60,7 +60,11 @@ export async function runReviewTimelineCommand(
     );
   const period = sources.sinceMs === null ? undefined : coverage;
   io.stdout.write(
-    renderers[options.output](lockTimelineOf(lock, entries, period, undefined, observed), coverage, io),
+    renderers[options.output](
+      lockTimelineOf(lock, entries, period, undefined, observed, coverage.gaps),
+      coverage,
+      io,
+    ),
   );
   return 0;
 }

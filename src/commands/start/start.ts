@@ -79,7 +79,7 @@ function nextSteps(kubeconfig: string, logFile: string, url: string): string {
   return `
 The demo is over. lockwarden keeps running until Ctrl-C, which also removes these files.
   JSON log   ${logFile}
-  Live page  ${url}?for=5m
+  Live page  ${url}
 
 Paste this into a second terminal:
   export KUBECONFIG=${quoteForShell(kubeconfig)}

@@ -25,9 +25,9 @@ button { width: auto; } .live button { display: none; }
 .scale { display: flex; justify-content: space-between; align-items: end; font-size: 12px; } .scale p { margin: 0 10px 6px; } .scale .key span { margin-right: 12px; }
 .scale > p:last-child { display: flex; justify-content: space-between; flex: 0 0 calc(42% - 10px); }
 ol { list-style: none; margin: 0; padding: 0; } .locks { border-top: 1px solid var(--line); }
-.locks a { display: grid; grid-template-columns: 23% 25% 10% 42%; align-items: center; padding: 7px 10px; border-bottom: 1px solid var(--line); color: inherit; }
+.locks a { display: grid; grid-template-columns: 19% 16% 13% 10% 42%; align-items: center; padding: 7px 10px; border-bottom: 1px solid var(--line); color: inherit; }
 .locks a:hover { background: var(--stripe); text-decoration: none; } .locks span { overflow: hidden; text-overflow: ellipsis; white-space: nowrap; padding-right: 16px; }
-.name small { display: block; overflow: hidden; text-overflow: ellipsis; } .holder { font-size: 14px; }
+.name small { display: block; overflow: hidden; text-overflow: ellipsis; } .holder, .protection { font-size: 14px; }
 .locks .holder { display: flex; } .holder span { padding: 0; white-space: pre; } .holder span:last-child { flex: none; }
 .locks .chips { display: flex; flex-wrap: wrap; gap: 3px; } i { font-style: normal; }
 .chips i, .findings i { font-size: 12px; line-height: 18px; padding: 0 7px; border-radius: 9px; border: 1px solid currentColor; color: var(--warn); }
@@ -48,7 +48,7 @@ code, pre { font: 13px/1.5 ui-monospace, monospace; background: var(--stripe); b
   header, main { padding-left: 16px; padding-right: 16px; } label { flex-basis: 40%; } label:first-child { flex-basis: 100%; } .scale { display: block; } .scale p { margin: 0 0 6px; } footer, .wide { display: none; } .narrow { display: block; }
   tr > :nth-child(2), tr > :nth-child(5) { display: none; } td.time:first-child { white-space: normal; width: 96px; } .key span { display: inline-block; }
   .locks a { grid-template-columns: 1fr auto; gap: 2px 8px; padding: 10px 0; } .locks .name { grid-column: 1; } .locks .chips { grid-column: 2; grid-row: 1; padding: 0; justify-content: end; }
-  .locks .holder { grid-column: 1 / -1; } svg.strip { grid-column: 1 / -1; } .rejections, dl { grid-template-columns: minmax(0, 1fr); } dl { gap: 2px; } dd { margin-bottom: 10px; }
+  .locks .protection { padding: 0; text-align: end; } svg.strip { grid-column: 1 / -1; } .rejections, dl { grid-template-columns: minmax(0, 1fr); } dl { gap: 2px; } dd { margin-bottom: 10px; }
 }
 `;
 

@@ -2,11 +2,15 @@
 import { Backoff } from '../../runtime/backoff.ts';
 import { createKubeClient } from '../../kube-client/client.ts';
 import { isTransientError, KubeError } from '../../kube-client/errors.ts';
-import type { LockRef } from '../../core/lock.ts';
+import { testNamespacePrefix, type LockRef } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import type { LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
 import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
-import type { TimePeriod } from '../../features/summary/coverage.ts';
+import {
+  clipPeriodsToBounds,
+  mergeOverlappingPeriods,
+  type TimePeriod,
+} from '../../features/summary/coverage.ts';
 import { recordTextFieldMaxLength } from '../../webhook/log/record-schema.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
@@ -41,6 +45,8 @@ import { LogCollector } from '../../inspect/logs/collector.ts';
 import type { LogSourceOptions, LogReaderIo } from '../../inspect/logs/source.ts';
 import { followLogs } from '../../inspect/logs/read.ts';
 import type { CurrentHolder } from '../../inspect/logs/timeline.ts';
+import { protectionCell } from '../locks/locks-columns.ts';
+import { isLockExcludedByDesign } from '../locks/locks-summary.ts';
 
 /** A lock that the web page shows, because it exists in the cluster or appears in lockwarden's logs. */
 export interface LockShownInUi extends LoggedLockName {
@@ -54,10 +60,9 @@ export interface LockShownInUi extends LoggedLockName {
 }
 
 export interface ProtectionStatusShownInUi {
-  readonly verdict: Pick<ProtectionVerdict, 'answer' | 'sentence'> &
-    Partial<Pick<ProtectionVerdict, 'locks' | 'leftOut' | 'isCertain'>>;
-  /** A caveat that the page shows after the number of protected locks, if a problem puts that protection in doubt. */
-  readonly countsCaveat?: string;
+  readonly verdict: Pick<ProtectionVerdict, 'answer' | 'sentence'>;
+  /** The rows counted by their protection, with a caveat if that is in doubt. */
+  readonly counts?: string;
   readonly lockedOut: readonly LockWithRejectedCandidates[];
   /** The headline of the cluster's worst problem that is not about theft, as in the first line of `lockwarden status`. */
   readonly notice?: string | null;
@@ -74,6 +79,8 @@ export interface UiPageContent {
   readonly protection: ProtectionStatusShownInUi;
   /** The periods that lockwarden's logs cover, and for which the page therefore knows all rejections. */
   readonly seen: readonly TimePeriod[];
+  /** The periods in which the page itself has watched the locks, and so knows their holders. */
+  readonly watched?: readonly TimePeriod[];
   readonly caveats: readonly string[];
 }
 
@@ -107,6 +114,9 @@ export class LiveUiDataSource {
   readonly #stopping = new AbortController();
   readonly #logs = new NewestLogEntries();
   readonly #observed: LockLossWithFacts[] = [];
+  /** The last one ends at infinity while the watch is live. */
+  #watched: readonly TimePeriod[];
+  #liveMs: number;
   #watchedChanges: readonly LoggedHolderChange[] = [];
   readonly #logErrors = new Map<LogSourceOptions, UnreadData>();
   readonly #collectors = new Map<LogSourceOptions, LogCollector>();
@@ -144,6 +154,8 @@ export class LiveUiDataSource {
     this.#scope = scope;
     this.#store = read.loader.locks;
     this.#io = io;
+    this.#liveMs = this.#serverMs();
+    this.#watched = [{ fromMs: this.#liveMs, toMs: Infinity }];
     this.#cluster = new WatchedCluster(scope, read, { objectsEveryMs, wrote: (seen) => this.#onWrite(seen) });
     // Follow each log file separately, so that retrying a file that fails does not open the other files again.
     for (const file of new Set(options.files)) void this.#followLogs({ ...options, files: [file] });
@@ -177,12 +189,17 @@ export class LiveUiDataSource {
     const atMs = clock.monotonicMs();
     const assessment = assessCluster(snapshot);
     const nowMs = this.#serverMs();
-    const question = { fromMs: nowMs - uiLogHistoryWindowMs, nowMs, namespace: null };
+    if (this.#cluster.isLive) this.#liveMs = nowMs;
+    this.#watched = this.#cluster.isLive
+      ? mergeOverlappingPeriods([...this.#watched, { fromMs: nowMs, toMs: Infinity }])
+      : clipPeriodsToBounds({ fromMs: 0, toMs: this.#liveMs }, this.#watched);
+    const question = { fromMs: nowMs - uiLogHistoryWindowMs, nowMs: this.#liveMs, namespace: null };
     const content = {
       context: this.#context,
       nowMs,
       isOutdated: !this.#cluster.isLive,
       seen: [...this.#collectors.values()].flatMap((each) => each.coverage(question).seen),
+      watched: this.#watched,
       locks: this.#locks(snapshot, assessment.rows),
       protection: protectionStatusForUi(snapshot, assessment),
       caveats: unreadDataWarningLines([...unreadDataOfSnapshot(snapshot), ...this.#logErrors.values()]),
@@ -216,7 +233,10 @@ export class LiveUiDataSource {
       const { lockKind, namespace, name } = record;
       return { lockKind, namespace, name, row: null, now, entries: withoutDuplicateChanges(entries) };
     });
-    return [...existing, ...deleted];
+    // The locks of policy tests have no row, although they may still exist.
+    const isReal = ({ namespace, entries }: LockShownInUi): boolean =>
+      !namespace.startsWith(testNamespacePrefix) || entries.some(({ kind }) => kind === 'rejection');
+    return [...existing, ...deleted.filter(isReal)];
   }
 
   #currentHolder(lock: LockRef): Omit<CurrentHolder, 'expiredMs'> {
@@ -288,16 +308,25 @@ export class LiveUiDataSource {
   }
 }
 
+/** A lock's protection, in the words of `lockwarden locks`. */
+export function protectionLabel(row: LockRow | null): string {
+  if (row === null) return 'deleted';
+  return isLockExcludedByDesign(row) ? 'excluded' : protectionCell(row);
+}
+
 export function protectionStatusForUi(
   { own }: ClusterSnapshot,
-  { verdict, lockedOut, causes }: ClusterAssessment,
+  { verdict, lockedOut, causes, rows }: ClusterAssessment,
 ): ProtectionStatusShownInUi {
   // If RBAC denials make the protection unknown, a short sentence is enough: the page's warnings list all missing permissions.
   const isDenied = verdict.answer === 'not known' && own.doubt?.kind === 'Denied';
   const notable = worstNonTheftProblem(causes);
+  const counts = [...Map.groupBy(rows, protectionLabel)]
+    .toSorted(([a], [b]) => Number(a === 'excluded') - Number(b === 'excluded'))
+    .map(([label, { length }]) => `${length} ${label}`);
   return {
     verdict: isDenied ? { ...verdict, sentence: readPermissionDeniedMessage } : verdict,
-    countsCaveat: protectedLockCountCaveat(causes, verdict.locks),
+    counts: counts.join(', ') + protectedLockCountCaveat(causes, verdict.locks),
     lockedOut,
     notice: notable?.kind === 'LockedOut' ? null : (notable?.headline ?? null),
   };

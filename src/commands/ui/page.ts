@@ -5,10 +5,9 @@
  */
 import { formatTimeSpan } from '../../core/span.ts';
 import { findingCodes, findingNeedsAttention } from '../../inspect/locks/finding-codes.ts';
-import { problemsOfLockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { findingsToPrintForLock, problemsOfLockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 import {
-  renderLogCoverageHtml,
   renderTimelineSvgFigure,
   renderTimelineLegend,
   renderOneRowTimelineSvg,
@@ -20,12 +19,11 @@ import type { LoggedLockName, LoggedViolation } from '../../inspect/logs/entry.t
 import { describeOutcome, outcomeLabels, describeWriter } from '../../inspect/logs/rejections.ts';
 import { explainRejection } from '../review/story.ts';
 import type { LockTimeline } from '../../inspect/logs/timeline.ts';
-import { computeReportTimeCoverage, type TimePeriod } from '../../features/summary/coverage.ts';
 import { renderProtectionBanner, backticksToHtmlCode } from './banner.ts';
-import type { LockShownInUi, UiPageContent } from './live-locks.ts';
+import { protectionLabel, type LockShownInUi, type UiPageContent } from './live-locks.ts';
 import {
   periodToDraw,
-  redrawEveryMs,
+  describeWatch,
   lockTimelineForPeriod,
   defaultTimeWindow,
   timeWindowLengthMs,
@@ -79,7 +77,7 @@ function chipsOf({ row, entries }: LockShownInUi, { nowMs }: UiPageContent, quer
     (each) => each.kind === 'rejection' && each.lastMs >= sinceMs && outcomeLabels[each.record.enforcement],
   );
   const violations = Object.values(outcomeLabels).filter((each) => found.includes(each));
-  return [...violations, ...(row?.findings.map(({ code }) => code) ?? [])];
+  return [...violations, ...(row === null ? [] : findingsToPrintForLock(row)).map(({ code }) => code)];
 }
 
 /** Counts a lock's problems as `lockwarden status` does. A rejected write is no problem: it shows that the protection works. */
@@ -97,7 +95,7 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
     .filter((lock) => matchesSearch(lock, query))
     .map((lock): LockWithProblems => ({ lock, problems: chipsOf(lock, content, query) }));
   const matching = searched
-    .filter((found) => hasProblem(found, query.problem))
+    .filter((found) => isListed(found, query))
     .sort(
       (a, b) =>
         countProblems(b) - countProblems(a) ||
@@ -109,10 +107,12 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
   const period = periodToDraw(
     shown.map(({ lock }) => lock),
     query.window,
-    content.nowMs,
+    content,
   );
-  const rows = shown.map(({ lock, problems }) => lockRow(lock, problems, period, query)).join('\n');
-  const title = titleOf(searched, content);
+  const rows = shown
+    .map(({ lock, problems }) => lockRow(lock, problems, lockTimelineForPeriod(lock, period, content), query))
+    .join('\n');
+  const title = titleOf(matching, content);
   return document(
     title,
     content,
@@ -120,7 +120,6 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
 <div id="live">
 <h1>${title}</h1>
 ${problemLinks(searched, query)}
-${seenIn(content, query)}
 ${notes(content)}
 <div class="scale">${renderTimelineLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${formatTimeSpan(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
 <ol class="locks">
@@ -133,15 +132,16 @@ ${pager(matching.length, page, pages, query)}
   );
 }
 
-/** Returns the title of the list of locks. It says "no problems" only if the banner above it also reports full protection. */
-function titleOf(found: readonly LockWithProblems[], { protection, isOutdated }: UiPageContent): string {
-  const locks = found.filter(({ lock }) => lock.row !== null).length;
-  const problems = found.reduce((sum, each) => sum + countProblems(each), 0);
-  if (locks === 0) return 'No locks';
-  if (problems > 0) return `${countWithNoun(locks, 'lock')}, ${countWithNoun(problems, 'problem')}`;
+/** Counts the listed rows. It says "no problems" only if the banner above it also reports full protection. */
+function titleOf(listed: readonly LockWithProblems[], { protection, isOutdated }: UiPageContent): string {
+  if (listed.length === 0) return 'No locks';
+  const deleted = listed.filter(({ lock }) => lock.row === null).length;
+  const locks = `${countWithNoun(listed.length, 'lock')}${deleted === 0 ? '' : `, ${deleted} deleted`}`;
+  const troubled = listed.filter((each) => countProblems(each) > 0).length;
+  if (troubled > 0) return `${locks}, ${troubled} with a problem`;
   const { verdict, lockedOut, notice } = protection;
   const isWell = verdict.answer === 'yes' && lockedOut.length === 0 && notice == null && isOutdated !== true;
-  return `${countWithNoun(locks, 'lock')}${isWell ? ', no problems' : ''}`;
+  return `${locks}${isWell ? ', no problems' : ''}`;
 }
 
 function matchesSearch({ namespace, name, now, entries }: LockShownInUi, query: Query): boolean {
@@ -154,9 +154,14 @@ function matchesSearch({ namespace, name, now, entries }: LockShownInUi, query: 
   return [now.holder, ...holders].some((each) => each?.toLowerCase().includes(query.holder));
 }
 
-function hasProblem(found: LockWithProblems, problem: string): boolean {
-  if (problem === '') return true;
-  return problem === 'any' ? countProblems(found) > 0 : found.problems.includes(problem);
+/** Such locks are listed only if they have a finding or a rejection, or the user asks for them. */
+const hiddenLabels = ['excluded', 'deleted'];
+
+function isListed(found: LockWithProblems, { problem, lock, holder }: Query): boolean {
+  const label = protectionLabel(found.lock.row);
+  if (problem === '')
+    return lock + holder !== '' || found.problems.length > 0 || !hiddenLabels.includes(label);
+  return problem === 'any' ? countProblems(found) > 0 : [label, ...found.problems].includes(problem);
 }
 
 function filters({ lock, holder, problem, window }: Query): string {
@@ -175,40 +180,41 @@ ${input('Holder', 'holder', holder, 'orders-0')}
 }
 
 function problemLinks(found: readonly LockWithProblems[], query: Query): string {
-  const links = ['', 'any', ...Object.values(outcomeLabels), ...findingCodes].map((problem) => {
-    const name = problem === 'any' ? 'any problem' : problem || 'all';
-    const count = found.filter((each) => hasProblem(each, problem)).length;
-    const current = problem === query.problem;
-    if (count === 0 && !current && problem !== '') return '';
-    const address = urlOf('/', { ...query, problem, page: 1 });
-    return `<a class="${problem}" href="${escapeHtml(address)}"${current ? ' aria-current="true"' : ''}>${name} <b>${count}</b></a>`;
-  });
+  const links = ['', 'any', ...Object.values(outcomeLabels), ...findingCodes, ...hiddenLabels].map(
+    (problem) => {
+      const name = problem === 'any' ? 'any problem' : problem || 'overview';
+      const count = found.filter((each) => isListed(each, { ...query, problem })).length;
+      const current = problem === query.problem;
+      if (count === 0 && !current && problem !== '') return '';
+      const address = urlOf('/', { ...query, problem, page: 1 });
+      return `<a class="${problem}" href="${escapeHtml(address)}"${current ? ' aria-current="true"' : ''}>${name} <b>${count}</b></a>`;
+    },
+  );
   return `<nav class="problems" aria-label="Problems">${links.join('')}</nav>`;
 }
 
-/** Says for which part of the chosen time window lockwarden's logs, and so its rejections, are available. */
-function seenIn({ seen, nowMs }: UiPageContent, { window }: Query): string {
-  const toMs = nowMs - (nowMs % redrawEveryMs);
-  return renderLogCoverageHtml(
-    computeReportTimeCoverage({ fromMs: toMs - timeWindowLengthMs(window), toMs }, seen),
-  );
+function notes(content: UiPageContent): string {
+  const watch = `<p class="seen">${describeWatch(content)}</p>`;
+  if (content.caveats.length === 0) return watch;
+  const items = content.caveats.map((caveat) => `<li>${escapeHtml(caveat)}</li>`).join('');
+  return `${watch}<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details>`;
 }
 
-function notes({ caveats }: UiPageContent): string {
-  if (caveats.length === 0) return '';
-  const items = caveats.map((caveat) => `<li>${escapeHtml(caveat)}</li>`).join('');
-  return `<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details>`;
-}
-
-function lockRow(lock: LockShownInUi, problems: readonly string[], period: TimePeriod, query: Query): string {
-  const { lockKind, namespace, name, now, row } = lock;
-  const holder = now.holder ?? (row === null ? 'deleted' : 'nobody');
+function lockRow(
+  lock: LockShownInUi,
+  problems: readonly string[],
+  timeline: LockTimeline,
+  query: Query,
+): string {
+  const { lockKind, namespace, name, now } = lock;
+  const holder = now.holder ?? 'nobody';
   const chips = problems.map((each) => `<i class="${each}">${each}</i>`).join(' ');
   return `<li><a href="${escapeHtml(urlOf(pathOf(lock), query))}">
 <span class="name"><b>${escapeHtml(name)}</b><small>${escapeHtml(lockKind.toLowerCase())} in ${escapeHtml(namespace)}</small></span>
 <span class="holder${now.holder === null ? ' none' : ''}" title="${escapeHtml(holder)}"><span>${escapeHtml(holder.slice(0, -tailLength))}</span><span>${escapeHtml(holder.slice(-tailLength))}</span></span>
+<span class="protection">${protectionLabel(lock.row)}</span>
 <span class="chips">${chips}</span>
-${renderOneRowTimelineSvg(lockTimelineForPeriod(lock, period))}</a></li>`;
+${renderOneRowTimelineSvg(timeline)}</a></li>`;
 }
 
 function pager(count: number, page: number, pages: number, query: Query): string {
@@ -231,7 +237,7 @@ export function renderLockDetailPage(
   const lock = content.locks.find((each) => pathOf(each) === path);
   if (lock === undefined) return null;
   const query = parseQuery(params);
-  const history = lockTimelineForPeriod(lock, periodToDraw([lock], query.window, content.nowMs));
+  const history = lockTimelineForPeriod(lock, periodToDraw([lock], query.window, content), content);
   const linkTo = (refusal: string): string => `${urlOf(path, query, { refusal })}#story`;
   const newestFirst = history.rejections.toReversed();
   const selected =
@@ -241,14 +247,13 @@ export function renderLockDetailPage(
     content,
     `<p class="back"><a rel="up" href="${escapeHtml(urlOf('/', query))}">All locks</a></p>
 <div id="live">
-<h1>${escapeHtml(lock.name)} <small>${escapeHtml(lock.lockKind.toLowerCase())} in ${escapeHtml(lock.namespace)}</small></h1>
+<h1>${escapeHtml(lock.name)} <small>${escapeHtml(lock.lockKind.toLowerCase())} in ${escapeHtml(lock.namespace)}</small> <small>· ${protectionLabel(lock.row)}</small></h1>
 <p class="state">${stateOf(lock, content)}</p>
 ${findings(lock)}
-${seenIn(content, query)}
 ${notes(content)}
 <div class="wide">${renderTimelineSvgFigure(history, linkTo)}</div>
 ${narrowFigure(history)}
-${selected === undefined ? '<p class="none">No rejections in the time that was seen.</p>' : rejectionSection(newestFirst, selected, lock, linkTo)}
+${selected === undefined ? '' : rejectionSection(newestFirst, selected, lock, linkTo)}
 <h2>Holders</h2>
 ${renderHolderHistoryTable(history)}
 </div>`,

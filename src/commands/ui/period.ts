@@ -1,7 +1,12 @@
 /** Computes the time range that the timelines of `lockwarden ui` show, without any I/O. */
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
-import type { TimePeriod } from '../../features/summary/coverage.ts';
-import { uiLogHistoryWindowMs, type LockShownInUi } from './live-locks.ts';
+import { subtractPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
+import {
+  protectionLabel,
+  uiLogHistoryWindowMs,
+  type LockShownInUi,
+  type UiPageContent,
+} from './live-locks.ts';
 
 /** The periods that a timeline can show, keyed by their name in the URL. `auto` shows the last hour from its oldest event on. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
@@ -18,7 +23,7 @@ export const timeWindowLengthMs = (window: string): number =>
   selectableTimeWindows[window]?.[0] ?? uiLogHistoryWindowMs;
 
 /** LIMIT: the timelines advance at this interval, because a drawing that moves more often is distracting. */
-export const redrawEveryMs = 5_000;
+const redrawEveryMs = 5_000;
 /** LIMIT: the automatic time window grows in steps of this length, so that the timeline's scale does not change at every refresh. */
 const stepMs = 30_000;
 /**
@@ -27,31 +32,59 @@ const stepMs = 30_000;
  */
 const creationSlackMs = 3_000;
 
-export function periodToDraw(locks: readonly LockShownInUi[], window: string, nowMs: number): TimePeriod {
-  const toMs = Math.ceil(nowMs / redrawEveryMs) * redrawEveryMs;
+type Seen = Pick<UiPageContent, 'nowMs' | 'seen' | 'watched'>;
+
+function watchedSinceMs({ nowMs, seen, watched = [] }: Seen): number {
+  const sinceMs = Math.min(nowMs, ...[...seen, ...watched].map(({ fromMs }) => fromMs));
+  return Math.max(sinceMs, nowMs - uiLogHistoryWindowMs);
+}
+
+/** The gaps are those of the logs, if any were read, because only they have the rejections. */
+export function describeWatch(content: Seen): string {
+  const { nowMs, seen, watched = [] } = content;
+  const fromMs = watchedSinceMs(content);
+  const since = new Date(fromMs);
+  const day = since.getUTCDate() === new Date(nowMs).getUTCDate() ? '' : ' yesterday';
+  const gaps = subtractPeriods([{ fromMs, toMs: nowMs }], seen.length > 0 ? seen : watched);
+  return `Watched since ${since.toISOString().slice(11, 16)} UTC${day}${gaps.length > 0 ? ', with gaps' : ''}`;
+}
+
+export function periodToDraw(locks: readonly LockShownInUi[], window: string, content: Seen): TimePeriod {
+  const toMs = Math.ceil(content.nowMs / redrawEveryMs) * redrawEveryMs;
   const fromMs = toMs - timeWindowLengthMs(window);
-  const oldestMs = locks
-    .flatMap(({ createdMs, now, entries }) => [
-      createdMs,
-      now.sinceMs,
-      now.expiredMs,
-      ...entries.map(({ atMs }) => atMs),
-    ])
-    .reduce<number>(
-      (oldest, atMs) => (atMs != null && atMs >= fromMs ? Math.min(oldest, atMs) : oldest),
+  if (window !== 'auto') return { fromMs, toMs };
+  const oldestOf = (times: readonly (number | null | undefined)[]): number =>
+    times.reduce<number>(
+      (oldest, ms) => (ms != null && ms >= fromMs ? Math.min(oldest, ms) : oldest),
       Infinity,
     );
-  if (window !== 'auto' || oldestMs === Infinity) return { fromMs, toMs };
+  const loggedMs = oldestOf(locks.flatMap(({ entries }) => entries.map(({ atMs }) => atMs)));
+  const eventMs = oldestOf([
+    loggedMs,
+    ...locks.flatMap(({ createdMs, now }) => [createdMs, now.sinceMs, now.expiredMs]),
+  ]);
+  const oldestMs = Math.min(
+    loggedMs,
+    Math.max(watchedSinceMs(content), eventMs === Infinity ? fromMs : eventMs),
+  );
   const steps = Math.ceil((Math.max(0, toMs - oldestMs) + redrawEveryMs) / stepMs);
   return { fromMs: Math.max(fromMs, toMs - steps * stepMs), toMs };
 }
 
-/** Nothing is drawn before the lock's creation, unless the logs show an earlier object of the same name. */
+/** Nothing is drawn before the lock was first seen, or before its creation unless the logs show an earlier object of the same name. */
 export function lockTimelineForPeriod(
   { entries, now, observed, createdMs = null, ...lock }: LockShownInUi,
   period: TimePeriod,
+  { seen, watched = [] }: Seen,
 ): LockTimeline {
   const isFirst = createdMs !== null && entries.every(({ atMs }) => atMs >= createdMs - creationSlackMs);
   const fromMs = isFirst ? Math.max(period.fromMs, createdMs) : period.fromMs;
-  return { ...lockTimelineOf(lock, entries, { ...period, fromMs }, now, observed), fromMs: period.fromMs };
+  // The logs say nothing about an excluded lock.
+  const gaps = subtractPeriods(
+    [period],
+    protectionLabel(lock.row) === 'excluded' ? watched : [...seen, ...watched],
+  );
+  const timeline = lockTimelineOf(lock, entries, { ...period, fromMs }, now, observed, gaps);
+  const spans = timeline.spans.filter(({ kind }, index) => index > 0 || kind !== 'unknown');
+  return { ...timeline, spans, fromMs: period.fromMs };
 }

@@ -5,7 +5,7 @@
 import { emptyDiagnosisEvidence, type LockLossCause } from '../../features/diagnosis/evidence.ts';
 import { addLockLossToEvidence, type LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
 import { lockLossIncidentsInEvidence, type LockLossIncident } from '../../features/diagnosis/incident.ts';
-import type { TimePeriod } from '../../features/summary/coverage.ts';
+import { clipPeriodsToBounds, type TimePeriod } from '../../features/summary/coverage.ts';
 import {
   parseLoggedHolderChange,
   type LockLogEntry,
@@ -23,7 +23,7 @@ import {
 } from './sightings.ts';
 
 export interface TimelineSpan extends TimePeriod {
-  /** `unknown`: the holder changed, but the change is not in the logs. */
+  /** `unknown`: the time was not seen, or the holder changed and the change is not in the logs. */
   readonly kind: 'held' | 'free' | 'unknown';
   readonly holder: string | null;
   /** If not, the span may have begun earlier or ended later. */
@@ -57,13 +57,14 @@ export interface CurrentHolder {
 type Entries = readonly LockLogEntry[];
 type Losses = readonly LockLossWithFacts[];
 
-/** `entries` and `losses` must all be about `lock`. `now` is the holder at the end of the period. */
+/** `entries` and `losses` must all be about `lock`. `now` is the holder at the end of the period. `gaps` were not seen. */
 export function lockTimelineOf(
   lock: LoggedLockName,
   entries: Entries,
   asked?: TimePeriod,
   now?: CurrentHolder,
   losses: Losses = [],
+  gaps: readonly TimePeriod[] = [],
 ): LockTimeline {
   const stored = withoutFailedCreations(entries);
   const incidents = diagnose(stored, losses);
@@ -79,7 +80,7 @@ export function lockTimelineOf(
   if (now) addCurrentHolder(logged, now, period);
   else extendLast(logged, toMs, false);
   const spans = vacancies
-    .reduce(withVacancy, logged)
+    .reduce(withVacancy, withoutGuesses(logged, gaps))
     // An empty span with an exact start stays, so that a very brief holder still appears.
     .filter((span) => span.toMs > span.fromMs || span.isFromKnown)
     .filter((span) => span.toMs >= fromMs && span.fromMs <= toMs)
@@ -164,6 +165,26 @@ function addCurrentHolder(spans: TimelineSpan[], now: CurrentHolder, { fromMs, t
   const untilMs = Math.max(last.fromMs, Math.min(toMs, now.expiredMs ?? toMs));
   extendLast(spans, untilMs, true);
   if (untilMs < toMs) spans.push({ ...spanFrom(untilMs, null, true), toMs, isToKnown: true });
+}
+
+/** Makes unseen time unknown, except between two logged changes. */
+function withoutGuesses(spans: readonly TimelineSpan[], gaps: readonly TimePeriod[]): TimelineSpan[] {
+  const result: TimelineSpan[] = [];
+  const add = (part: TimelineSpan): void => {
+    if (part.kind === 'unknown' && result.at(-1)?.kind === 'unknown') extendLast(result, part.toMs, false);
+    else result.push(part);
+  };
+  for (const [index, span] of spans.entries()) {
+    const isLogged = span.requester !== null && spans[index + 1]?.requester != null;
+    let rest = span;
+    for (const { fromMs, toMs } of isLogged ? [] : clipPeriodsToBounds(span, gaps)) {
+      if (fromMs > rest.fromMs || rest.requester !== null) add({ ...rest, toMs: fromMs, isToKnown: false });
+      add(unknownSpan(fromMs, toMs));
+      rest = { ...rest, fromMs: toMs, isFromKnown: false, pod: null, requester: null };
+    }
+    if (rest === span || rest.toMs > rest.fromMs) add(rest);
+  }
+  return result;
 }
 
 /** The time without a leader after an incident. */

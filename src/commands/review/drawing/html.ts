@@ -60,15 +60,11 @@ ${renderTimelineSvgFigure(timeline)}
 ${renderHolderHistoryTable(timeline)}
 <h2>Rejections</h2>
 ${timeline.rejections.length === 0 ? '<p>None.</p>' : rejectionTable(timeline)}
-${renderLogCoverageHtml(coverage)}
+<p class="seen">${describeReportTimeCoverage(coverage).map(escapeHtml).join('<br>')}</p>
 </main>
 </body>
 </html>
 `;
-}
-
-export function renderLogCoverageHtml(coverage: ReportTimeCoverage): string {
-  return `<p class="seen">${describeReportTimeCoverage(coverage).map(escapeHtml).join('<br>')}</p>`;
 }
 
 export const timelineCss = `

@@ -74,12 +74,11 @@ test.for(['not-installed', 'enforcing', 'older-release', 'without-permissions'])
       .join('\n')}\n`;
   };
   try {
-    // The logs are read in the background. The page's clock runs on, so its times are left out.
-    const settled = state in { enforcing: 1, 'older-release': 1 } ? /Seen: \d/ : /rejections are not known/;
+    // The logs are read in the background. The page's clock runs on, so the time of its start is left out.
+    const settled =
+      state in { enforcing: 1, 'older-release': 1 } ? /Watched since (?!12:)/ : /rejections are not known/;
     await expect.poll(lines, patience).toMatch(settled);
-    const text = (await lines())
-      .replaceAll(/\d{4}-[-\dT:]{14}Z/g, 'TIME')
-      .replaceAll(/(?<=\d[hm]) \d{1,2}[ms]/g, '');
+    const text = (await lines()).replace(/since 12:\d\d/, 'since NOW');
     await expect(text).toMatchFileSnapshot(`texts/ui-${state}.txt`);
   } finally {
     await ui.stop();

@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { processIoForReviewCommand } from '../../../../src/commands/cli/review-io.ts';
 import { renderLockDetailPage, renderLockListPage } from '../../../../src/commands/ui/page.ts';
-import { periodToDraw, lockTimelineForPeriod } from '../../../../src/commands/ui/period.ts';
+import { describeWatch, periodToDraw, lockTimelineForPeriod } from '../../../../src/commands/ui/period.ts';
 import { serveUi, type RunningUiServer } from '../../../../src/commands/ui/server.ts';
 import { kubeconfigText } from '../../kube-client/support/fake-api-server.ts';
 import { lease, t0 } from '../../inspect/support/leases.ts';
@@ -21,6 +21,9 @@ import { patience } from '../../../support/patience.ts';
 
 const leases = '/apis/coordination.k8s.io/v1/leases';
 const minutesAgo = (minutes: number): string => new Date(t0 - minutes * 60_000).toISOString();
+
+const node = { kind: 'Lease', namespace: 'kube-node-lease', name: 'node-1' } as const;
+const scheduler = { kind: 'Lease', namespace: 'kube-system', name: 'kube-scheduler' } as const;
 
 let folder: string;
 let cluster: Cluster;
@@ -36,10 +39,12 @@ beforeAll(async () => {
   const others = Array.from({ length: 998 }, (_, index) =>
     lease({ kind: 'Lease', namespace: `n${index % 100}`, name: `l${index}` }),
   );
-  cluster.lists.set(leases, [...cluster.lists.get(leases), ...others]);
+  cluster.lists.set(leases, [...cluster.lists.get(leases), ...others, lease(node), lease(scheduler)]);
   const rejection = { reviewUid: 'review-1', wouldBeHolder: '<script>alert(1)</script>' };
   const log = [
+    changeLine('00:00:01', 'a-0', null, { time: minutesAgo(35), namespace: 'old', name: 'removed' }),
     changeLine('00:00:00', 'a-0', 'c-0', { time: minutesAgo(30) }),
+    changeLine('00:00:02', 'a-0', 'b-0', { time: minutesAgo(25), namespace: 'locktest-0123456789' }),
     rejectionLine('', { ...rejection, time: minutesAgo(20), holder: 'c-0' }),
     rejectionLine('', { ...rejection, time: minutesAgo(10), reviewUid: 'review-2', name: 'deleted' }),
     rejectionLine('', {
@@ -79,7 +84,7 @@ describe('lockwarden ui', () => {
   it('shows many locks by pages, those with problems first', async () => {
     const { status, body } = await get('/');
     expect(status).toBe(200);
-    expect(body).toContain('<h1>1000 locks, 1 problem</h1>');
+    expect(body).toContain('<h1>1001 locks, 1 deleted, 1 with a problem</h1>');
     expect(body).toContain('problem=rejected">rejected <b>2</b>');
     expect(rows(body)).toHaveLength(50);
     expect(rows(body).slice(0, 3).toSorted()).toEqual([
@@ -96,6 +101,10 @@ describe('lockwarden ui', () => {
   it.each([
     ['lock=team/', ['/lease/team/deleted', '/lease/team/orders', '/lease/team/payments']],
     ['holder=C-0', ['/lease/team/orders']],
+    ['problem=excluded', ['/lease/kube-node-lease/node-1', '/lease/kube-system/kube-scheduler']],
+    ['problem=deleted', ['/lease/old/removed', '/lease/team/deleted']],
+    ['lock=node-1', ['/lease/kube-node-lease/node-1']],
+    ['lock=locktest', []],
     ['holder=a-0&problem=rejected', ['/lease/team/deleted', '/lease/team/orders']],
     ['problem=expired', ['/lease/team/payments']],
     ['problem=recorded', ['/lease/team/orders']],
@@ -104,6 +113,58 @@ describe('lockwarden ui', () => {
   ])('filters by %s', async (query, expected) => {
     const found = rows((await get(`/?${query}`)).body).map((href) => href.replace(/\?.*/, ''));
     expect(found.toSorted()).toEqual(expected);
+  });
+
+  it('has as many rows behind each count as it says', async () => {
+    const links = [...(await get('/')).body.matchAll(/href="([^"]+)"[^>]*>([\w -]+) <b>(\d+)</g)];
+    const names = ['overview', 'any problem', 'rejected', 'recorded', 'expired', 'excluded', 'deleted'];
+    expect(links.map(([, , name]) => name)).toEqual(names);
+    for (const [, href = '', name, count] of links) {
+      const { body } = await get(href);
+      expect(body, name).toContain(`<h1>${count} lock`);
+      expect(rows(body), name).toHaveLength(Math.min(50, Number(count)));
+    }
+  });
+
+  it.each([
+    ['team/orders', 'not protected'],
+    ['node-1', 'excluded'],
+    ['team/deleted', 'deleted'],
+  ])('calls %s %s', async (lock, label) =>
+    expect((await get(`/?lock=${lock}`)).body).toContain(`<span class="protection">${label}</span>`),
+  );
+
+  it.each([
+    [[[600, 0]], [[60, -Infinity]], '11:50 UTC'],
+    [[], [[60, -Infinity]], '11:59 UTC'],
+    [
+      [
+        [600, 300],
+        [120, 0],
+      ],
+      [[60, -Infinity]],
+      '11:50 UTC, with gaps',
+    ],
+    [[], [[600, 60]], '11:50 UTC, with gaps'],
+    [[], [[200_000, -Infinity]], '12:00 UTC yesterday'],
+  ])('with logs of %j and a watch of %j seconds ago has watched since %s', (logs, watch, since) => {
+    const nowMs = Date.parse('2026-03-01T12:00:00Z');
+    const periods = (list: number[][]) =>
+      list.map(([from = 0, to = 0]) => ({ fromMs: nowMs - from * 1_000, toMs: nowMs - to * 1_000 }));
+    expect(describeWatch({ nowMs, seen: periods(logs), watched: periods(watch) })).toBe(
+      `Watched since ${since}`,
+    );
+  });
+
+  it('draws a holder only while it was watched', () => {
+    const now = { holder: 'a-0', sinceMs: t0 - 1_800_000, expiredMs: null };
+    const lock = { lockKind: 'Lease', namespace: 'team', name: 'old', row: null, entries: [], now };
+    const watched = [{ fromMs: t0 - 100_000, toMs: t0 - 40_000 }];
+    const content = { nowMs: t0, seen: [], watched };
+    const { spans } = lockTimelineForPeriod(lock, periodToDraw([lock], '1h', content), content);
+    expect(spans).toMatchObject([{ holder: 'a-0', ...watched[0] }, { kind: 'unknown' }]);
+    const fitted = periodToDraw([lock], 'auto', content);
+    expect(fitted.toMs - fitted.fromMs).toBe(120_000);
   });
 
   it('explains a rejection beside the history of its lock', async () => {
@@ -118,13 +179,13 @@ describe('lockwarden ui', () => {
   it('draws a lock as free once its lease has expired', async () => {
     const { body } = await get('/lease/team/payments');
     expect(body).toContain('<i class="expired">expired</i>');
-    expect(body).toMatch(/<rect class="free"[^>]*><title>\(nobody\)/);
+    expect(body).toMatch(/<rect class="free open"[^>]*><title>\(nobody\)/);
   });
 
   it('says at the top of each page that nothing protects the locks', async () => {
     for (const path of ['/', '/lease/team/orders'])
       expect((await get(path)).body).toMatch(
-        /<main>\n<section id="protection".*Not protected.*1000 not protected/,
+        /<main>\n<section id="protection".*Not protected.*1000 not protected, 2 excluded/,
       );
   });
 
@@ -140,9 +201,10 @@ describe('lockwarden ui', () => {
       createdMs,
       now,
     };
-    const fitted = periodToDraw([lock], 'auto', t0);
+    const content = { nowMs: t0, seen: [{ fromMs: 0, toMs: Infinity }] };
+    const fitted = periodToDraw([lock], 'auto', content);
     expect(fitted.toMs - fitted.fromMs).toBe(150_000);
-    const { fromMs, spans } = lockTimelineForPeriod(lock, periodToDraw([lock], '1h', t0));
+    const { fromMs, spans } = lockTimelineForPeriod(lock, periodToDraw([lock], '1h', content), content);
     expect(t0 - fromMs).toBeGreaterThan(3_590_000);
     expect(spans).toMatchObject([{ holder: 'a-0', fromMs: createdMs }]);
   });
@@ -176,7 +238,7 @@ describe('lockwarden ui', () => {
     };
     const none = new URLSearchParams();
     for (const body of [
-      renderLockListPage(snapshot, none),
+      renderLockListPage(snapshot, new URLSearchParams('problem=deleted')),
       renderLockDetailPage(snapshot, '/%3Cscript%3E/team/orders', none) ?? '',
     ]) {
       expect(body).toContain('<small>&lt;script&gt; in team</small>');

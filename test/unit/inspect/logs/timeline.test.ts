@@ -7,11 +7,16 @@ import { at, changeLine, rejectionLine } from '../support/log-lines.ts';
 
 /** Square brackets mark exact times. */
 function spansOf(...lines: readonly string[]): string {
+  return spansWithout([], ...lines);
+}
+
+function spansWithout(unseen: readonly (readonly [string, string])[], ...lines: readonly string[]): string {
+  const gaps = unseen.map(([from, to]) => ({ fromMs: Date.parse(at(from)), toMs: Date.parse(at(to)) }));
   const records = lines.flatMap((line) => parseLogLine(line)).filter((each) => typeof each !== 'string');
   const entries = records.filter((each) => each.kind === 'change' || each.kind === 'rejection');
   const observed = records.flatMap((each) => (each.kind === 'incident' ? [each.observed] : []));
   const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders' } as const;
-  const { spans } = lockTimelineOf(lock, entries, undefined, undefined, observed);
+  const { spans } = lockTimelineOf(lock, entries, undefined, undefined, observed, gaps);
   const time = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
   const texts = spans.map(
     ({ kind, holder, fromMs, toMs, isFromKnown, isToKnown }) =>
@@ -27,6 +32,27 @@ describe('the timeline of a lock', () => {
     expect(spansOf(taken, changeLine('03:02:00', 'a-0', null), changeLine('03:03:00', null, 'c'))).toBe(
       '(02:59:45 x 03:00:00] [03:00:00 a-0 03:02:00] [03:02:00 free 03:03:00] [03:03:00 c 03:03:15)',
     ));
+
+  it.each([
+    [
+      '02:00:00',
+      '02:59:50',
+      '(02:59:45 unknown 02:59:50) (02:59:50 x 03:00:00] [03:00:00 a-0 03:02:00] [03:02:00 c 03:02:15)',
+    ],
+    ['03:00:30', '03:01:00', '(02:59:45 x 03:00:00] [03:00:00 a-0 03:02:00] [03:02:00 c 03:02:15)'],
+    [
+      '03:02:05',
+      '03:02:10',
+      '(02:59:45 x 03:00:00] [03:00:00 a-0 03:02:00] [03:02:00 c 03:02:05) (03:02:05 unknown 03:02:10) (03:02:10 c 03:02:15)',
+    ],
+    [
+      '03:01:00',
+      '04:00:00',
+      '(02:59:45 x 03:00:00] [03:00:00 a-0 03:02:00] [03:02:00 c 03:02:00) (03:02:00 unknown 03:02:15)',
+    ],
+  ])('draws only what was logged into the unseen time from %s to %s', (from, to, spans) =>
+    expect(spansWithout([[from, to]], taken, changeLine('03:02:00', 'a-0', 'c'))).toBe(spans),
+  );
 
   it('shows a thief that never renewed the lock', () => {
     const stampMs = Date.parse(at('03:00:00')) - 300;
