@@ -80,8 +80,7 @@ groups:
         annotations:
           summary: A lock has no leader, because lockwarden rejects its candidates.
           description: >-
-            The programs of {{ $value }} locks do no work. `lockwarden status` names the lock and the command that ends this:
-            `lockwarden release NAME -n NAMESPACE --force --reason TEXT` if its holder is gone, or else `lockwarden suspend --reason TEXT`.
+            The programs of {{ $value }} locks do no work. `lockwarden status` names the lock, the rule and the next step.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockedout
       - alert: LockwardenSuspended
         expr: max by (cluster, namespace, user, reason, until) (lockwarden_suspension_info) == 1

@@ -81,21 +81,13 @@ export function releaseCommandLine({ kind, namespace, name }: LockRef, { force =
   return `lockwarden release ${kind.toLowerCase()}/${name} -n ${namespace}${force ? ' --force' : ''} --reason TEXT`;
 }
 
-/**
- * LIMIT: a rejection suggests `lockwarden release` only if the lease lasts at least this much longer. A shorter lease expires before
- * anybody has read the message and typed the command.
- */
-const worthReleasingMs = 60_000;
-
+/** Points a person who empties a live lock to the command that first checks the holder. */
 function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
-  const { write, expiry } = context;
-  // `lockwarden release` is not suggested to a writer that is already running it, or that is exempt and so is not rejected.
+  const { write } = context;
   if ((write.releaseReason ?? '') !== '' || requesterMayBreakRules(context)) return '';
-  if (clause === 'U11' && write.requester.pod === null)
-    return `to free it by hand: ${releaseCommandLine(write.lock)}`;
-  if (clause !== 'U15' || !isLeaseWithDurationAndTime(expiry)) return '';
-  const isLong = expiry.leaseDurationMs - expiry.ageMs.min >= worthReleasingMs;
-  return isLong ? `if its holder is dead: ${releaseCommandLine(write.lock)}` : '';
+  return clause === 'U11' && write.requester.pod === null
+    ? `to free it by hand: ${releaseCommandLine(write.lock)}`
+    : '';
 }
 
 /**

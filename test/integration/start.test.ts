@@ -105,7 +105,9 @@ describe('lockwarden start, kept running', () => {
           'review timeline lease/shop/orders --cluster': /2 holders/,
           'certs status': /^The certificates are in order/,
           'test shop.locktest.yaml --cluster': /1 passed/,
-          'diagnose -n demo': /^3 incidents[\s\S]*^Crashed: .*2 incidents[\s\S]*^HolderStalled: /m,
+          'diagnose -n demo':
+            /^3 incidents[\s\S]*^Crashed: .*2 incidents[\s\S]*^HolderStalled: [\s\S]*Leave the durations/m,
+          'review timeline lease/demo/orders --cluster': /^HolderStalled: [\s\S]*Leave the durations/m,
         };
         for (const [command, pattern] of Object.entries(expected)) {
           const output: unknown = expect.stringMatching(pattern);

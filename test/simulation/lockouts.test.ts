@@ -20,7 +20,7 @@ test.for([
       const [holder, candidate] = [stage.pod(), stage.pod()];
       for (let round = 0; round < 4; round += 1) await stage.hold(holder, holder.name, 'passes');
       await stage.applyPolicy(policy);
-      await stage.wait(15_000);
+      await stage.wait(stage.leaseMs / 2 + 2_000);
       await stage.hold(candidate, candidate.name, 'rejects for PrematureTakeover');
       await stage.wait(3_000);
       expect(reported()).toHaveLength(1);
@@ -36,6 +36,20 @@ test.for([
   ),
 );
 
+test('a holder that renews between steps of its work is no lockout during a long step', () =>
+  play(
+    async (scenario) => {
+      const stage = new Stage(scenario.cluster, 'team', 'a long step');
+      const [holder, thief] = [stage.pod(), stage.pod()];
+      for (let step = 0; step < 4; step += 1) await stage.hold(holder, holder.name, 'passes');
+      stage.betweenStepsMs = 7_000;
+      for (let attempt = 0; attempt < 7; attempt += 1)
+        await stage.hold(thief, thief.name, 'rejects for PrematureTakeover');
+      expect(scenario.own('ConfigMap', lockoutsConfigMapName)).toBeNull();
+    },
+    { replicas: 1 },
+  ));
+
 test('a single rejection leaves the gauge after 20 seconds, before the alert would fire', () =>
   play(
     async ({ cluster }) => {
@@ -43,7 +57,7 @@ test('a single rejection leaves the gauge after 20 seconds, before the alert wou
       const stage = new Stage(cluster, 'team', 'a lockout');
       const [holder, candidate] = [stage.pod(), stage.pod()];
       for (let round = 0; round < 4; round += 1) await stage.hold(holder, holder.name, 'passes');
-      await stage.wait(15_000);
+      await stage.wait(stage.leaseMs / 2 + 2_000);
       await stage.hold(candidate, candidate.name, 'rejects for PrematureTakeover');
       expect(await counted()).toBe(1);
       await stage.wait(21_000);

@@ -73,7 +73,7 @@ spec:
             severity: warning
         - alert: LockwardenLockedOut
           annotations:
-            description: "The programs of {{ "{{" }} $value }} locks do no work. `lockwarden status` names the lock and the command that ends this: `lockwarden release NAME -n NAMESPACE --force --reason TEXT` if its holder is gone, or else `lockwarden suspend --reason TEXT`."
+            description: The programs of {{ "{{" }} $value }} locks do no work. `lockwarden status` names the lock, the rule and the next step.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockedout
             summary: A lock has no leader, because lockwarden rejects its candidates.
           expr: max by (cluster, namespace) (lockwarden_locked_out_locks) > 0

@@ -1,12 +1,11 @@
-/** Reads the policies, fences and permissions of locks that have lost a leader, on which the advice of `diagnose` depends. */
+/** Reads the policies and permissions of locks that have lost a leader, on which the advice of `diagnose` depends. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { ObjectApiLocation } from '../../kube-client/paths.ts';
 import { summarizePodProcesses } from '../../kube-client/pod-reports.ts';
 import { roleBindings } from '../../kube-client/resources.ts';
-import { parseLockRef, describeLock, type LockRef, type LockState } from '../../core/lock.ts';
+import { parseLockRef, type LockRef, type LockState } from '../../core/lock.ts';
 import { legacyLockKindAlsoHeld } from '../../features/failover/dual-lock.ts';
 import { readEarlyReleaseStopReason } from '../../features/failover/stop.ts';
-import { installedFences } from '../../features/fences/installed.ts';
 import { suspensionRoleBindingPlace } from '../../webhook/judge/suspension.ts';
 import type { LockLoss } from '../../features/diagnosis/evidence.ts';
 import { failoverClusterRoleName } from '../../features/diagnosis/remedy/early-release.ts';
@@ -14,8 +13,6 @@ import type {
   CurrentLockInCluster,
   EarlyReleasePrerequisites,
 } from '../../features/diagnosis/remedy/subject.ts';
-import { readAdmissionPolicies } from '../../inspect/cluster/fences.ts';
-import { canFencedAccountImpersonate } from '../../inspect/cluster/impersonation.ts';
 import { readObjectIfPermitted } from '../../inspect/cluster/installation.ts';
 import {
   lacksPermissionToReleaseLocks,
@@ -30,7 +27,6 @@ import { forEachConcurrently } from './for-each.ts';
  * that their policies were not read.
  */
 const namespacesMax = 100;
-const suspended = 'lockwarden is suspended';
 
 export async function readLockSettingsForRemedies(
   { client, ownNamespace }: { readonly client: KubeClient; readonly ownNamespace: string },
@@ -43,38 +39,14 @@ export async function readLockSettingsForRemedies(
     setups.set(namespace, await nullOnKubeError(readSetup(client, ownNamespace, namespace))),
   );
 
-  const fenced = await readFencedLocks(client, new Set(lost.map(({ lock }) => lock)));
   const stateOf = (lock: LockRef): LockState | null => cluster.locks.get(lock)?.last?.state ?? null;
   return (loss) => {
     const lock = parseLockRef(loss.lock);
     const state = stateOf(lock);
     const setup = setups.get(lock.namespace) ?? null;
-    const isFenced = fenced.has(loss.lock) && setup !== null && setup.obstacle !== suspended;
     const holder = holderPodIn(cluster, loss);
-    return state && { state, olderKind: legacyLockKindAlsoHeld(lock, stateOf), holder, setup, isFenced };
+    return state && { state, olderKind: legacyLockKindAlsoHeld(lock, stateOf), holder, setup };
   };
-}
-
-/**
- * Picks the locks that have a fence that is known to reject a former leader's writes. A fence does not count if the leader's ServiceAccount
- * may impersonate, because impersonation evades every fence.
- */
-async function readFencedLocks(client: KubeClient, locks: ReadonlySet<string>): Promise<ReadonlySet<string>> {
-  const admission = locks.size === 0 ? null : await nullOnKubeError(readAdmissionPolicies(client));
-  const fenced = new Set<string>();
-  await forEachConcurrently(
-    installedFences(admission?.policies ?? [], admission?.bindings ?? []),
-    async (fence) => {
-      const lock = describeLock({ kind: 'Lease', namespace: fence.namespace, name: fence.lock });
-      if (
-        fence.enforcement === 'Deny' &&
-        locks.has(lock) &&
-        (await canFencedAccountImpersonate(client, fence)) === false
-      )
-        fenced.add(lock);
-    },
-  );
-  return fenced;
 }
 
 function holderPodIn(cluster: ClusterEvidenceReader, loss: LockLoss): CurrentLockInCluster['holder'] {
@@ -105,7 +77,7 @@ async function readSetup(
   ]);
   if (policies.errors.length > 0) return null;
   const obstacle = isSuspended
-    ? suspended
+    ? 'lockwarden is suspended'
     : await nullOnKubeError(readEarlyReleaseStopReason(client, ownNamespace, namespace));
   return {
     policies: policies.store,

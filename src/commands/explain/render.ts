@@ -284,14 +284,12 @@ function takeoverSentence(
   const { outcome, messages, onlyIf } = takeover;
   const what = holder === null ? 'Acquiring it' : 'A takeover';
   const reasons = messages.map((message) => `\n  ${message}`).join('');
-  const hasEnded = holderProcess === 'ended';
-  const when = hasEnded ? 'Its holder’s process has ended, so free it' : 'If its holder is dead';
-  const byHand = holder === null ? '' : `\n${when}: ${releaseCommand}`;
+  const hasEnded = holder !== null && holderProcess === 'ended';
+  const byHand = hasEnded ? `\nIts holder’s process has ended, so free it: ${releaseCommand}` : '';
   if (outcome === 'Deny') return `${what} now would be rejected:${reasons}${byHand}`;
   const requirements = onlyIf.map((requirement) => `\n  ${requirement}`).join('');
   const unless = requirements === '' ? '' : `\nThe policy lets nobody take it unless${requirements}`;
-  if (outcome === 'Warn')
-    return `${what} now would pass, with a warning:${reasons}${unless}${hasEnded ? byHand : ''}`;
+  if (outcome === 'Warn') return `${what} now would pass, with a warning:${reasons}${unless}${byHand}`;
   if (outcome === 'Allow') return `${what} now would pass.${unless}`;
   if (unreadable !== null)
     return `lockwarden lets anybody replace it, but a client that cannot read it may not try.${unless}`;

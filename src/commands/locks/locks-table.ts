@@ -188,7 +188,10 @@ export class LocksPrinter {
     // `lockwarden release` is suggested if a holder's pod is gone: candidates must wait until the lease expires, but a person need not.
     const releasable = rows
       .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
-      .map((row) => `${nameOf(row)}: if its holder is dead, ${releaseCommandLine(row)}`);
+      .map(
+        (row) =>
+          `${nameOf(row)}: only if you know that its process has stopped: ${releaseCommandLine(row, { force: true })}`,
+      );
     const gaps = state === 'Running' ? whyLocksCanBeStolenLines(rows, nameOf) : [];
     const notes = [
       uncertainProtectionNote(listing),

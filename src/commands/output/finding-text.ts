@@ -67,7 +67,9 @@ export function formatFirstFindingsPerCode(
   const releasable = shown
     .filter(({ code, lock }) => code === 'pod-gone' && lock.startsWith('lease/') && !expired.has(lock))
     .map(({ lock }) =>
-      printable(`${lock}: if its holder is dead, ${releaseCommandLine(parseLockRef(lock))}`),
+      printable(
+        `${lock}: only if you know that its process has stopped: ${releaseCommandLine(parseLockRef(lock), { force: true })}`,
+      ),
     );
   const left = problems.length - shown.length;
   return [

@@ -122,7 +122,7 @@ function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boo
     unreadableLockWarning(history),
     missingLeaseTimingWarning(record),
     leaseTooShortWarning(record, settings.toleranceMs),
-    leaseTooLongWarning(history.lock, record),
+    leaseTooLongWarning(record),
     renewalAfterExpiryWarning(history.renewals, leaseMsOf(history)),
     clock && withConsequence(clock, history, settings),
     asked > 0 &&

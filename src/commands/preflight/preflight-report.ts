@@ -152,7 +152,7 @@ function whyAuditOnly(locks: readonly PreflightLockReport[], source: PreflightDa
   if (denied.length > 0)
     return {
       verdict: `lockwarden would have denied ${describeDenials(denied)} on ${countWithNoun(denied.length, 'lock')}.`,
-      advice: `${auditOnly}. Repair or exempt those clients, then enforce.`,
+      advice: `${auditOnly}. Find out why they were denied before you enforce.`,
     };
 
   const start = 'lockwarden would deny nothing that was seen, but';

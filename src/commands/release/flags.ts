@@ -4,13 +4,13 @@ import type { CliCommand } from '../cli/command.ts';
 
 const releaseHelp = `
 Examples:
-  lockwarden release lease/my-operator -n team --reason 'its node is off'
+  lockwarden release lease/my-operator -n team --reason 'its pod has ended'
   lockwarden release lease/my-operator -n team --reason 'it hangs' --force
   lockwarden release cm/legacy-lock -n team --reason 'left over' --dry-run
 
 A holder that renewed within its lease keeps the lock, unless its process is known to have ended, or --force is given: then there may be two leaders
-until the old one notices. It works while lockwarden is down, too. The exit code is 0 if the lock was released or is free, 3 if it is still held,
-1 if it could not be read or written, 2 for wrong usage or a lock that does not exist.`;
+until the old one notices. It works while lockwarden is down, too. The exit code is 0 if the lock was released or is free, 3 if it is still held or its holder
+has taken it back, 1 if a request failed, 2 for wrong usage or if there is no such lock with a readable record.`;
 
 export function addReleaseCommand(program: CliCommand): void {
   program

@@ -126,7 +126,7 @@ function requireLock({ state }: FetchedLockWithHolder, lock: LockRef): void {
   const { reading } = state;
   if (reading.kind === 'record') return;
   if (reading.kind === 'none') throw usageError(`${name} is not a lock: it has no election record`);
-  throw usageError(`${name} has an unreadable record (${reading.why}): correct it, or delete the object`);
+  throw usageError(`${name} has an unreadable record (${reading.why})`);
 }
 
 /**

@@ -44,7 +44,7 @@ export async function runReleaseCommand(
     const result = await freeLock(task, (notice) => io.stderr.write(describeNotice(notice)));
     const data = { lock, ...result, user: task.user.name, reason, force, dryRun };
     io.stdout.write(output === 'text' ? describeOutcome(result, task) : formatAsJsonOrYaml(data, output));
-    return result.outcome === 'Held' ? exitCodeForFindings : 0;
+    return result.outcome === 'Held' || isTakenBack(result) ? exitCodeForFindings : 0;
   });
 }
 
@@ -84,12 +84,11 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
   if (outcome === 'Held')
     return force
       ? `Next: \`lockwarden explain ${describeLock(lock)}\` shows its holder and its rules.`
-      : 'Next: stop its holder. Or use --force, and accept two leaders until the old one notices.';
+      : 'Next: add --force only if you know that its holder has stopped. Otherwise two may lead at once.';
   const stop = howToStop(was);
   if (isTakenBack(result))
     return `Next: it still runs, so another release would not help. To end its term, ${stop}.`;
-  if (nextHolder !== null)
-    return `Next: the old holder may work until it notices its loss. To end that, ${stop}.`;
+  if (nextHolder !== null) return 'If the old holder still runs, it may work until it notices its loss.';
   const risk = mayComeBack
     ? `If the old holder still runs, it may take the lock back. To prevent that, ${stop}.\n`
     : '';

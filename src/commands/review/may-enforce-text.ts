@@ -122,7 +122,7 @@ function nextStep(answer: EnforcementReadinessReport): string {
   if (isLogCoverageSufficient(coverage))
     return heldBackBy === null
       ? 'Ask somebody who may list policies and namespaces.'
-      : 'Restart the programs that elect a leader, or drain a node. Then ask again.';
+      : 'Ask again after the next rollout of a program that elects a leader.';
   const last = coverage.seen.at(-1);
   if (last === undefined && namespace !== null && isExcludedNamespace(namespace))
     return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
@@ -136,10 +136,9 @@ function nextStep(answer: EnforcementReadinessReport): string {
 
 function writerByWriter(refused: readonly WritesThatWouldBeRejected[]): string {
   return [
-    'Look at one writer at a time, because enforcing is meant to stop a thief:',
+    'To see why, look at one writer at a time:',
     ...refused.slice(0, writersMax).map(showCommand),
     ...(refused.length > writersMax ? ['  (-o wide has the UIDs of the others)'] : []),
-    'Repair a client that was wrong. If a write was right, that command says how to let it pass.',
   ].join('\n');
 }
 

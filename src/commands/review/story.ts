@@ -65,7 +65,7 @@ export function explainRejection(
       { title: 'Rule', sentences: [...rule(rejection)] },
       { title: 'Policy', sentences: [policy] },
       { title: 'How often', sentences: [...frequency(rejection, timeline)] },
-      { title: 'If wrong', sentences: [...advice(rejection)], lines: [...commands(rejection)] },
+      { title: 'If wrong', sentences: advice(rejection), lines: [...commands(rejection)] },
     ],
     record,
   };
@@ -188,8 +188,9 @@ function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): I
     yield `This lock had ${countWithNoun(countWrites(others), 'other violation')}: ${otherReasons.join(', ')}.`;
 }
 
-/** Advice for each rejection reason that a specific policy field causes, such as `leaseDuration` or `conditions`. */
-const fieldAdvice = {
+const adviceByReason = {
+  PrematureRecreation:
+    'Every honest candidate tries this once a held lock is deleted or emptied. Find out who did that.',
   LeaseDurationOutOfBounds:
     '`leaseDuration` of the policy bounds the lease: widen it, or have the client keep to it.',
   CandidateNotAllowed: 'Add the ServiceAccount to `candidates.serviceAccounts`, if it may take this lock.',
@@ -200,31 +201,15 @@ const fieldAdvice = {
     'lockwarden could not check the write in time, or an expression failed: look at its log and its load first.',
 };
 
-/** The rejection reasons for which `lockwarden release` is suggested, because the writer may have tried to replace a dead holder. */
-const releasable = ['PrematureTakeover', 'ForeignRelease'];
-const thefts = ['PrematureTakeover', 'PrematureRecreation'];
-
-function* advice(rejection: LoggedViolation): Iterable<string> {
-  const { reason, policy } = rejection.record;
-  if (isDuplicateIdentityRejection(rejection.record)) {
-    yield `The policy keeps this pod a standby, so that only one leads. ${sharedIdentityRemedy}`;
-    return;
-  }
-  if (Object.hasOwn(fieldAdvice, reason)) yield textAt(fieldAdvice, reason);
-  const setting = `rules: [{ reason: ${/^\w+$/.test(reason) ? reason : 'REASON'}, enforcement: Warn }]`;
-  const target = isPolicyRefString(policy) ? `\`${policy}\`` : 'a LockPolicy for this lock';
-  yield `To let such writes through while you look, say \`${setting}\` in ${target}.`;
-  if (isPolicyRefString(policy))
-    yield 'A more specific policy or a floor can override that, which `lockwarden explain` shows.';
-  if (thefts.includes(reason))
-    yield 'A taker that may cut in (a failover tool, an operator’s script) belongs in `exempt` instead.';
-  if (releasable.includes(reason)) yield '`lockwarden release` frees the lock of a holder that is dead.';
+function advice({ record }: LoggedViolation): readonly string[] {
+  if (isDuplicateIdentityRejection(record))
+    return [`The policy keeps this pod a standby, so that only one leads. ${sharedIdentityRemedy}`];
+  return [textAt(adviceByReason, record.reason) || 'These commands show more:'];
 }
 
-function* commands({ record: { lockKind, name, namespace, reason } }: LoggedViolation): Iterable<string> {
+function* commands({ record: { lockKind, name, namespace } }: LoggedViolation): Iterable<string> {
   const lock = `${quoteForShell(`${lockKind.toLowerCase()}/${name}`)} -n ${quoteForShell(namespace)}`;
   yield `lockwarden explain ${lock}`;
   yield `lockwarden review timeline ${lock} --cluster`;
   yield `kubectl get ${lock} -o yaml --show-managed-fields`;
-  if (releasable.includes(reason)) yield `lockwarden release ${lock} --reason TEXT`;
 }

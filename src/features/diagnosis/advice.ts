@@ -67,7 +67,9 @@ export const adviceByLockLossCause: Readonly<Record<LockLossCause, (around: Circ
       : `Repair ${admitter}, or exclude Leases from it.`;
   },
   TakenEarly: ({ loss }) =>
-    `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}.${ifCamel(loss)} lockwarden rejects such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
+    loss.releaseNote !== undefined
+      ? 'Nothing, if the release was intended.'
+      : `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}.${ifCamel(loss)} lockwarden rejects such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
   NoCandidate: () =>
     'Restart a pod only if it should lead. Make the program exit, or stand again, when it loses the lock. Its log shows whether it tries and is rejected.',
   ProbeFailed: () =>

@@ -157,11 +157,21 @@ export function addEvidenceFromHolderChange(
   const atMs = isLastRenewal ? Math.max(0, changedMs - (min + max) / 2) : changedMs;
   const end =
     newHolder === null
-      ? { releasedMs: changedMs, releaser: releaserOf(change), releaserPod: change.pod }
+      ? {
+          releasedMs: changedMs,
+          releaser: releaserOf(change),
+          releaserPod: change.pod,
+          ...releaseNoteOf(change),
+        }
       : { isElection: true, next: { holder: newHolder, atMs: changedMs } };
   evidence.losses.push(
     lockLossWithDefaults({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end, ...ownPodOf(change) }),
   );
+}
+
+function releaseNoteOf({ requester, releaseReason }: Change): Partial<LockLoss> {
+  if (releaseReason === null) return {};
+  return { releaseNote: printable(`${requester} freed it by hand: ${releaseReason}`, evidenceTextMaxLength) };
 }
 
 /**

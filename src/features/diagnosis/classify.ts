@@ -41,6 +41,7 @@ const rules = [
   explainedByOthers,
   unreachable,
   stall,
+  forcedRelease,
 ];
 
 /** Too uncertain to report if the Lease may not be an election, or its holder never led. */
@@ -119,6 +120,12 @@ function wasEmptiedAndTaken({ loss, leaseMs, dueMs, deletion }: Circumstances): 
 function bypassedRelease({ bypass, loss, deletion }: Circumstances): Found {
   if (!bypass || loss.ending !== 'released' || deletion) return null;
   return loss.next && loss.gaveUpMs !== null && loss.gaveUpMs > loss.next.atMs ? 'TakenEarly' : 'Unknown';
+}
+
+function forcedRelease({ loss, leaseMs }: Circumstances): Found {
+  const { releaseNote, releasedMs, isLastRenewal, atMs } = loss;
+  if (releaseNote === undefined || releasedMs === null || !isLastRenewal) return null;
+  return isLeaseLiveAtAge(releasedMs - atMs, leaseMs) ? 'TakenEarly' : null;
 }
 
 function handover({ loss, leaseMs, deletion, probeKill }: Circumstances): Found {

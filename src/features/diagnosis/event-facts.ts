@@ -49,6 +49,11 @@ export function addEvidenceFromKubernetesEvent(
     const pod = guessPodFromHolderIdentity(lock, holder);
     evidence.acquisitions.push({ lock, atMs, holder, pod, isElection: true, isLogged: false });
   }
+  if (reason === 'LockReleased' && lockLossSchema.shape.lock.safeParse(lock).success) {
+    const releaseNote = printable(message, evidenceTextMaxLength);
+    const release = { releasedMs: atMs, releaser: 'lockwarden', releaseNote } as const;
+    evidence.losses.push(lockLossWithDefaults({ lock, ending: 'freed', atMs, ...release }));
+  }
   if (kind === 'Pod') addStop(evidence, event, atMs, isGone(uid));
 }
 

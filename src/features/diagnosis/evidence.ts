@@ -142,6 +142,8 @@ export const lockLossSchema = z.object({
    */
   releaserPod: text.nullable().default(null),
   releaser: z.enum(['lockwarden', 'stranger', 'deleter']).nullable().default(null),
+  /** Who ran `lockwarden release`, and why. */
+  releaseNote: text.optional(),
   gaveUpMs: ms.nullable(),
   /** The period from the first to the last of the consecutive failed requests that the process logged. */
   failing: z.object(period).nullable().default(null),

@@ -116,7 +116,7 @@ function incidentOf(lockout: ObservedCandidateLockout): LockLossIncident {
     advice:
       endedAtMs === null
         ? remedy
-        : 'Nothing now: the rejections have stopped. `lockwarden review` shows them.',
+        : 'Nothing now: the rejections have stopped. `lockwarden review --cluster` shows them.',
     remedy: null,
   };
 }

@@ -118,7 +118,7 @@ function freedOf(loss: LockLoss): string {
   const when = at(loss.releasedMs ?? loss.atMs);
   // The sentence about a deleted lock does not say that somebody else deleted it, because the holder itself may have done so.
   if (loss.releaser === 'deleter') return `It was deleted${when}.`;
-  // The evidence does not tell a manual `lockwarden release` from a replica's automatic release, so the sentence names both.
+  if (loss.releaseNote !== undefined) return `It was released${when}. ${loss.releaseNote}.`;
   if (loss.releaser === 'lockwarden')
     return `It was released${when}, with \`lockwarden release\` or by fast failover; lockwarden’s log says by whom and why.`;
   return `Somebody else released it${when}.`;

@@ -89,8 +89,8 @@ export function rejectsCandidate({ dryRun, operation, after }: LockWrite, { outc
 }
 
 /**
- * LIMIT: a holder whose renewal interval is unknown counts as no longer working after this long without a renewal, or after half its lease
- * if that is longer. Nearly all holders renew more often, and a leaderless lock is to be reported within a minute.
+ * LIMIT: a holder whose renewal interval is unknown counts as working for this long after a renewal. Nearly all holders renew more often,
+ * and a leaderless lock is to be reported within a minute.
  */
 export const defaultRenewalOverdueAfterMs = 45_000;
 
@@ -120,13 +120,12 @@ function mayBeLed(
     history.renewTimes,
     isLeaseWithDurationAndTime(expiry) ? expiry.holder : lockRecordOf(write.before)?.holder,
   );
+  // Whatever its rhythm was, a holder may use half of its lease: some renew only between steps of their work.
+  if (expiry.verdict === 'live' && !isHidden && silentMs < expiry.leaseDurationMs / 2) return true;
   if (gapMs !== null) return silentMs < renewalOverdueAfterMs(gapMs);
   // A lock to which neither holder nor candidate gives a lease duration is a mutex, whose holder never renews.
   if (expiry.verdict === 'untimed' && lockRecordOf(write.after)?.leaseDurationMs == null) return true;
-  // While the holder's renewal interval is unknown, it is given at least half of its lease to renew, because holders of long leases may
-  // renew rarely.
-  const halfMs = expiry.verdict === 'live' && !isHidden ? expiry.leaseDurationMs / 2 : 0;
-  return silentMs < Math.max(defaultRenewalOverdueAfterMs, halfMs);
+  return silentMs < defaultRenewalOverdueAfterMs;
 }
 
 /**
@@ -164,26 +163,11 @@ export function describeLockoutOrigin(reason: string): string {
   return reason === 'PrematureRecreation' ? '; the lock was deleted or cut short while it was held' : '';
 }
 
-/**
- * The least drastic command that lets rejected candidates take a leaderless lock: releasing the lock if that is enough, or else suspending
- * lockwarden, which works for any rule.
- */
-export function commandToEndLockout({ lock, isReleasable }: Pick<Lockout, 'lock' | 'isReleasable'>): string {
+/** Each command comes with its condition, which only a person can check: a holder that is cut off may still work. */
+export function lockoutRemedy({ lock, isReleasable }: Pick<Lockout, 'lock' | 'isReleasable'>): string {
   return isReleasable === true
-    ? releaseCommandLine(parseLockRef(lock), { force: true })
-    : 'lockwarden suspend --reason TEXT';
-}
-
-/**
- * Advice for a lock that has no leader because lockwarden rejects its candidates, as a sentence that ends with a command. The command is
- * left to a person, who alone can rule out that a holder that is cut off still works.
- */
-export function lockoutRemedy(lockout: Pick<Lockout, 'lock' | 'isReleasable'>): string {
-  const lead =
-    lockout.isReleasable === true
-      ? 'If its last holder no longer runs, free the lock'
-      : `Correct the policy that \`lockwarden explain ${lockout.lock}\` names, or run`;
-  return `${lead}: ${commandToEndLockout(lockout)}`;
+    ? `Only if you know that its last holder has stopped: ${releaseCommandLine(parseLockRef(lock), { force: true })}`
+    : `Correct the policy that \`lockwarden explain ${lock}\` names. Only if no candidate can lead until then: lockwarden suspend --reason TEXT`;
 }
 
 /** Reads from the replicas' ConfigMap the recent reports of locks that have no leader because of lockwarden, the latest for each lock. */

@@ -9,7 +9,6 @@ import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
 import {
-  commandToEndLockout,
   lockoutEndMessage,
   lockoutMessage,
   lockoutShownByRejection,
@@ -168,7 +167,7 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
       )
         continue;
       this.#logged.set(each.lock, each);
-      logger.warn({ ...each, command: commandToEndLockout(each) }, lockoutMessage);
+      logger.warn({ ...each, command: 'lockwarden status' }, lockoutMessage);
     }
   }
 }

@@ -1,6 +1,6 @@
 /** The warnings of `preflight` and `locks` about misconfigured locks. Each function returns null if its warning does not apply. */
-import { protectedLeaseDurationMaxMs, type LockRecord, type LockRef } from '../../core/lock.ts';
-import { releaseCommandLine, formatDurationInSeconds } from '../../core/message.ts';
+import { protectedLeaseDurationMaxMs, type LockRecord } from '../../core/lock.ts';
+import { formatDurationInSeconds } from '../../core/message.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
 import type { LockHistory } from './lock-history.ts';
@@ -35,10 +35,10 @@ export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: numbe
 }
 
 /** Warns about a very long lease, because candidates would wait that long to replace a dead holder. */
-export function leaseTooLongWarning(lock: LockRef, held: LockRecord | null): string | null {
+export function leaseTooLongWarning(held: LockRecord | null): string | null {
   const leaseMs = held?.leaseDurationMs ?? 0;
   if (leaseMs <= protectedLeaseDurationMaxMs) return null;
-  return `its lease lasts ${formatTimeSpan(leaseMs)}, and candidates wait that long for a holder that has died: make it shorter. If this one is dead: ${releaseCommandLine(lock)}`;
+  return `its lease lasts ${formatTimeSpan(leaseMs)}, and candidates wait that long for a holder that has died: make it shorter`;
 }
 
 export function renewalAfterExpiryWarning(

@@ -106,7 +106,7 @@ describe('the message of a violation', () => {
     expect(message.endsWith('nnn...; [lockwarden U15 PrematureTakeover, built-in defaults]')).toBe(true);
   });
 
-  it('names the command that frees a lock if the wait is long, or a person tries to free it', () => {
+  it('names the command that frees a lock to a person who tries to free it, and not to a thief', () => {
     const command = 'lockwarden release lease/election -n team --reason TEXT';
     const after = (durationS: number) => {
       const before = stored(record({ holder: 'a', durationS }), t0, 'a');
@@ -114,8 +114,7 @@ describe('the message of a violation', () => {
       const write = update(before, stored(taken, t0 + 1000, 'b', before));
       return messageOf(write, facts({ observation: observedFor(1000) }));
     };
-    expect(after(60)).not.toContain('lockwarden release');
-    expect(after(61)).toContain(`; if its holder is dead: ${command}; [lockwarden U15`);
+    expect(after(600)).not.toContain('lockwarden release');
     const freed = stored(record({ holder: null }), t0 + 1000, 'jane', heldByA);
     const known = facts({
       observation: observedFor(1000),

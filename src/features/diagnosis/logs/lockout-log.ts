@@ -134,6 +134,7 @@ function lockoutsIn(
     const gapMs = Math.abs((first.freeAtMs ?? 0) - (before?.freeAtMs ?? Infinity));
     const patienceMs = Math.max(
       defaultRenewalOverdueAfterMs,
+      ((first.freeAtMs ?? 0) - first.atMs) / 2,
       gapMs < Infinity ? renewalOverdueAfterMs(gapMs) : 0,
     );
     const isLockout =

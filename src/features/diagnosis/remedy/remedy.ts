@@ -97,7 +97,7 @@ function planFor(
   fault: FaultDurationEstimate,
   subject: RemedyInputs,
 ): Omit<LockLossRemedy, 'steps'> & { readonly steps: Steps } {
-  const { program, present, live } = subject;
+  const { program, present } = subject;
   const harmful = whyLongerLeaseRisksSplitBrain(cause, subject);
   if (harmful !== null) return { durations: null, summary: harmful, steps: [] };
   const prospect = predictEarlyLockRelease(subject);
@@ -123,7 +123,6 @@ function planFor(
     doubtAbout(cause, subject.around),
     describeAdvisedElectionDurations(fault, durations),
     `But a leader that has lost its lock, as after a freeze, can then work on for up to ${formatDurationInSeconds(durations.renewDeadlineMs)}.`,
-    live?.isFenced === true && 'Its fence rejects only the writes that it covers.',
   ]);
   if (program !== null && Object.keys(program.settings).length === 0)
     return { durations, summary, steps: [stepForHardCodedDurations(program, subject)] };
@@ -188,15 +187,13 @@ function wasFault(cause: LockLossCause, around: Circumstances): boolean {
 
 /** Returns a caveat for the advised longer durations if the evidence does not show that a leader tried to renew; else null. */
 function doubtAbout(cause: LockLossCause, around: Circumstances): string | null {
-  const { loss, failures, end } = around;
+  const { loss, failures } = around;
   if (loss.ending === 'blocked')
     return failures.some(({ isAfterRead }) => isAfterRead)
       ? null
       : 'This helps only if the process was leading.';
   if (cause !== 'Unknown' || clearestFailure(around) !== null) return null;
-  return failures.length === 0 && loss.gaveUpMs === null && end === null
-    ? 'This helps only if the leader was alive, and not after a crash or a freeze.'
-    : 'This helps only if the leader’s requests failed, and not after a freeze.';
+  return 'This helps only if the leader’s requests failed, and not after a freeze.';
 }
 
 function podSteps({ deployed, program, around }: RemedyInputs, durations: LeaderElectionDurations): Steps {

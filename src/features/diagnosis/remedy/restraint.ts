@@ -26,20 +26,17 @@ const leastMargin = 1.2;
 
 /**
  * Returns the warning that a longer renew deadline would prolong a split brain, if the leader may have lost its lock by being frozen. Null
- * if nothing points to a freeze, or if a fence rejects a former leader's writes.
+ * if nothing points to a freeze. A fence changes nothing, because it rejects only the writes that it covers.
  */
-export function whyLongerLeaseRisksSplitBrain(
-  cause: LockLossCause,
-  { around, live }: RemedyInputs,
-): string | null {
-  const { loss, leaseMs, failures, isAudited } = around;
+export function whyLongerLeaseRisksSplitBrain(cause: LockLossCause, { around }: RemedyInputs): string | null {
+  const { loss, leaseMs, failures, isAudited, end } = around;
   const hasTried = failures.length > 0 && (loss.gaveUpMs ?? Infinity) <= loss.atMs + leaseMs;
-  const wasSilent = failures.length === 0 && isAudited;
+  const wasSilent = failures.length === 0 && (isAudited || (loss.gaveUpMs === null && end === null));
   const mayBeFrozen =
     cause === 'Unknown'
       ? hasGivenUpOnlyAfterTakeover(loss) || wasSilent
       : cause === 'HolderStalled' && !hasTried;
-  return mayBeFrozen && live?.isFenced !== true
+  return mayBeFrozen
     ? `${leave} A leader that was frozen works on without its lock until its renew deadline, so a longer deadline means a longer split brain.`
     : null;
 }

@@ -47,8 +47,6 @@ export interface CurrentLockInCluster {
   } | null;
   /** The policies and permissions for releasing this lock early; null if the user lacks permission to read the policies. */
   readonly setup: EarlyReleasePrerequisites | null;
-  /** Whether a fence is known to reject the writes of the lock's former holders. */
-  readonly isFenced: boolean;
 }
 
 export interface ClusterLookupsForRemedy {

@@ -102,7 +102,7 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
     'clock-off': isLockwardensOwnLock(view, inputs.ownNamespace)
       ? null
       : holderClockSkewWarning(history, ' (--watch can prove it)'),
-    durations: leaseTooLongWarning(view, held) ?? (settings && timed && durations(timed, settings, history)),
+    durations: leaseTooLongWarning(held) ?? (settings && timed && durations(timed, settings, history)),
     untimed:
       settings !== null && leaseless === null && view.lease === 'untimed'
         ? missingLeaseTimingWarning(held)

@@ -144,23 +144,16 @@ it('checks the early release against the lock, the policies and the suspension o
   expect(await remedy()).toContain('because the policies were not read');
 });
 
-it.each([
-  ['orders', 'Deny', false, 'may not', true],
-  ['orders', 'Warn', false, 'may not', false],
-  ['other', 'Deny', false, 'may not', false],
-  ['orders', 'Deny', true, 'may not', false],
-  ['orders', 'Deny', false, 'may', false],
-  ['orders', 'Deny', false, 'unknown', false],
-] as const)('counts on a fence for %s in %s (suspended: %s; impersonation: %s): %s', async (...row) => {
-  const [lock, enforcement, isSuspended, permission, isFenced] = row;
-  for (const object of fencePolicyAndBindings({ ...fence, lock, enforcement }))
-    cluster.lists.set(admissionCollectionPathOf(object), [object]);
-  setImpersonation(cluster, permission);
+it('gives the same advice with and without a fence, as `review timeline` knows of none', async () => {
   cluster.objects.set('/api/v1/namespaces/team', { metadata: { name: 'team' } });
-  if (isSuspended) cluster.objects.set(objectPath(suspensionRoleBindingPlace('lockwarden-system')), {});
   cluster.lists.set(leases, [leaseObject(orders, { holder: 'a_1', renewed: -120, acquired: -600 })]);
   cluster.lists.set(pods, [podObject('a', { ended: { at: -108, exitCode: 1 } })]);
-  expect((await report()).incidents[0]?.advice.includes('Its fence rejects')).toBe(isFenced);
+  const advice = (await report()).incidents[0]?.advice;
+  expect(advice).toContain('renew deadline');
+  for (const object of fencePolicyAndBindings({ ...fence, lock: 'orders', enforcement: 'Deny' }))
+    cluster.lists.set(admissionCollectionPathOf(object), [object]);
+  setImpersonation(cluster, 'may not');
+  expect((await report()).incidents[0]?.advice).toBe(advice);
 });
 
 describe('a lock whose last pod is gone', () => {

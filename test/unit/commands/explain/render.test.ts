@@ -25,7 +25,6 @@ describe('explain', () => {
       },
     ],
     ['\nFences are not known.\n', { limits: [{ consequence: 'fences are not known', error: null }] }],
-    [`\nIf its holder is dead: ${command}\n`, {}],
     [`\nIts holder’s process has ended, so free it: ${command}\n`, { holderProcess: 'ended' }],
   ])('says %j', (text, situation) =>
     expect(renderExplanation(explained([], situation), 'table')).toContain(text),
@@ -36,6 +35,7 @@ describe('explain', () => {
     ['If its holder died now', { holderProcess: 'ended' }],
     [/Nobody holds it|anybody may acquire/, { state: unreadable }],
     ['While lockwarden is down', { whileDown: 'Unknown' }],
+    [command, {}],
     [command, { afterMs: 20_000 }],
   ])('omits %s', (text, situation) =>
     expect(renderExplanation(explained([], situation), 'table')).not.toMatch(text),

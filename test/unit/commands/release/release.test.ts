@@ -16,7 +16,7 @@ const rejection = failure(403, 'Forbidden', 'denied the request: no; [lockwarden
 const userInfo = { username: 'jane', groups: ['ops', 'system:authenticated'] };
 
 let cluster: Cluster;
-/** Answers to the next writes, and the lock after each. Later writes succeed. */
+/** Answers to the next writes, and the lock after each. Later writes succeed, and `next-0` takes the lock. */
 let answers: (readonly [number, object, Written?])[];
 let writes: Asked[];
 
@@ -27,6 +27,8 @@ const { kubeconfig } = clusterPerTest((started) => {
     else {
       const [status, body, next] = answers.shift() ?? [200, {}];
       if (next !== undefined) store(next);
+      else if (status === 200 && asked.method === 'PUT' && !asked.url.searchParams.has('dryRun'))
+        store({ holder: 'next-0' });
       writes.push(asked);
       asked.reply(status, body);
     }
@@ -155,6 +157,7 @@ describe('lockwarden release', () => {
       expect((await run({ force: true })).exitCode).toBe(0);
       expect(writes[1]?.headers).not.toHaveProperty('impersonate-user');
 
+      store(live);
       answers = [forbidden, [403, rejection]];
       const { exitCode, text } = await run({ force: true });
       expect(exitCode).toBe(3);
@@ -207,13 +210,18 @@ describe('lockwarden release', () => {
   });
 
   it.each([
-    ['a-0', /^\S+ was released, but the same holder has taken it back\.\n[^]*stop its process\.\n$/],
-    ['b-0', /^\S+ was freed by jane, and `b-0` has taken it\.\n[^]*may work until it notices/],
-  ])('says that %s has taken the lock after a forced release', async (holder, said) => {
-    store(live);
-    answers = [[200, {}, { holder }]];
-    expect((await run({ force: true })).text).toMatch(said);
-  });
+    ['a-0', 3, /^\S+ was released, but the same holder has taken it back\.\n[^]*stop its process\.\n$/],
+    ['b-0', 0, /^\S+ was freed by jane, and `b-0` has taken it\.\n[^]*may work until it notices/],
+  ])(
+    'says that %s has taken the lock after a forced release, and exits with %i',
+    async (holder, code, said) => {
+      store(live);
+      answers = [[200, {}, { holder }]];
+      const { text, exitCode } = await run({ force: true });
+      expect(text).toMatch(said);
+      expect(exitCode).toBe(code);
+    },
+  );
 
   it('says that nobody has taken the lock only if it has watched', async () => {
     store(live);

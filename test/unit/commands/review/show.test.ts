@@ -37,7 +37,7 @@ describe('lockwarden review show', () => {
     expect(text.slice(0, text.indexOf('\n# ')).split('\n').length).toBeLessThan(30);
   });
 
-  it('names the writer, the holder, the evidence, the rule, the repeats and a remedy', async () => {
+  it('names the writer, the holder, the evidence, the rule and the repeats', async () => {
     const chapters = await chaptersOf(...night);
     expect(chapters).toMatchObject({
       Who: 'The write came from the pod `b-0` (uid pod-b) as serviceaccount team/candidate. The replica `replica-0` checked it.',
@@ -53,7 +53,15 @@ describe('lockwarden review show', () => {
       'docs/semantics.md, U15: “live → another holder: rejected (`PrematureTakeover`)”',
     );
     expect(chapters['How often']).toMatch(/42 times in the same way.*ForeignRelease/);
-    expect(chapters['If wrong']).toContain('rules: [{ reason: PrematureTakeover, enforcement: Warn }]');
+  });
+
+  it.each([
+    ['PrematureTakeover', /^These commands show more/],
+    ['PrematureRecreation', /^Every honest candidate .* deleted/],
+  ])('advises neither a release nor weaker rules for %s', async (reason, advice) => {
+    const chapters = await chaptersOf(rejection({ reason }));
+    expect(chapters['If wrong']).toMatch(advice);
+    expect(chapters['If wrong']).not.toMatch(/exempt|Warn|release/);
   });
 
   it('gives the reason of a `lockwarden release`, whether it came later or was the write itself', async () => {
@@ -82,7 +90,7 @@ describe('lockwarden review show', () => {
     expect(chapters['Tried']).toMatch(/^It tried to UPDATE the lock,/);
     expect(chapters['Evidence']).toBe('No promise with a time stood in the way.');
     expect(chapters['Rule']).toContain(`${word}: not known to this version. The client was told`);
-    expect(chapters['If wrong']).toMatch(/^To let such writes through/);
+    expect(chapters['If wrong']).toMatch(/^These commands show more:/);
   });
 
   it.each([

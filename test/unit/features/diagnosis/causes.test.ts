@@ -293,7 +293,8 @@ describe('lockwarden’s records', () => {
     ['TakenEarly', 'a sibling of its holder', a, { pod: b }],
     ['TakenEarly', 'the next holder', 'anonymous', { pod: b }],
     ['Released', 'a holder on the network of its node', 'node-1_0b7f', { pod: a }],
-    ['Unknown', 'lockwarden', a, { pod: 'lockwarden-0', releaseReason: 'DeadHolder' }],
+    ['Unknown', 'lockwarden', a, { pod: 'lockwarden-0', requester: 'system:serviceaccount:x:lockwarden' }],
+    ['TakenEarly', '`release --force`', a, { pod: null, releaseReason: 'it hangs' }],
   ])('give %s if the lock is emptied by %s', (cause, _, holder, by) => {
     const evidence = emptyDiagnosisEvidence();
     addEvidenceFromHolderChange(

@@ -51,7 +51,9 @@ it('finds a candidate that may not create a deleted lock', async () => {
 });
 
 it('tells a silent holder from one that renews while a thief is rejected', async () => {
-  expect(await incidentsOf(every(2, 50).map((seconds) => takeover(seconds, 0)))).toMatchObject(lasting);
+  const silentFor = (total: number) => incidentsOf(every(2, total).map((seconds) => takeover(seconds, 0)));
+  expect(await silentFor(290)).toEqual([]);
+  expect(await silentFor(310)).toMatchObject(lasting);
   for (const gap of [2, 26])
     expect(await incidentsOf(every(2, 200).map((each) => takeover(each + 1, each - (each % gap))))).toEqual(
       [],

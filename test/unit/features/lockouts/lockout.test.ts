@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { Expiry } from '../../../../src/core/expiry.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
-import { commandToEndLockout, lockoutShownByRejection } from '../../../../src/features/lockouts/lockout.ts';
+import { lockoutRemedy, lockoutShownByRejection } from '../../../../src/features/lockouts/lockout.ts';
 import { heldByA, record, stored, t0, update } from '../../../support/locks.ts';
 
 const write = update(heldByA, stored(record({ holder: 'b' }), t0, 'b'));
@@ -34,17 +34,19 @@ function commandFor(
     renewTimes,
     unchangedMs: 1_000 * unchanged,
   });
-  return lockout && commandToEndLockout(lockout);
+  return lockout && lockoutRemedy(lockout);
 }
 
-const release: unknown = expect.stringMatching(/^lockwarden release lease\/election -n team .*--force/);
+const release: unknown = expect.stringMatching(
+  /^Only if you know .* has stopped: lockwarden release lease\/election -n team .*--force/,
+);
 
 it.each([
   ['PrematureRecreation', [0, 2, 4], 12, 14],
   ['PrematureRecreation', [0, 0, 26], 48, 50],
   ['PrematureRecreation', [0, 0], 44, 46],
-  ['PrematureTakeover', [0, 2, 4], 12, 14],
-  ['PrematureTakeover', [0, 60, 120], 99, 101],
+  ['PrematureTakeover', [0, 2, 4], 134, 136],
+  ['PrematureTakeover', [0, 100, 200], 159, 161],
   ['PrematureTakeover', [], 134, 136],
 ] as const)(
   '%s after renewals at %j s is no lockout after %i s, and one after %i s',
@@ -64,7 +66,7 @@ it('a record without an age is silent for as long as it stays unchanged', () => 
 });
 
 it('a release is not named if another rule would still reject the candidate', () => {
-  expect(commandFor(['PrematureRecreation', 'CandidateNotAllowed'], silentFor(50), [])).toBe(
-    'lockwarden suspend --reason TEXT',
+  expect(commandFor(['PrematureRecreation', 'CandidateNotAllowed'], silentFor(50), [])).toMatch(
+    /^Correct the policy .* Only if no candidate can lead.*: lockwarden suspend --reason TEXT$/,
   );
 });

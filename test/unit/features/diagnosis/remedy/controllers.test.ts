@@ -43,7 +43,8 @@ describe('a longer renew deadline', () => {
 
   it.each<[string, string, Case]>([
     ['a freeze', 'HolderStalled', frozen],
-    ['a freeze under no fence', 'HolderStalled', { ...frozen, lease: {} }],
+    ['a freeze, if the lock was read too', 'HolderStalled', { ...frozen, lease: {} }],
+    ['a silence that nothing explains', 'Unknown', { loss: taken }],
     ['silence in an audit log', 'Unknown', { loss: taken, facts: [served(true)] }],
     ['a leader that outlived its term', 'Unknown', { loss: { next: { holder: 'b', atMs: at(-20) } } }],
   ])('is not advised after %s', (_, cause, known) => {
@@ -68,7 +69,6 @@ describe('a longer renew deadline', () => {
   });
 
   it.each<[string, Case, RegExp]>([
-    ['a freeze under a fence', { ...frozen, lease: {}, live: { isFenced: true } }, /up to 90 s\. Its fence/],
     ['an outage', { loss: expired, facts: [outage(20)] }, /work on for up to 30 s\.$/],
     ['a loss without errors', {}, /not after a freeze.*work on for up to 90 s\.$/],
     ['a loss of a program without flags', { name: 'karpenter-leader-election' }, /work on for up to 90 s/],

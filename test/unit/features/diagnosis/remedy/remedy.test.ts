@@ -22,7 +22,6 @@ function wordsOf(command: string | null | undefined): readonly string[] {
 describe('the durations', () => {
   it.each<[string, Case, readonly number[], RegExp]>([
     ['an unknown length', {}, [135, 90, 1], /not known, so assume 60 s.*OpenShift/],
-    ['a lease that expired unseen', { loss: expired }, [135, 90, 1], /only if the leader was alive/],
     [
       'a measured outage',
       { loss: expired, facts: [outage(20)] },

@@ -55,7 +55,6 @@ function liveLockOf(
   return {
     state: readLock('Lease', leaseObject(ref, { holder: `a_${uuid}`, renewed: 60, ...lease })),
     olderKind: null,
-    isFenced: false,
     holder: report && { pod: { namespace: 'team', name: 'a', uid: 'u' }, report, isSeen: false },
     setup: { policies, obstacle: null, lacksPermission: false, hasRoleBinding: false, ...setup },
     ...live,

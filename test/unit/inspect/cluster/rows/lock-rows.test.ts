@@ -98,10 +98,7 @@ describe('a listed lock', () => {
     [{ durationS: 90 }, /^durations: .* longer than the 60 s that clusterlockpolicy\/all allows/, bounded],
     [{ renewedAgoMs: -6_000, stampedAgoMs: 3_000 }, /^clock-off: .* 8 s or more ahead of the API server’s$/],
     [{ renewedAgoMs: 8_000, stampedAgoMs: 3_000 }, /^clock-off: .* 5 s or more behind .*, unless its holder/],
-    [
-      { durationS: 2 ** 31 - 1 },
-      /^durations: its lease lasts 24855d 3h.* release lease\/orders -n team --reason/,
-    ],
+    [{ durationS: 2 ** 31 - 1 }, /^durations: its lease lasts 24855d 3h.*: make it shorter$/],
     [
       { durationS: 2 ** 31 - 1, renewedAgoMs: 48 * hourMs, createdAgoMs: 50 * hourMs },
       /^durations: its lease lasts/,
@@ -221,7 +218,7 @@ describe('the holder’s pod', () => {
     });
     expect(io.text.split('\n').slice(5, 7)).toEqual([
       'lease/orders pod-gone: the pod jobs/p took it, and does not run any more',
-      'lease/orders: if its holder is dead, lockwarden release lease/orders -n team --reason TEXT',
+      'lease/orders: only if you know that its process has stopped: lockwarden release lease/orders -n team --force --reason TEXT',
     ]);
   });
 });
