@@ -182,7 +182,7 @@ groups:
           summary: More than one replica of lockwarden says that it leads.
           description: >-
             {{ $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either two installations share one
-            Prometheus without a `cluster` label, or this is a defect. Delete all pods but one, and report it with their logs.
+            Prometheus without a `cluster` label, or this is a defect. Report it with the logs of the pods.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
       - alert: LockwardenRejectionsSpike
         # LIMIT: a rejected candidate retries every two to four seconds, so twenty rejections are about a minute of retries.

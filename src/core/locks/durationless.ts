@@ -82,9 +82,9 @@ const leaselessKinds = {
       const name = ownerPodOf(object);
       return name === null ? null : [podHolder(name, null)];
     },
-    remedy: ({ lock, pod, end }) =>
+    remedy: ({ pod, end }) =>
       end === 'deleted'
-        ? `The garbage collector frees it. If it does not: kubectl -n ${lock.namespace} delete configmap ${lock.name}`
+        ? 'The garbage collector frees it.'
         : `No other pod can lead while that pod exists: kubectl -n ${pod.namespace} delete pod ${pod.name}`,
   },
   // Pekko and Akka renew a Lease by updating its acquire time. The lease duration is only in the candidates' configuration, not in the

@@ -72,11 +72,6 @@ export function adviceWhereToEditWorkload(deployed: CandidateWorkloadAndContaine
   );
 }
 
-export function isSingleReplicaWithRecreate({ workload }: CandidatePodWithWorkload): boolean {
-  const spec = workload?.object.spec;
-  return (spec?.replicas ?? 1) === 1 && spec?.strategy?.type === 'Recreate';
-}
-
 /**
  * Returns the start of a command, `kubectl -n NAMESPACE VERB KIND/NAME`, for the candidate's workload. Null if the workload or its
  * container is unknown, or if a tool such as Helm manages the workload.

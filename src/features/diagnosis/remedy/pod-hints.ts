@@ -1,46 +1,13 @@
-/**
- * Builds advice from the spec of a candidate's pod and workload: its number of replicas, its CPU limit, and its startup and liveness
- * probes. Pure.
- */
+/** Builds advice from the spec of a candidate's pod: its CPU limit, and its startup and liveness probes. Pure. */
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import {
   kubectlPatchContainerCommand,
   adviceWhereToEditWorkload,
-  isSingleReplicaWithRecreate,
   type CandidateWorkloadAndContainer,
 } from './deployed.ts';
 import type { LeaderElectionDurations } from './durations.ts';
 import type { KnownProgramElectionSettings } from './programs.ts';
-import { commandLineFlagsOfContainer } from './settings.ts';
 import { buildRemedyStep, type RemedyStep } from './step.ts';
-
-/**
- * The warning that goes with the advice to turn leader election off: even with one replica and the strategy Recreate, two pods can run at
- * once.
- * SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/#recreate-deployment
- */
-export const riskOfDisablingElectionWarning =
-  'You would lose its protection against two processes when the pod is deleted or evicted, when its node is cut off, and when somebody scales it up.';
-
-export function settingThatDisablesElection(
-  deployed: CandidateWorkloadAndContainer | null,
-  program: KnownProgramElectionSettings | null,
-): string | null {
-  const flag = commandLineFlagsOfContainer(deployed?.container).find(
-    ({ name, value }) => /^--?(?:enable-)?leader-elect(?:ion)?$/.test(name) && value !== 'false',
-  );
-  return flag === undefined ? (program?.off ?? null) : `${flag.name}=false`;
-}
-
-export function disableElectionForOneReplicaHint(
-  deployed: CandidateWorkloadAndContainer,
-  program: KnownProgramElectionSettings | null,
-): RemedyStep | null {
-  if (!isSingleReplicaWithRecreate(deployed)) return null;
-  const off = settingThatDisablesElection(deployed, program);
-  const text = `With one replica and the strategy Recreate, you could turn the election off instead${off === null ? ', if the program has a setting for that' : ` (${off})`}. ${riskOfDisablingElectionWarning}`;
-  return { text, command: null };
-}
 
 /**
  * LIMIT: a CPU limit below this many cores gets a warning, because a burst of work can then delay a renewal for seconds. kubebuilder's

@@ -46,8 +46,6 @@ export interface KnownProgramElectionSettings {
    */
   readonly harm?: { readonly overMs: number; readonly text: string; readonly repairedImages?: RegExp };
   readonly probeAsksApiServer?: true;
-  /** The flag or environment variable, with its value, that turns the program's leader election off. */
-  readonly off?: string;
   /**
    * Set if lockwarden should not release this program's lock early when its holder dies (the policy setting `deadHolder`). The value tells
    * the user why.
@@ -151,7 +149,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
       'global.leaderElection.renewDeadline',
       'global.leaderElection.retryPeriod',
     ),
-    off: '--leader-elect=false',
   },
   {
     // SOURCE: https://github.com/fluxcd/pkg/blob/main/runtime/leaderelection/leaderelection.go
@@ -203,7 +200,6 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     name: 'Argo Workflows',
     locks: /^workflow-controller(?:-|$)/,
     settings: variables('LEADER_ELECTION'),
-    off: 'LEADER_ELECTION_DISABLE=true',
   },
   {
     // SOURCE: https://github.com/strimzi/strimzi-kafka-operator (LeaderElectionManagerConfig.java)
@@ -288,21 +284,18 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     name: 'Karpenter',
     locks: /^karpenter-leader-election$/,
     settings: {},
-    off: '--disable-leader-election',
   },
   {
     // SOURCE: https://github.com/kubernetes-sigs/aws-load-balancer-controller/blob/main/pkg/config/runtime_config.go
     name: 'the AWS Load Balancer Controller',
     locks: /^aws-load-balancer-controller-leader$/,
     settings: {},
-    off: '--enable-leader-election=false',
   },
   {
     // SOURCE: https://github.com/crossplane/crossplane/tree/main/cmd/crossplane (core/core.go, rbac/rbac.go)
     name: 'Crossplane',
     locks: /^crossplane-leader-election-(?:core|rbac)$/,
     settings: {},
-    off: 'LEADER_ELECTION=false',
   },
 ];
 

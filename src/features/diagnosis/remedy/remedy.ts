@@ -23,7 +23,6 @@ import {
   exitCodeNotProvingProcessEnd,
 } from './early-release.ts';
 import {
-  disableElectionForOneReplicaHint,
   lowCpuLimitHint,
   livenessProbeFailsInOutageHint,
   probeKillsWaitingCandidateHint,
@@ -134,7 +133,7 @@ function planFor(
     subject.deployed && livenessProbeFailsInOutageHint(subject.deployed, program, durations),
     bounds,
     stepToSetElectionDurations(subject, durations, warning === null && bounds === null),
-    ...podSteps(subject, durations),
+    probeStep(subject, durations.leaseMs),
   ];
   return { durations, summary, steps };
 }
@@ -196,16 +195,10 @@ function doubtAbout(cause: LockLossCause, around: Circumstances): string | null 
   return 'This helps only if the leader’s requests failed, and not after a freeze.';
 }
 
-function podSteps({ deployed, program, around }: RemedyInputs, durations: LeaderElectionDurations): Steps {
-  if (deployed === null) return [];
-  // A ready standby pod shows that the probes also pass in a pod that does not lead, so no warning about them is needed.
-  const hasStandby = (deployed.workload?.object.status?.readyReplicas ?? 0) > 1;
-  return [
-    hasStandby
-      ? null
-      : probeKillsWaitingCandidateHint(deployed, durations.leaseMs, around.probeKill !== null),
-    disableElectionForOneReplicaHint(deployed, program),
-  ];
+function probeStep({ deployed, around }: RemedyInputs, leaseMs: number): RemedyStep | null {
+  // A ready standby pod shows that the probes also pass in a pod that does not lead.
+  if (deployed === null || (deployed.workload?.object.status?.readyReplicas ?? 0) > 1) return null;
+  return probeKillsWaitingCandidateHint(deployed, leaseMs, around.probeKill !== null);
 }
 
 function cpuStep(cause: LockLossCause, { deployed, around }: RemedyInputs): RemedyStep | null {

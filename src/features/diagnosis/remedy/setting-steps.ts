@@ -3,7 +3,6 @@ import { joinAsEnglishList } from '../../../text/print/words.ts';
 import { adviceWhereToEditWorkload } from './deployed.ts';
 import type { LeaderElectionDurations } from './durations.ts';
 import { isManagedByServerSideApply } from '../../../kube-client/owner.ts';
-import { settingThatDisablesElection, riskOfDisablingElectionWarning } from './pod-hints.ts';
 import { durationOptionNamesOfLibrary, type KnownProgramElectionSettings } from './programs.ts';
 import {
   kubectlCommandsToChangeSettings,
@@ -102,15 +101,12 @@ export function stepForHardCodedDurations(
 ): RemedyStep {
   const workload = deployed?.workload?.object;
   const replicas = workload === undefined ? null : (workload.spec?.replicas ?? 1);
-  const off = settingThatDisablesElection(deployed, program);
   const ask = `No flag of ${program.name} sets them, so ask its maintainers for ${durationOptionNamesOfLibrary('client-go')}.`;
   if (replicas !== null && replicas > 1)
-    return buildRemedyStep([ask, 'Until then, leave it is: it has a standby already.']);
+    return buildRemedyStep([ask, 'Until then, leave it as it is: it has a standby already.']);
   return buildRemedyStep([
     ask,
     `Until then, a second replica shortens the gap${replicas === null ? ', if it has only one' : ''}.`,
-    off !== null &&
-      `Or run one replica with the strategy Recreate and ${off}. ${riskOfDisablingElectionWarning}`,
     deployed && adviceWhereToEditWorkload(deployed),
   ]);
 }

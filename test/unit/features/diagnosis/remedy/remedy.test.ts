@@ -164,7 +164,7 @@ describe('the settings', () => {
     [
       'a program without settings',
       { name: 'karpenter-leader-election' },
-      /No flag of Karpenter.*--disable-leader-election/,
+      /No flag of Karpenter.*a second replica/,
     ],
     ['another library', { loss: { client: 'the Python client' } }, /lease_duration, renew_deadline/],
   ])('are named without a command for %s', (_, known, text) => {
@@ -236,13 +236,7 @@ describe('the policy', () => {
 describe('the pod', () => {
   const recreate = { strategy: { type: 'Recreate' } };
   it.each<[Case, RegExp, boolean]>([
-    [
-      { container: { args: ['--leader-elect'] }, spec: recreate },
-      /off instead \(--leader-elect=false\).*lose its protection/,
-      true,
-    ],
-    [{ container: {}, spec: { ...recreate, replicas: 2 } }, /off instead/, false],
-    [{ container: {} }, /off instead/, false],
+    [{ container: { args: ['--leader-elect'] }, spec: recreate }, /election off|=false/, false],
     [{ container: { resources: { limits: { cpu: '100m' } } } }, /CPU limit of 100m/, true],
     [{ container: { resources: { limits: { cpu: '1' } } } }, /CPU limit/, false],
     [{ container: { livenessProbe: {} } }, /liveness probe gives up after 30 s.*wait 135 s.*to 17/, true],
