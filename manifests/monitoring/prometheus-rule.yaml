@@ -185,8 +185,8 @@ spec:
             summary: More than one replica of lockwarden says that it leads.
             description:
               '{{ $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either
-              two installations share one Prometheus without a `cluster` label, or this is a defect. Delete
-              all pods but one, and report it with their logs.'
+              two installations share one Prometheus without a `cluster` label, or this is a defect. Report it
+              with the logs of the pods.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
         - alert: LockwardenRejectionsSpike
           expr: |-

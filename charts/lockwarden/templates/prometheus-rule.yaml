@@ -150,7 +150,7 @@ spec:
             severity: warning
         - alert: LockwardenTwoLeaders
           annotations:
-            description: "{{ "{{" }} $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either two installations share one Prometheus without a `cluster` label, or this is a defect. Delete all pods but one, and report it with their logs."
+            description: "{{ "{{" }} $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either two installations share one Prometheus without a `cluster` label, or this is a defect. Report it with the logs of the pods."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
             summary: More than one replica of lockwarden says that it leads.
           expr: sum by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) > 1
