@@ -1,7 +1,8 @@
 /**
- * Detects a lock whose holder changes too often. Each change interrupts the leader's work, and with constant changes no candidate gets any
- * done. Only changes that lockwarden has observed count, because clients may write anything into `leaseTransitions`.
+ * Detects a lock whose holders keep losing it, so that no candidate gets any work done. Only losses that lockwarden has observed count,
+ * because clients may write anything into `leaseTransitions`.
  */
+import { formatTimeSpan } from './span.ts';
 import type { MonotonicMs } from './time.ts';
 
 /** LIMIT: a lock's changes of holder are counted in this window, which is about as long as a slow rollout of a few replicas. */
@@ -9,21 +10,8 @@ export const flappingWindowMs = 600_000;
 /** LIMIT: this many changes of holder in the window count as flapping. A rollout of three replicas causes at most three. */
 export const flappingHolderChangesMin = 4;
 
-/** A lock's last holder, even if it has released the lock, and the times of the latest changes of holder, oldest first. */
-export interface HolderChanges {
-  readonly last: string;
-  readonly changedAt: readonly MonotonicMs[];
-}
+export const flappingSentence = `it changed hands at least ${flappingHolderChangesMin} times in ${formatTimeSpan(flappingWindowMs)} without a release by its holder`;
 
-/** Records that the holder was seen in the lock. If the same holder takes the lock again after a release, that is no change. */
-export function withObservedHolder(changes: HolderChanges, holder: string, at: MonotonicMs): HolderChanges {
-  if (holder === changes.last) return changes;
-  return { last: holder, changedAt: [...changes.changedAt, at].slice(-flappingHolderChangesMin) };
-}
-
-export function isFlapping({ changedAt }: Pick<HolderChanges, 'changedAt'>, at: MonotonicMs): boolean {
-  const [oldest] = changedAt;
-  return (
-    changedAt.length >= flappingHolderChangesMin && oldest !== undefined && at - oldest < flappingWindowMs
-  );
+export function isFlapping(losses: readonly { readonly at: MonotonicMs }[], now: MonotonicMs): boolean {
+  return losses.filter(({ at }) => now - at < flappingWindowMs).length >= flappingHolderChangesMin;
 }

@@ -33,13 +33,16 @@ export async function watchPod(
   return { changes: changesIn(stream.chunks), close: () => stream.close() };
 }
 
-/** Watches the metadata of a namespace's running pods, beginning with those in the API server's cache. @throws KubeError */
+/** A field selector that excludes finished pods. Their objects remain, but they hold no locks. */
+export const unfinishedPods = 'status.phase!=Succeeded,status.phase!=Failed';
+
+/** Watches the metadata of a namespace's unfinished pods, beginning with those in the API server's cache. @throws KubeError */
 export async function watchRunningPods(
   client: KubeClient,
   namespace: string,
   options: RequestOptions,
 ): Promise<PodWatch> {
-  const query = { watch: 'true', resourceVersion: '0', fieldSelector: 'status.phase=Running' };
+  const query = { watch: 'true', resourceVersion: '0', fieldSelector: unfinishedPods };
   const [path, accept] = [
     collectionPath({ ...pods, namespace }),
     acceptHeaderFor({ metadataOnly: true }, 'watch'),

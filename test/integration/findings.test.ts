@@ -22,19 +22,22 @@ import { startCluster } from './support/cluster.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
 import { ElectorGroup, untilRenewed } from './support/pod-elector.ts';
 import { configurationsPath, mergePatch } from './support/requests.ts';
+import { createCandidate } from './support/candidate.ts';
 
 /** LIMIT: no delay on a busy machine takes half of this lease. */
 const patient = { leaseDurationMs: 20_000, renewDeadlineMs: 18_000, retryPeriodMs: 1_000 };
 const polling = { timeout: 120_000, interval: 1_000 };
 
-const expected = {
+const risks = {
   'hooked-closed': ['webhook'],
   'hooked-slow': ['webhook'],
   paused: ['near-miss'],
   released: ['no-candidate'],
+
   rollout: ['stuck-rollout'],
   twins: ['shared-identity'],
 };
+const expected = { ...risks, task: ['abandoned'], uninstalled: ['abandoned'] };
 
 let controlPlane: ControlPlane;
 let admin: KubeClient;
@@ -135,8 +138,8 @@ async function secondCandidate(lock: string, identity: string): Promise<void> {
   await electors.start(lock, `${lock}-1`, { ...patient, identity });
 }
 
-/** The process releases its lock. Its pod goes on running, or is deleted. */
-async function release(lock: string, isDeleted: boolean): Promise<void> {
+/** The process releases its lock. Its pod goes on running, is deleted, or is replaced by one that does not stand. */
+async function release(lock: string, pod: 'runs' | 'deleted' | 'replaced'): Promise<void> {
   const name = `${lock}-0`;
   const elector = await lead(lock, name, {
     leaseDurationMs: 10_000,
@@ -145,9 +148,13 @@ async function release(lock: string, isDeleted: boolean): Promise<void> {
   });
   await runPod(name, lock, 'a', true);
   await untilRenewed(namespace, lock);
-  await elector.stop();
-  if (isDeleted)
+  if (pod === 'replaced') {
+    (await createCandidate(namespace, 'candidate', `${lock}-1`)).close();
+    await runPod(`${lock}-1`, lock, 'a', true);
+  }
+  if (pod !== 'runs')
     await admin.request({ method: 'DELETE', path: `/api/v1/namespaces/${namespace.name}/pods/${name}` });
+  await elector.stop();
 }
 
 async function rollOut(lock: string, isNewPodReady: boolean): Promise<void> {
@@ -191,8 +198,9 @@ test('`locks` and `preflight` find each risk, and none in the healthy cases', as
       pause('paused-briefly', 3_000),
       secondCandidate('twins', 'twins-0'),
       secondCandidate('rivals', 'rivals-1'),
-      release('released', false),
-      release('uninstalled', true),
+      release('released', 'replaced'),
+      release('task', 'runs'),
+      release('uninstalled', 'deleted'),
       rollOut('rollout', false),
       rollOut('rolled-out', true),
     ]);
@@ -205,7 +213,7 @@ test('`locks` and `preflight` find each risk, and none in the healthy cases', as
   }
   const { exitCode, text } = await report;
   expect(exitCode).toBe(0);
-  expect(codesIn(rowsIn(text))).toEqual(expected);
+  expect(codesIn(rowsIn(text))).toEqual(risks);
 
   // The findings are true: the API server calls that webhook, both twins lead, and the paused leader has kept its lock.
   expect([...intercepted].sort()).toEqual(['hooked-closed', 'hooked-quick', 'hooked-slow']);

@@ -41,11 +41,7 @@ import { describeUnreadData } from '../../inspect/cluster/limits.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
 import { holderNamedInLogOrEvent } from '../../inspect/cluster/pods/holder-pods.ts';
 import type { HolderPodClues } from '../../inspect/cluster/pods/holder.ts';
-import {
-  abandonedLocksUnknownMessage,
-  evidenceOfPodsHoldingLocks,
-  readDeletedOrScaledDownWorkloads,
-} from '../../inspect/cluster/pods/workload-facts.ts';
+import { abandonedLocksUnknownMessage, readDemand } from '../../inspect/cluster/pods/workload-facts.ts';
 import {
   warningIfForbidden,
   listReplicaPods,
@@ -62,6 +58,7 @@ import { holdersWithPodsInNamespace, listLeasesInOtherNamespaces } from './locks
 import { NamespacePodAndEventReader } from './namespaces.ts';
 import { PodLogSearch } from './pod-logs.ts';
 import { readWorkloadOfPod } from './workloads.ts';
+import { dropElectionsOfOtherClusters } from '../../features/diagnosis/other-clusters.ts';
 
 export interface ClusterDiagnosisOptions extends ClientAndNamespaces {
   readonly isWanted: (lock: string) => boolean;
@@ -137,6 +134,7 @@ export class ClusterEvidenceReader {
     await this.#findPods(this.#earlierHolders());
     await this.#readFormerHolders();
     await this.#searchLogs();
+    dropElectionsOfOtherClusters(this.#evidence);
     this.#includeMentioned();
     this.#notePresentPods();
     await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
@@ -190,11 +188,8 @@ export class ClusterEvidenceReader {
   }
 
   async #readAbandoned(): Promise<void> {
-    const { facts } = this.#evidence;
-    for (const fact of evidenceOfPodsHoldingLocks(this.#loader)) facts.push(fact);
-    facts.push(
-      ...(await readDeletedOrScaledDownWorkloads(this.#question.client, this.losses(), this.#loader.pods)),
-    );
+    for (const fact of await readDemand(this.#question.client, this.#loader, this.losses()))
+      this.#evidence.facts.push(fact);
   }
 
   async #ifAllowed(consequence: string, read: Promise<unknown>): Promise<void> {

@@ -1,27 +1,18 @@
 /** Reads the data for the report of `lockwarden explain` about one lock from a cluster. */
 import { KubeError } from '../../kube-client/errors.ts';
-import { readPodByName } from '../../kube-client/pod-reports.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import type { HolderProcessState } from '../../core/process.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import { HolderFenceChecker } from '../../features/failover/fences.ts';
-import type { EffectivePolicy } from '../../policy/effective.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
-import {
-  findLegacyKindOfMultiLock,
-  lookUpHolderProcess,
-  type LockWithHolderProcess,
-} from '../../inspect/cluster/one-lock.ts';
+import { lookUpHolderProcess } from '../../inspect/cluster/one-lock.ts';
 import { abandonedLocksUnknownMessage } from '../../inspect/cluster/pods/workload-facts.ts';
 import { throwIfPolicyReadFailed } from '../../inspect/cluster/policies.ts';
 import { completeSnapshotWithHealth, readSnapshotLockDetails } from '../../inspect/cluster/read-cluster.ts';
-import { isNamespaceMissing, nullOnKubeError, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import { isNamespaceMissing, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
 import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
 import { hasLeaderlessLock } from '../../inspect/cluster/rows/read-findings.ts';
-import type { HolderProcessDetails } from '../../inspect/cluster/snapshot.ts';
 import { readFenceProblemsOfLock } from './cluster-faults.ts';
 import { lockExplanationOf, type LockExplanation } from './explanation.ts';
 import { explanationInputsIn } from './subject.ts';
+import { readHolderDetails } from '../../inspect/cluster/holder-details.ts';
 
 /** @throws KubeError if the lock cannot be read, its namespace does not exist, or a request for policies fails */
 export async function readLockExplanation(
@@ -55,38 +46,4 @@ export async function readLockExplanation(
   };
   const snapshot = await completeSnapshotWithHealth(reading, loader, { ...parts, context });
   return lockExplanationOf(explanationInputsIn(snapshot, lock, found, fenceFaults ?? []));
-}
-
-async function readHolderDetails(
-  reading: BestEffortClusterReader,
-  lock: LockRef,
-  found: LockWithHolderProcess,
-  effective: EffectivePolicy | null,
-): Promise<HolderProcessDetails> {
-  const { state, holderPod: pod, holderReport: report = null } = found;
-  const action = effective?.deadHolder.action ?? 'Wait';
-  const holder = lockRecordOf(state)?.holder ?? null;
-  const [process, olderKind, fencing] = await Promise.all([
-    processForReplicas(reading, found),
-    action === 'Wait' ? null : findLegacyKindOfMultiLock(reading.client, lock, state),
-    action === 'ReleaseSilent' && holder !== null && pod !== null
-      ? nullOnKubeError(
-          new HolderFenceChecker(reading).of({ lock, holder, pod }, new AbortController().signal),
-        )
-      : null,
-  ]);
-  return { process, report, olderKind, fencing };
-}
-
-/** The holder's process as lockwarden's replicas would see it. If the user may not read its pod, it is assumed to run. */
-async function processForReplicas(
-  reading: BestEffortClusterReader,
-  { holderPod: pod, holderProcess }: LockWithHolderProcess,
-): Promise<HolderProcessState> {
-  if (pod === null || holderProcess !== 'unknown') return pod === null ? 'running' : holderProcess;
-  const read = await reading.settle(
-    'whether its holder runs is not known',
-    readPodByName(reading.client, pod),
-  );
-  return read instanceof KubeError ? 'running' : 'unknown';
 }

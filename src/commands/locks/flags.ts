@@ -12,7 +12,7 @@ Examples:
   lockwarden locks -A -w --fail-on flapping -o json     JSON lines, until the first finding
 
 Findings:
-  expired          its lease has expired, and nobody has taken it
+  expired          its lease has expired, and nobody has taken it, although its program is there
   no-election      nobody takes it, and several pods seem to work without it
   no-candidate     nobody tries to take it, although its last holder’s pod runs
   shared-identity  several processes renew it under one identity, so all of them lead
@@ -22,7 +22,7 @@ Findings:
   needs-policy     lockwarden will reject its program, unless you apply the policy that is shown
   stuck-rollout    a new pod does not become ready, and only the leader is ready
   restarts         its holder restarts again and again
-  flapping         its holder changes often
+  flapping         its holders keep losing it
   near-miss        its holder kept it, but one gap took most of its lease
   webhook          its leader loses it if another program’s webhook hangs
   clock-off        its holder’s clock is off
@@ -30,7 +30,7 @@ Findings:
   untimed          it is held without an expiry time
   unreadable       its record cannot be read
   own-namespace    another program’s lock in lockwarden’s namespace, whose locks are excluded
-  abandoned        its workload holds another lock instead, or is gone; this is no problem
+  abandoned        it has no leader, and nobody is known to want it; this is no problem
   unguarded        it is excluded: lockwarden does not check it
 
 Nothing is stored in the cluster. Ages are by the API server’s clock. Missing permissions are reported on standard error, and

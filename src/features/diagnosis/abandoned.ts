@@ -1,9 +1,4 @@
-/**
- * Recognises a lock that has no leader because nobody needs the lock any more: its workload holds another lock instead, or is gone. Pure.
- *
- * A lock is matched to its workload by the pod names of its holders. A lockwarden replica can notice only a newer lock in the same
- * namespace, and cannot notice that a workload is gone.
- */
+/** Matches locks to workloads by the pod names of their holders. Pure. */
 import type { Deployment } from '../../kube-client/objects.ts';
 import type { Resource } from '../../kube-client/paths.ts';
 import { daemonSets, deployments, statefulSets } from '../../kube-client/resources.ts';
@@ -12,8 +7,6 @@ import { workloadOf, type Workload } from '../../core/pod-names.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import type { DiagnosisFactOfKind, LockLoss } from './evidence.ts';
 import { roundingMs } from './timing.ts';
-
-export type AbandonedLockFact = DiagnosisFactOfKind<'holds'> | DiagnosisFactOfKind<'gone'>;
 
 /**
  * LIMIT: a workload's new lock counts as the replacement of its old lock if it appears within ten minutes, the time after which Kubernetes
@@ -103,10 +96,4 @@ export function hasWorkloadMovedToOtherLock(
   if (!workload.startsWith('Deployment/')) return laterMs >= 0 && laterMs < rolloutMs;
   if (!arePodsOfDifferentReplicaSets(holderPod, pod)) return false;
   return earlierPods?.every((each) => arePodsOfDifferentReplicaSets(each, pod)) ?? laterMs > -rolloutMs;
-}
-
-export function describeWhyLockIsAbandoned(fact: AbandonedLockFact): string {
-  const name = fact.workload.slice(fact.workload.indexOf('/') + 1);
-  if (fact.kind === 'holds') return `the workload ${name} now holds ${fact.lock} instead`;
-  return `the workload ${name} ${fact.isScaledDown ? 'is scaled to zero' : 'is gone'}`;
 }

@@ -1,10 +1,5 @@
 /** Selects, by lock, pod and time, the facts that bear on one loss of a lock. Pure. */
-import {
-  arePodsOfDifferentDeployments,
-  hasWorkloadMovedToOtherLock,
-  workloadKeyFromPodName,
-  type AbandonedLockFact,
-} from './abandoned.ts';
+import { arePodsOfDifferentDeployments, workloadKeyFromPodName } from './abandoned.ts';
 import { candidatePodFromDiagnosisFact, isLockWantedByCandidate } from './candidates.ts';
 import type { DiagnosisFactOfKind as Fact, LockLoss } from './evidence.ts';
 import type { FactIndex } from './fact-index.ts';
@@ -22,6 +17,7 @@ import {
   usualDeadlineMs,
   usualLeaseMs,
 } from './timing.ts';
+import { whyAbandoned } from './demand.ts';
 
 type Failure = Fact<'failed'>;
 
@@ -82,8 +78,8 @@ interface ControlPlaneEvidence {
 }
 
 interface DemandEvidence {
-  /** Set if nobody holds the lock, its workload is gone or uses another one, and no candidate wants it. */
-  readonly abandonment: AbandonedLockFact | null;
+  /** Why nobody wants to lead. Null if somebody does, or leads. */
+  readonly abandonment: string | null;
   /** Whether the lock has no leader while a candidate's requests keep failing. */
   readonly isBlocked: boolean;
   /** Whether the workload is deleted, or a pod of another Deployment has taken the lock. */
@@ -133,7 +129,7 @@ export function circumstancesOf(loss: LockLoss, facts: FactIndex): Circumstances
     ...requests,
     ...pod,
     ...controlPlaneEvidence(scope, stoppedMs ?? fromMs + renewalWaitMs(loss, leaseMs)),
-    ...demandEvidence(scope, pod.ranUntilMs),
+    ...demandEvidence(scope, pod, requests),
   };
 }
 
@@ -357,7 +353,16 @@ function servedDuring(fromMs: number, toMs: number, facts: FactIndex): Fact<'ser
   return { kind: 'served', fromMs, toMs, isAudited: periods.some(({ isAudited }) => isAudited) };
 }
 
-function demandEvidence({ loss, leaseMs, facts }: Scope, ranUntilMs: number | null): DemandEvidence {
+/** client-go also releases a lock that it has failed to renew, so only a prompt release is orderly. */
+export function isReleasePrompt(loss: LockLoss, leaseMs: number): boolean {
+  return !loss.isLastRenewal || (loss.releasedMs ?? 0) - loss.atMs < leaseMs / 2;
+}
+
+function demandEvidence(
+  { loss, leaseMs, facts }: Scope,
+  { ranUntilMs, deletion, probeKill }: PodEvidence,
+  { failures }: RequestEvidence,
+): DemandEvidence {
   const { lock, pod, atMs, next, vacantMs } = loss;
   const workload = workloadKeyFromPodName(pod) ?? '';
   const gone = facts('gone', workload).all.at(-1);
@@ -376,10 +381,18 @@ function demandEvidence({ loss, leaseMs, facts }: Scope, ranUntilMs: number | nu
     .filter((each) => each.atMs > endedMs || arePodsOfDifferentDeployments(each.pod, pod));
   const failing = candidates.filter(({ did }) => did === 'failed');
   const sinceMs = Math.max(atMs, vacantMs - backOffMs);
-  const holdings = (ranUntilMs ?? 0) > endedMs ? [] : facts('holds', workload).near(Infinity, nearMax);
-  const moved = holdings.findLast((each) => hasWorkloadMovedToOtherLock(each, loss));
+  const signs = {
+    isAskedFor: isLockWantedByCandidate(candidates, sinceMs),
+    wasUndisturbed:
+      !deletion &&
+      !probeKill &&
+      failures.length === 0 &&
+      loss.gaveUpMs === null &&
+      isReleasePrompt(loss, leaseMs),
+    runsOn: (ranUntilMs ?? 0) > endedMs,
+  };
   return {
-    abandonment: isLockWantedByCandidate(candidates, sinceMs) ? null : (moved ?? gone ?? null),
+    abandonment: whyAbandoned(loss, facts, signs),
     isBlocked: isLockWantedByCandidate(failing, sinceMs),
     mayBeUninstalled,
   };

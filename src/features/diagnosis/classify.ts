@@ -5,7 +5,7 @@
  */
 import { identityContainsPodName } from '../../core/pod-names.ts';
 import { isLeaseLiveAtAge, leaseExpiryToleranceMs } from '../history/term.ts';
-import { earliest, mayHaveReleased, type Circumstances } from './circumstances.ts';
+import { isReleasePrompt, earliest, mayHaveReleased, type Circumstances } from './circumstances.ts';
 import type { LockLossCause } from './evidence.ts';
 import {
   causeProvenBy,
@@ -60,7 +60,11 @@ export function causesOfLockLoss(around: Circumstances): readonly LockLossCause[
   // A pod that is rejected because another one leads under its identity is a healthy standby.
   if (loss.ending === 'blocked' && isSecondPod(around)) return [];
   const cause = rootCauseOf(around);
-  const isFinished = cause === 'Crashed' && end?.exitCode === 0;
+  // A pod that was replaced goes on under the same identity. A fault would have left a trace.
+  const isSameHolder = loss.holder !== null && loss.holder === loss.next?.holder;
+  if (cause === 'Unknown' && loss.ending === 'replaced' && isSameHolder && !end && loss.gaveUpMs === null)
+    return [];
+  const isFinished = end?.hasCompleted === true || (cause === 'Crashed' && end?.exitCode === 0);
   if ((!loss.isElection || loss.wasOnlyGranted) && !around.bypass)
     return weakCauses.includes(cause) || isFinished ? [] : [cause];
   const later = whyVacant(around) ?? whyTakenLate(around);
@@ -134,8 +138,7 @@ function handover({ loss, leaseMs, deletion, probeKill }: Circumstances): Found 
   if (loss.gaveUpMs !== null) return null;
   if (deletion) return 'Released';
   if (probeKill) return 'ProbeFailed';
-  // client-go also releases a lock that it has failed to renew, so only a prompt release is orderly.
-  return !loss.isLastRenewal || (loss.releasedMs ?? 0) - loss.atMs < leaseMs / 2 ? 'Released' : null;
+  return isReleasePrompt(loss, leaseMs) ? 'Released' : null;
 }
 
 function deletedPod(around: Circumstances): Found {
@@ -183,6 +186,7 @@ function failedProbe({ probeKill, failures, meanwhile }: Circumstances): Found {
 
 function containerEnd({ end, loss, dueMs, leaseMs, deletion, isKilledNearDeletion }: Circumstances): Found {
   if (!end || loss.gaveUpMs !== null || deletion) return null;
+  if (end.hasCompleted && end.atMs <= loss.atMs + leaseMs) return 'Released';
   const isOom = end.reason === 'OOMKilled';
   const cause = isOom ? 'OutOfMemory' : isKilledNearDeletion ? 'Unknown' : 'Crashed';
   if (dueMs === null) {
@@ -314,7 +318,7 @@ function whyVacant(around: Circumstances): Found {
   if (lastFailure && lastFailure.atMs > Math.max(openMs, loss.vacantMs - retryMaxMs))
     return causeProvenBy(lastFailure);
   // A restarted process may be trying to take the lock, and failing.
-  return ranAt(around, takeoverDueMs(around)) ? 'NoCandidate' : null;
+  return around.abandonment === null && ranAt(around, takeoverDueMs(around)) ? 'NoCandidate' : null;
 }
 
 /** Null unless RBAC or admission rejected the candidates until shortly before one took the lock. */

@@ -136,6 +136,8 @@ export const lockLossSchema = z.object({
   /** Whether the holder's clock disagrees with the API server's, so that the times in its pod's status may be wrong too. */
   isClockOff: z.boolean(),
   releasedMs: ms.nullable(),
+  /** How long the holder had held the lock when it released it. */
+  termMs: ms.optional(),
   /**
    * `releaserPod` is the pod that released the lock. `releaser` is set if the lock was not freed by its holder, but by lockwarden, by
    * another client (`stranger`), or by a deletion (`deleter`).
@@ -281,6 +283,8 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     pod: text,
     container: text,
     isOnly: z.boolean(),
+    /** Whether the whole pod has succeeded. */
+    hasCompleted: z.boolean().optional(),
     exitCode: z.number(),
     reason: text,
     restarts: z.number(),
@@ -309,6 +313,8 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
      */
     seenMs: ms.optional(),
   }),
+  /** How many pods the last holder's workload has, or is to have, that could take `lock`. */
+  z.object({ kind: z.literal('candidates'), atMs: ms, lock: text, count: z.number() }),
   /** A workload was deleted or scaled to zero. `workload` is `KIND/NAMESPACE/NAME`, as abandoned.ts builds it. */
   z.object({ kind: z.literal('gone'), atMs: ms, workload: text, isScaledDown: z.boolean() }),
   /**

@@ -1,6 +1,5 @@
 /** Turns evidence into incidents. An incident reports one lost lock, with its cause, evidence and advice in words. Pure. */
 import { webhookBypassAdvice } from '../bypasses/bypass.ts';
-import { describeWhyLockIsAbandoned } from './abandoned.ts';
 import { adviceByLockLossCause, blockerOf, mayBeAuditGap } from './advice.ts';
 import { lockLossesFromWebhookBypasses } from './bypassed-losses.ts';
 import { circumstancesOf, earliest, type Circumstances } from './circumstances.ts';
@@ -99,7 +98,7 @@ export function diagnoseLockLosses(
   found: DiagnosisEvidence,
   sinceMs = 0,
   site = unknownSite,
-): LockLossDiagnosis {
+): LockLossDiagnosis & { readonly whyAbandoned: ReadonlyMap<string, string> } {
   const evidence = evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(found));
   const pods = new GuessedPodNameVerifier(evidence);
   const losses = mergeDuplicateLockLosses(evidence);
@@ -118,6 +117,9 @@ export function diagnoseLockLosses(
     incidents: withOutagesGrouped(incidents.filter((each) => !isOnlyAbandoned(each))),
     abandoned: incidents.filter(isOnlyAbandoned),
     otherFailures: otherFailuresOf(facts, explained, sinceMs),
+    whyAbandoned: new Map(
+      seen.flatMap(({ loss, abandonment: why }) => (why === null ? [] : [[loss.lock, why]])),
+    ),
   };
 }
 
@@ -209,7 +211,7 @@ function failuresToldBy({ around, incidents }: Explained): readonly Failure[] {
 export function incidentsOf(around: Circumstances, site = unknownSite): readonly LockLossIncident[] {
   const { lock, holder, pod, next, vacantMs, failing, atMs } = around.loss;
   const stoppedMs = stoppedLeadingMs(around);
-  const abandoned = around.abandonment && describeWhyLockIsAbandoned(around.abandonment);
+  const abandoned = around.abandonment;
   const untilMs = abandoned === null ? (next?.atMs ?? vacantMs) : null;
   const advice = 'Nothing: this is no outage, and the lock may be deleted.';
   return causesOfLockLoss(around).map((cause) => ({

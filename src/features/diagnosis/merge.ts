@@ -287,7 +287,8 @@ function withHolder(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): Loc
   const last = taken.lastUntil(loss.atMs + sameMs / 2);
   if (loss.ending !== 'released' || last === undefined || !agree(loss.holder, last.holder)) return loss;
   const [holder, pod] = [loss.holder ?? last.holder, loss.pod ?? last.pod];
-  return { ...loss, holder, pod, isElection: loss.isElection || last.isElection };
+  const termMs = loss.termMs ?? Math.max(0, loss.atMs - last.atMs);
+  return { ...loss, holder, pod, termMs, isElection: loss.isElection || last.isElection };
 }
 
 /**

@@ -11,6 +11,8 @@ import { LockStatistics } from './warnings/lock-statistics.ts';
 import { NearlyExpiredLeaseReporter } from './warnings/near-misses.ts';
 import { SharedHolderIdentityReporter } from './warnings/shared-identities.ts';
 import { RivalWorkloadReporter } from './warnings/two-workloads.ts';
+import type { LockLoss } from './evidence.ts';
+import type { TrackedLock } from './incidents/tracked-lock.ts';
 
 export function addDiagnosis(
   replica: Replica,
@@ -20,7 +22,7 @@ export function addDiagnosis(
   const { context, lockEvents, add } = replica;
   const isTested = (lock: LockRef): boolean => replica.tested.has(lock);
   const renewals = new RenewalTracker({ ...context, isTested });
-  const statistics = new LockStatistics({ ...context, isTested });
+  const statistics = new LockStatistics(context);
   context.memories.onShown((lock, before, after) => {
     renewals.shown(lock, before, after);
     statistics.measureLag(lock, before, after);
@@ -39,7 +41,14 @@ export function addDiagnosis(
   renewals.onWrite((tracked, before, after) => sharing.stored(tracked, before, after));
 
   const reporter = new LockLossReporter({ ...context, events: lockEvents, summary });
-  const incidents = add('background', new LockLossInvestigator({ ...context, renewals, bypasses, reporter }));
+  const onOrderlyEnd = (tracked: TrackedLock, { atMs, ending }: LockLoss): void => {
+    if (ending === 'paused') tracked.suspect = null;
+    else if (ending !== 'released') flapping.endedInOrder(tracked.lock, atMs);
+  };
+  const incidents = add(
+    'background',
+    new LockLossInvestigator({ ...context, renewals, bypasses, reporter, onOrderlyEnd }),
+  );
   renewals.onChange((change) => incidents.changed(change));
   replica.recent.subscribe(({ record }) => incidents.refused(record));
   for (const each of [sharing, incidents])

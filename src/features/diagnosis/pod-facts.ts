@@ -65,6 +65,7 @@ function endOf(
     pod: namespacedPodName(pod),
     container,
     isOnly: containers.length === 1,
+    ...(pod.status?.phase === 'Succeeded' && { hasCompleted: true }),
     exitCode,
     reason: printable(reason, evidenceTextMaxLength),
     restarts: status.restartCount ?? 0,

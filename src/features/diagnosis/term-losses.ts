@@ -71,6 +71,7 @@ export function lockLossFromEndedTerm(
 ): LockLoss {
   const { record, pod, renewedMs, isClockOff, release } = term;
   const everyMs = steadyRenewalIntervalMs(term);
+  const termMs = (record?.renewTime?.at ?? NaN) - (record?.acquireTime?.at ?? NaN);
   return lockLossWithDefaults({
     lock,
     ending,
@@ -90,6 +91,7 @@ export function lockLossFromEndedTerm(
     isElection: record === null ? everyMs !== null : term.renewals > 0,
     isClockOff,
     releasedMs: release && term.endedMs,
+    ...(ending === 'released' && termMs >= 0 && { termMs }),
     releaser: releasers[release?.by ?? 'holder'],
   });
 }

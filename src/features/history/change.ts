@@ -38,6 +38,13 @@ export interface LeadershipTermChange {
   readonly atMs: number;
 }
 
+const losing: readonly LeadershipTermEndKind[] = ['expired', 'taken', 'freed', 'replaced'];
+
+/** Whether a change counts towards flapping: the lock has another holder, although the former one did not release it. */
+export function isLostToOther({ how, from, to }: LeadershipTermChange): boolean {
+  return losing.includes(how) && from.record?.holder !== to.record?.holder;
+}
+
 /** The shared empty list that is returned for every punctual renewal. It saves an allocation, because a replica sees very many renewals. */
 export const noLeadershipTermChanges: readonly LeadershipTermChange[] = [];
 

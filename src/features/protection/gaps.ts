@@ -52,8 +52,8 @@ const causes = {
     'put the pod’s name or a UUID into the identity, unless the program finds its leader’s node or address by it',
   ],
   HolderPodGone: [
-    'the pod that took the lock is gone, and the pod that renews it is not known',
-    'put the pod’s name into the identity',
+    'the pod that took the lock is gone, and it is not known who renews the lock now',
+    'wait for the next holder, whose pod will be known',
   ],
   // Thefts that pass while lockwarden is down, because the stand-in does not reject them.
   NoStandIn: [

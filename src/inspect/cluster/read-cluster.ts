@@ -13,6 +13,7 @@ import type { ApiServerWebhookCallResult } from './api-servers.ts';
 import { recordApiServerClockSkew } from './clocks.ts';
 import { readFenceNamesByLock } from './fences.ts';
 import { readLockwardenHealthObjects } from './health-objects.ts';
+import { readDetailsOfMissingHolders } from './holder-details.ts';
 import { foundObjectOrNull } from './installation.ts';
 import { holderPodsGuessedMessage, LockLoader } from './lock-loader.ts';
 import type { HolderPodClues } from './pods/holder.ts';
@@ -144,6 +145,7 @@ export async function readPoliciesFencesAndHolders(
     leaseless: loader.leaseless.found,
     accounts: accounts ?? new Map(),
     releaseStops: releaseStops ?? new Map(),
+    ...(only === undefined && { holderDetails: await readDetailsOfMissingHolders(reading, loader, store) }),
     limits: reading.takeLimits(),
   };
 }

@@ -57,7 +57,7 @@ export interface PoliciesFencesAndHolders {
    * was not read.
    */
   readonly releaseStops: ReadonlyMap<string, string | null>;
-  /** For each lock, whether its holder's process runs. Only `explain` reads this, because each lock takes several requests. */
+  /** Whether a holder's process runs. Absent for a lock whose holder's pod is listed, unless the command is about that lock. */
   readonly holderDetails?: ReadonlyMap<string, HolderProcessDetails>;
   readonly limits: readonly UnreadData[];
 }

@@ -27,11 +27,14 @@ import {
   type PoliciesFencesAndHolders,
   type ClusterSnapshot,
 } from './snapshot.ts';
+import { describeLock } from '../../core/lock.ts';
 
 /** LIMIT: how often policies, fences and the replicas' records are read again. That takes few requests, and they rarely change. */
 const contextEveryMs = 10_000;
 /** LIMIT: how often the search for problems of locks is repeated. It lists Events, which is too costly for every redraw. */
 const findingsEveryMs = 30_000;
+/** LIMIT: after a lease has expired, the search must tell an outage from an abandoned lock before `expired` is reported. */
+const afterExpiryMs = 3_000;
 
 export interface ClusterWatchOptions {
   /** How often to read again the objects that show lockwarden's health. */
@@ -51,6 +54,7 @@ export class WatchedCluster {
   #snapshot: ClusterSnapshot;
   #podError: KubeError | null = null;
   #isAnswered = true;
+  #expired = '';
 
   constructor(
     scope: ClientAndNamespaces,
@@ -120,6 +124,13 @@ export class WatchedCluster {
     const context = this.#takeTurn('context', at, contextEveryMs)
       ? await this.#readContext(reading)
       : last.context;
+    const expired = loader
+      .holders()
+      .flatMap(({ lock, isLive }) => (isLive ? [] : describeLock(lock)))
+      .join();
+    if (expired !== this.#expired)
+      this.#readAt.findings = Math.min(this.#readAt.findings, at + afterExpiryMs - findingsEveryMs);
+    this.#expired = expired;
     const findings = this.#takeTurn('findings', at, findingsEveryMs)
       ? await readEvidenceForLockFindings(reading, loader, context.policies, true)
       : last.findings;

@@ -34,6 +34,7 @@ import { LockRenewalStatistics } from './lock-renewals.ts';
 import type { OnTimeRenewal } from './routine.ts';
 import type { AuditedRequest, KnownLockState, ObservedLockWrite } from './seen-write.ts';
 import { ViolationCounts } from './verdicts.ts';
+import { isLostToOther } from '../../features/history/change.ts';
 
 /** LIMIT: this many user agents per lock are enough, because a program's replicas share one, and few programs share a lock. */
 const agentsMax = 8;
@@ -68,8 +69,8 @@ export class LockHistory {
   writes = 0;
   deletions = 0;
   holderChanges = 0;
-  /** The times of the lock's most recent changes of holder, for detecting flapping leadership. */
-  changedAt: readonly MonotonicMs[] = [];
+  /** The most recent terms that were lost to another holder, for detecting flapping. */
+  losses: readonly { readonly at: MonotonicMs; readonly holder: string }[] = [];
   /** How many times the watch or the audit log has missed writes to this lock, or may have. */
   unseen = 0;
   /** The lock's leadership terms: who held it when. Null if the command reports only rule violations, and so does not track terms. */
@@ -205,10 +206,9 @@ export class LockHistory {
     if (term === undefined) return null;
     this.#isFollowed = true;
     for (const change of this.#terms.changes) if (change.how === 'shared') this.renewals.shared(change, at);
-    if (earlier !== null && earlier.record?.holder !== term.record?.holder) {
-      this.holderChanges += 1;
-      this.changedAt = [...this.changedAt, at].slice(-changesMax);
-    }
+    if (earlier !== null && earlier.record?.holder !== term.record?.holder) this.holderChanges += 1;
+    for (const { from } of this.#terms.changes.filter(isLostToOther))
+      this.losses = [...this.losses, { at, holder: from.record?.holder ?? '' }].slice(-changesMax);
     return term;
   }
 

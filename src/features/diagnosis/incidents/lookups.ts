@@ -5,14 +5,16 @@
 import { isObjectNotFoundError, isOutcomeUnknownError, KubeError } from '../../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../../kube-client/list.ts';
 import type { LockRef, LockState } from '../../../core/lock.ts';
-import type { DiagnosisFact } from '../evidence.ts';
-import { factsFromNodeLease, lifecycleFactsOfPod } from '../pod-facts.ts';
+import { podWithWorkloadAndState } from '../candidates.ts';
+import { candidatesFact, isHeir } from '../heirs.ts';
+import type { DiagnosisFact, LockLoss } from '../evidence.ts';
+import { factsFromNodeLease, lifecycleFactsOfPod, namespacedPodName } from '../pod-facts.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import { nodeLeaseNamespace } from '../../../policy/built-in.ts';
 import { lockResources } from '../../../kube-client/lock-resources.ts';
 import type { Pod } from '../../../kube-client/objects.ts';
 import type { ObjectApiLocation } from '../../../kube-client/paths.ts';
-import { watchPod } from '../../../kube-client/pod-reports.ts';
+import { watchPod, watchRunningPods, type PodWatch } from '../../../kube-client/pod-reports.ts';
 import { getOrThrow } from '../../../kube-client/requests.ts';
 import { leases, pods } from '../../../kube-client/resources.ts';
 import type { PickDependencies } from '../../../webhook/replica/context.ts';
@@ -97,6 +99,29 @@ export class LockLossEvidenceReader {
     return { facts: all, node };
   }
 
+  /** Looks for a pod that could take a lock without a leader. @throws KubeError */
+  async candidatesOf(loss: LockLoss, signal: AbortSignal): Promise<DiagnosisFact> {
+    if (loss.pod === null) return candidatesFact(loss, 0, null);
+    const own = await this.#get(placeOf(loss.pod), signal);
+    if (own !== null && podWithWorkloadAndState(own).state === 'runs') return candidatesFact(loss, 1, own);
+    const [first, ...others] = await this.podsBeside(loss.pod, (pod) => isHeir(pod, loss), signal);
+    if (first === undefined) return candidatesFact(loss, 0, null);
+    const only = others.length === 0 ? await this.#get(placeOf(namespacedPodName(first)), signal) : null;
+    return candidatesFact(loss, 1 + others.length, only);
+  }
+
+  /** Finds the metadata of up to two pods in the namespace of `pod`. It watches, because replicas may not list pods. @throws KubeError */
+  async podsBeside(pod: string, fits: (pod: string) => boolean, signal: AbortSignal): Promise<Pod[]> {
+    const watch = await watchRunningPods(this.#options.client, placeOf(pod).namespace, { timeoutMs, signal });
+    const found = new Map<string, Pod>();
+    for await (const { object, isDeleted } of this.#changesFor(timeoutMs, watch)) {
+      const { pod: name, state } = podWithWorkloadAndState(object);
+      if (isDeleted || state === 'gone') found.delete(name);
+      else if (fits(name) && found.set(name, object).size === 2) break;
+    }
+    return [...found.values()];
+  }
+
   /** Reads the name of the node that a pod runs on. Empty if the pod does not exist or is not scheduled. @throws KubeError */
   async nodeOf(pod: string, signal: AbortSignal): Promise<string> {
     return (await this.#get(placeOf(pod), signal))?.spec?.nodeName ?? '';
@@ -107,23 +132,27 @@ export class LockLossEvidenceReader {
    * that history for a minute or more. If the history is gone, it stays unknown how the pod ended.
    */
   async #pastStates(place: PodPlace, version: string, signal: AbortSignal): Promise<Pod[]> {
-    const { client, sleep } = this.#options;
-    const watch = await watchPod(client, place, version, { timeoutMs, signal });
-    const over = new AbortController();
-    void sleep(replayMs, over.signal).then(() => watch.close());
+    const watch = await watchPod(this.#options.client, place, version, { timeoutMs, signal });
     const states: Pod[] = [];
+    for await (const { object, isDeleted } of this.#changesFor(replayMs, watch)) {
+      states.push(object);
+      if (isDeleted) break;
+    }
+    return states;
+  }
+
+  /** A watch sends what it has at once, but does not say when that was all. */
+  async *#changesFor(ms: number, watch: PodWatch): PodWatch['changes'] {
+    const over = new AbortController();
+    void this.#options.sleep(ms, over.signal).then(() => watch.close());
     try {
-      for await (const { object, isDeleted } of watch.changes) {
-        states.push(object);
-        if (isDeleted) break;
-      }
+      yield* watch.changes;
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
     } finally {
       over.abort();
       watch.close();
     }
-    return states;
   }
 
   /** Reads an object from the API server. Returns null if the object does not exist. */

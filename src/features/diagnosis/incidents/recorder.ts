@@ -12,8 +12,15 @@ import type { Decision } from '../../../core/decision.ts';
 import { parseLockRef, describeLock, type LockWrite } from '../../../core/lock.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
 import { holderAndRenewTimeOf, isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts';
-import { hasWorkloadMovedToOtherLock, factThatWorkloadHoldsLockFromState } from '../abandoned.ts';
-import { causesOfLockLoss, allowedLeaderlessTimeMs, isCauseFinal, takeoverDueMs } from '../classify.ts';
+import { replacesLock } from '../demand.ts';
+import { workloadKeyFromPodName, factThatWorkloadHoldsLockFromState } from '../abandoned.ts';
+import {
+  causesOfLockLoss,
+  allowedLeaderlessTimeMs,
+  isCauseFinal,
+  rootCauseOf,
+  takeoverDueMs,
+} from '../classify.ts';
 import type { ApiServerAvailability } from '../contact.ts';
 import type { DiagnosisFact, LockLoss } from '../evidence.ts';
 import {
@@ -50,6 +57,8 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs' | 'own
   readonly renewals: RenewalTracker;
   readonly reporter: Pick<LockLossReporter, 'lost' | 'recovered' | 'dropped'>;
   readonly bypasses: Pick<WebhookBypassMonitor, 'recentOf' | 'wasReleasedByStranger'>;
+  /** Hears of a term that seemed lost, but ended because its pod was replaced or had finished. */
+  readonly onOrderlyEnd?: (tracked: TrackedLock, loss: LockLoss) => void;
 }
 
 /**
@@ -83,23 +92,14 @@ const unconfirmedEveryMs = 60_000;
 const casesMax = 20_000;
 /** LIMIT: classifying this many lost locks in one pass takes a few milliseconds, so admission requests are not held up. */
 const casesPerTick = 200;
-/**
- * LIMIT: a lost lock counts in the metric of leaderless locks for at most a day, or an hour if the holder's pod was deleted. An uninstalled
- * program leaves its lock behind, and that must not fire an alert for ever.
- */
-const [leaderlessMaxMs, afterDeletionMaxMs] = [86_400_000, 3_600_000];
-
-/**
- * LIMIT: a pod that releases a lock after holding it for less than this time, and keeps running, may have used the lock as a mutex. Such a
- * lock does not count as leaderless, so that no alert fires.
- */
-const mutexMaxMs = 600_000;
+/** LIMIT: an outage also ends when its program is removed, so the pods are read again, well before the alert's five minutes are up. */
+const recheckMs = 120_000;
 
 export class LockLossInvestigator extends Loop {
   readonly #options: Options;
   readonly #lookups: LockLossEvidenceReader;
   readonly #surroundings: ControlPlaneLatencySampler;
-  /** The lost locks that are being investigated, and are not reported yet. The longest waiting comes first. */
+  /** The lost locks that are being investigated, or still have no leader. The longest waiting comes first. */
   readonly #cases = new Set<LockLossInvestigation>();
   readonly #contact: ApiServerAvailability;
   readonly #looks = new TokenBucket(lookRate);
@@ -124,12 +124,10 @@ export class LockLossInvestigator extends Loop {
     });
   }
 
-  /** How many locks have lost their leader and have no new one. */
+  /** How many locks have no leader, although somebody wants to lead. */
   get leaderless(): number {
-    const nowMs = this.#options.nowMs();
     let count = 0;
-    for (const { trouble } of this.#options.renewals.all())
-      if ((trouble?.vacancy?.countsUntilMs ?? 0) > nowMs) count += 1;
+    for (const { isOutage } of this.#cases) if (isOutage) count += 1;
     return count;
   }
 
@@ -145,7 +143,7 @@ export class LockLossInvestigator extends Loop {
     if (leads === null) return;
     const { loss, renewed } = leads;
     if (loss === null || (!loss.isElection && loss.ending !== 'taken' && loss.ending !== 'expired')) return;
-    if (vacancy?.countsUntilMs == null)
+    if (vacancy?.isOutage == null)
       this.#open(tracked, renewed, loss, [...(vacancy?.facts ?? []), ...rejections]);
     else this.#options.reporter.recovered(withPod(loss));
   }
@@ -178,7 +176,7 @@ export class LockLossInvestigator extends Loop {
       if (loss.next !== null) this.#options.reporter.dropped();
       return null;
     }
-    const state = { dueMs: 0, looks: 0, doubts: 0, isConfirmed: false, countsUntilMs: null };
+    const state = { dueMs: 0, looks: 0, doubts: 0, isConfirmed: false, isOutage: null };
     const opened = { tracked, renewed, loss: withPod(loss), facts, ...state };
     this.#cases.add(opened);
     return opened;
@@ -297,7 +295,7 @@ export class LockLossInvestigator extends Loop {
     const { lock, term, trouble, latest } = tracked;
     // The lock's state is checked again, because the scan yields to other work, and the lock may have changed meanwhile.
     if (term === null || latest === null || term.renewals === 0) return 'none';
-    if (trouble?.vacancy?.countsUntilMs != null) return 'none';
+    if (trouble?.vacancy?.isOutage != null) return 'none';
     const renewed = tracked.renewed ?? latest;
     // A lock counts as expired only if a whole lease has also passed since the watch delivered its last renewal. The managedFields
     // timestamp alone makes the renewal look too old if the API server's clock was behind.
@@ -319,6 +317,7 @@ export class LockLossInvestigator extends Loop {
   async #lookUp(open: LockLossInvestigation, signal: AbortSignal): Promise<void> {
     const { nowMs } = this.#options;
     const { pod, next } = open.loss;
+    if (open.isOutage) return this.#recheck(open, signal);
     open.dueMs = nowMs() + lookEveryMs;
     if (next === null && !(await this.#confirm(open, signal))) {
       if (++open.doubts >= looksMax) open.dueMs = nowMs() + unconfirmedEveryMs;
@@ -335,12 +334,29 @@ export class LockLossInvestigator extends Loop {
       const meanwhile = await this.#orNull(this.#surroundings.during(open.loss, found.node, isOpen, signal));
       if (meanwhile !== null) open.facts = [...open.facts, meanwhile];
     }
+    const isOverdue = (open.loss.vacantMs ?? 0) >= takeoverDueMs(this.#circumstancesOf(open));
+    if (next === null && isOverdue && found !== null) await this.#addCandidates(open, signal);
     if (!this.#cases.has(open)) return;
     const around = this.#circumstancesOf(open);
     if (next === null && (open.loss.vacantMs ?? 0) < takeoverDueMs(around))
       open.dueMs = takeoverDueMs(around);
     else if ((found !== null && isCauseFinal(around, nowMs())) || ++open.looks >= looksMax)
       this.#report(open);
+  }
+
+  async #recheck(open: LockLossInvestigation, signal: AbortSignal): Promise<void> {
+    open.dueMs = this.#options.nowMs() + recheckMs;
+    open.loss = { ...open.loss, vacantMs: this.#options.nowMs() };
+    await this.#addCandidates(open, signal);
+    if (this.#circumstancesOf(open).abandonment === null) return;
+    open.isOutage = false;
+    this.#cases.delete(open);
+  }
+
+  async #addCandidates(open: LockLossInvestigation, signal: AbortSignal): Promise<void> {
+    const found = await this.#orNull(this.#lookups.candidatesOf(open.loss, signal));
+    const others = open.facts.filter(({ kind }) => kind !== 'candidates' && kind !== 'holds');
+    open.facts = [...others, ...(found === null ? [] : [found]), ...this.#replacementOf(open)];
   }
 
   /** Confirms with a direct read that a lock has no leader, because a lagging watch makes healthy leaders look dead. */
@@ -372,14 +388,14 @@ export class LockLossInvestigator extends Loop {
 
   /** Looks for a newer lock in the namespace that the workload holds instead, as after a rollout that renames the lock. */
   #replacementOf({ loss, tracked, renewed }: LockLossInvestigation): readonly DiagnosisFact[] {
-    if (loss.next !== null) return [];
     for (const { lock, term, latest } of this.#options.renewals.all()) {
       if (lock.namespace !== tracked.lock.namespace || term?.release !== null || latest === null) continue;
       const isLive = this.#options.nowMs() - term.renewedMs <= term.leaseMs;
-      if (!isLive || (latest.state.createdAt ?? 0) <= (renewed.state.createdAt ?? 0)) continue;
+      const isNewer = (latest.state.createdAt ?? 0) > (renewed.state.createdAt ?? 0);
+      if (!isLive || (!isNewer && lock.name !== tracked.lock.name)) continue;
       const pod = term.pod ?? guessPodFromHolderIdentity(describeLock(lock), term.record?.holder ?? '');
-      const found = factThatWorkloadHoldsLockFromState(lock, latest.state, pod).filter((each) =>
-        hasWorkloadMovedToOtherLock(each, loss),
+      const found = factThatWorkloadHoldsLockFromState(lock, latest.state, pod).filter(
+        (each) => each.workload === workloadKeyFromPodName(loss.pod) && replacesLock(each, loss),
       );
       if (found.length > 0) return found;
     }
@@ -388,15 +404,13 @@ export class LockLossInvestigator extends Loop {
 
   #report(open: LockLossInvestigation): void {
     const { loss, tracked, renewed } = open;
-    open.facts = [...open.facts, ...this.#replacementOf(open)];
+
     const around = this.#circumstancesOf(open);
     const cause = causesOfLockLoss(around).at(-1) ?? 'Released';
-    const forMs = cause === 'PodDeleted' ? afterDeletionMaxMs : leaderlessMaxMs;
-    const heldForMs = loss.atMs - (lockRecordOf(renewed.state)?.acquireTime?.at ?? 0);
-    const mayBeMutex = loss.ending === 'released' && cause === 'NoCandidate' && heldForMs < mutexMaxMs;
-    open.countsUntilMs =
-      cause === 'Released' || mayBeMutex || around.abandonment !== null ? 0 : loss.atMs + forMs;
-    this.#cases.delete(open);
+    open.isOutage = loss.next === null && cause !== 'Released' && around.abandonment === null;
+    if (open.isOutage) open.dueMs = this.#options.nowMs() + recheckMs;
+    else this.#cases.delete(open);
+    if (['Released', 'PodDeleted'].includes(rootCauseOf(around))) this.#options.onOrderlyEnd?.(tracked, loss);
     const lock = { ...tracked.lock, uid: renewed.state.uid };
     this.#options.reporter.lost({ loss, facts: this.#factsOf(open) }, lock, String(renewed.version));
   }

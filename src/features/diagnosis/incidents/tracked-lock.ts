@@ -98,8 +98,8 @@ export interface LockLossInvestigation {
   doubts: number;
   /** Whether a direct read from the API server has confirmed that the lock has no leader. */
   isConfirmed: boolean;
-  /** Until this time, the lock counts in the metric of leaderless locks, unless it is taken. Null until the loss is reported. */
-  countsUntilMs: number | null;
+  /** Whether the lock counts in the metric of leaderless locks. Null until the loss is reported. */
+  isOutage: boolean | null;
 }
 
 /**

@@ -69,9 +69,10 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
       gaveUp: /failed to renew lease/,
       readFailed: /error retrieving (?:resource|lease) lock/,
       fastPathFailed: /failed to update (?:lock|lease) optimi/,
-      writeFailed: /failed to (?:update (?:lock|lease)|create lock)|error initially creating (?:le|lock)/,
+      writeFailed:
+        /failed to (?:update (?:lock|lease)|create lock)(?![\w-])|error initially creating (?:le|lock)/,
       failed:
-        /failed to release (?:lock|lease)|leaderelection\.go:\d{1,4}\] err: |leaseDuration must be greater than|renewDeadline must be greater than|lock identity is empty|lock is removed, migrated? to/,
+        /failed to release (?:lock|lease)(?![\w-])|leaderelection\.go:\d{1,4}\] err: |leaseDuration must be greater than|renewDeadline must be greater than|lock identity is empty|lock is removed, migrated? to/,
       waited: /client-side throttling.{0,400}\/leases\//,
     },
   },
@@ -180,7 +181,7 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     name: 'the Rust clients',
     says: {
       failed:
-        /failed to get lease|error claiming lease|lease does not have a |(?:could not|failed to) \w{3,7} the (?:lease|lock) (?:from|in) kubernetes/,
+        /failed to get lease(?![\w-])|error claiming lease|lease does not have a |(?:could not|failed to) \w{3,7} the (?:lease|lock) (?:from|in) kubernetes/,
     },
   },
   {

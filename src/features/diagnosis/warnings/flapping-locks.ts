@@ -1,22 +1,22 @@
-/**
- * Records a Kubernetes Event on each lock whose holders keep losing it. A voluntary release does not count as a loss, because it is normal
- * for rollouts and for locks that are used as mutexes.
- */
+/** Reports the locks whose holders keep losing them, in a gauge and in Events. A release and a replaced pod are no losses. */
 import { createHash } from 'node:crypto';
-import { flappingHolderChangesMin, flappingWindowMs, isFlapping } from '../../../core/flapping.ts';
-import { describeLock, type LockRef } from '../../../core/lock.ts';
+import {
+  flappingHolderChangesMin,
+  flappingSentence,
+  flappingWindowMs,
+  isFlapping,
+} from '../../../core/flapping.ts';
+import { describeLock, lockKinds, type LockKind, type LockRef } from '../../../core/lock.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
-import { formatTimeSpan } from '../../../core/span.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
 import { isLockSharedByDesign } from '../rivals.ts';
-import type { LeadershipTermEndKind } from '../../history/change.ts';
+import { isLostToOther } from '../../history/change.ts';
 import { lockFlappingEventReason } from '../holder-changes.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
 import type { TrackedLockChange } from '../incidents/tracked-lock.ts';
 
-const losing: readonly LeadershipTermEndKind[] = ['expired', 'taken', 'freed', 'replaced'];
 /** LIMIT: the recent holder changes of one lock take about 300 bytes. */
 const locksMax = 10_000;
 /** LIMIT: a flapping lock gets a new Event every half `flappingWindowMs`, because the CLI ignores Events older than that window. */
@@ -24,40 +24,65 @@ const periodMs = flappingWindowMs / 2;
 /** LIMIT: an unhealthy control plane makes every lock flap, and Events on a few locks are enough to show that. */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 15 };
 
-interface Options extends PickDependencies<'clock'> {
+interface Options extends PickDependencies<'clock' | 'metrics'> {
   readonly events: KubernetesEventSink;
+}
+
+interface Recent {
+  readonly kind: LockKind;
+  /** `renewedMs` identifies a term by its last renewal. */
+  losses: readonly { readonly at: MonotonicMs; readonly renewedMs: number }[];
+  /** The last term that is known to have ended in order. It may be known before the lock has a new holder. */
+  orderlyMs: number | null;
+  /** The period of `periodMs` in which the lock last got an Event. */
+  reported: number | null;
 }
 
 export class FlappingLockReporter {
   readonly #options: Options;
-  /**
-   * The times of recent holder changes, by lock. Time is divided into numbered periods of `periodMs`, and `reported` is the period in which
-   * the lock last got an Event.
-   */
-  readonly #recent = new Map<
-    string,
-    { readonly changedAt: readonly MonotonicMs[]; reported: number | null }
-  >();
+  readonly #recent = new Map<string, Recent>();
   readonly #reports = new TokenBucket(reports);
 
   constructor(options: Options) {
     this.#options = options;
+    const gauge = options.metrics.registry.computed(
+      'lockwarden_flapping_locks',
+      'Locks whose holder changed four times or more in the last ten minutes.',
+      'kind',
+    );
+    for (const kind of lockKinds) gauge.follow(() => this.#count(kind), { kind });
   }
 
   changed({ lock, after, tracked, leads }: TrackedLockChange): void {
     const [change] = leads === null ? [] : tracked.history.changes;
-    if (change === undefined || after === null || !losing.includes(change.how)) return;
-    const key = describeLock(lock);
-    if (change.from.record?.holder === after.holder || isLockSharedByDesign(key)) return;
-    const at = this.#options.clock.monotonicMs();
-    const known = this.#recent.get(key);
-    const changedAt = [...(known?.changedAt ?? []), at].slice(-flappingHolderChangesMin);
-    const entry = { changedAt, reported: known?.reported ?? null };
-    setInLruMap(this.#recent, key, entry, locksMax);
+    if (change === undefined || after === null || !isLostToOther(change)) return;
+    if (isLockSharedByDesign(describeLock(lock))) return;
+    const [at, { renewedMs }, entry] = [this.#options.clock.monotonicMs(), change.from, this.#entryOf(lock)];
+    if (renewedMs === entry.orderlyMs) return;
+    entry.losses = [...entry.losses, { at, renewedMs }].slice(-flappingHolderChangesMin);
     const period = Math.floor(change.atMs / periodMs);
-    if (!isFlapping(entry, at) || entry.reported === period || !this.#reports.take(at)) return;
+    if (!isFlapping(entry.losses, at) || entry.reported === period || !this.#reports.take(at)) return;
     entry.reported = period;
     this.#report(lock, after.state.uid, period);
+  }
+
+  endedInOrder(lock: LockRef, renewedMs: number): void {
+    const entry = this.#entryOf(lock);
+    entry.orderlyMs = renewedMs;
+    entry.losses = entry.losses.filter((each) => each.renewedMs !== renewedMs);
+  }
+
+  #entryOf(lock: LockRef): Recent {
+    const key = describeLock(lock);
+    const entry = this.#recent.get(key) ?? { kind: lock.kind, losses: [], orderlyMs: null, reported: null };
+    setInLruMap(this.#recent, key, entry, locksMax);
+    return entry;
+  }
+
+  #count(kind: LockKind): number {
+    const now = this.#options.clock.monotonicMs();
+    return [...this.#recent.values()].filter((each) => each.kind === kind && isFlapping(each.losses, now))
+      .length;
   }
 
   /** The Event's name derives from the lock's UID and the period, so that all replicas write the same Event. */
@@ -67,7 +92,7 @@ export class FlappingLockReporter {
       type: 'Warning',
       reason: lockFlappingEventReason,
       action: 'Acquire',
-      note: `it changed hands at least ${flappingHolderChangesMin} times in ${formatTimeSpan(flappingWindowMs)} without a release by its holder; \`lockwarden diagnose -n ${lock.namespace}\` says why`,
+      note: `${flappingSentence}; \`lockwarden diagnose -n ${lock.namespace}\` says why`,
       id: createHash('sha256').update(`${uid} ${period} flapping`).digest('hex').slice(0, 16),
     });
   }

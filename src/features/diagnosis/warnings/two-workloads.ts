@@ -3,9 +3,8 @@
  * Reinstalling a Helm release under a new name moves its lock too, so the pods are read only after the old ones have had time to terminate.
  */
 import { createHash } from 'node:crypto';
-import { KubeError } from '../../../kube-client/errors.ts';
 import type { Pod } from '../../../kube-client/objects.ts';
-import { readPodByName, watchRunningPods } from '../../../kube-client/pod-reports.ts';
+import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
 import { factThatWorkloadHoldsLockFromState, workloadKeyFromPodName } from '../abandoned.ts';
@@ -13,7 +12,6 @@ import { findCandidatesByLock, podWithWorkloadAndState } from '../candidates.ts'
 import type { LockAcquisition, DiagnosisFact, LockLoss } from '../evidence.ts';
 import {
   lifecycleFactsOfPod,
-  namespacedPodName,
   guessPodFromHolderIdentity,
   defaultTerminationGracePeriodMs,
 } from '../pod-facts.ts';
@@ -31,6 +29,7 @@ import type {
 } from '../../../webhook/replica/context.ts';
 import type { RenewalTracker } from '../incidents/renewal-tracker.ts';
 import type { TrackedLockChange, TrackedLock } from '../incidents/tracked-lock.ts';
+import { LockLossEvidenceReader } from '../incidents/lookups.ts';
 
 /**
  * LIMIT: the pods are checked this long after a lock has moved to another workload. A pod that released the lock in order to terminate is
@@ -44,12 +43,6 @@ const movesMax = 1_000;
  * namespace's pods. Moves beyond the limit are not checked.
  */
 const checks: RateLimit = { burst: 20, perSecond: 1 / 15 };
-/**
- * LIMIT: the watch that searches for a running pod of the former workload is closed after this time. A watch sends all existing pods at
- * once, but does not signal when it has sent the last.
- */
-const searchMs = 2_000;
-
 interface Move {
   readonly tracked: TrackedLock;
   /** `loss` says how the former holder's leadership term ended, and `formerPod` is that holder's pod as `NAMESPACE/NAME`. */
@@ -127,31 +120,10 @@ export class RivalWorkloadReporter extends Loop {
     const holder = await read(holderPod);
     if (holder === null) return [];
     const former = await read(formerPod);
-    const other = former !== null && runs(former) ? former : await this.#findReplica(formerPod, signal);
-    return other === null ? [] : [holder, other];
-  }
-
-  /** Finds a running pod of `pod`'s workload by a watch, because lockwarden has no permission to list pods. @throws KubeError */
-  async #findReplica(pod: string, signal: AbortSignal): Promise<Pod | null> {
-    const { client, sleep } = this.#options;
-    const watch = await watchRunningPods(client, placeOf(pod).namespace, { timeoutMs: searchMs, signal });
-    const over = new AbortController();
-    void sleep(searchMs, over.signal).then(() => watch.close());
-    try {
-      for await (const { object, isDeleted } of watch.changes)
-        if (
-          !isDeleted &&
-          runs(object) &&
-          workloadKeyFromPodName(namespacedPodName(object)) === workloadKeyFromPodName(pod)
-        )
-          return object;
-    } catch (error) {
-      if (!(error instanceof KubeError)) throw error;
-    } finally {
-      over.abort();
-      watch.close();
-    }
-    return null;
+    if (former !== null && podWithWorkloadAndState(former).state === 'runs') return [holder, former];
+    const isReplica = (pod: string) => workloadKeyFromPodName(pod) === workloadKeyFromPodName(formerPod);
+    const [other] = await new LockLossEvidenceReader(this.#options).podsBeside(formerPod, isReplica, signal);
+    return other === undefined ? [] : [holder, other];
   }
 
   /**
@@ -211,8 +183,4 @@ function holderPodOf({ lock, term }: TrackedLock): string | null {
 function placeOf(pod: string): { readonly namespace: string; readonly name: string } {
   const [namespace = '', name = ''] = pod.split('/');
   return { namespace, name };
-}
-
-function runs(pod: Pod): boolean {
-  return podWithWorkloadAndState(pod).state === 'runs';
 }

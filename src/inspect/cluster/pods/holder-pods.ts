@@ -4,7 +4,7 @@ import { KubeError } from '../../../kube-client/errors.ts';
 import type { Pod } from '../../../kube-client/objects.ts';
 import type { ResourceCollection } from '../../../kube-client/paths.ts';
 import { pods as allPods } from '../../../kube-client/resources.ts';
-import { readPodByName } from '../../../kube-client/pod-reports.ts';
+import { readPodByName, unfinishedPods } from '../../../kube-client/pod-reports.ts';
 import { parseWatchedObject, type WatchedResource } from '../../../kube-client/resource.ts';
 import { possiblePodNamesInIdentity } from '../../../core/holder-pod.ts';
 import { emptyLockMemory } from '../../../core/lock-memory.ts';
@@ -23,12 +23,7 @@ import { holderOfLockAtTime, type HolderPodClues } from './holder.ts';
 import { PodIndex } from './pod-index.ts';
 import { WorkloadPodStore } from './workloads.ts';
 
-/**
- * A field selector that excludes finished pods. Their objects remain, but they hold no locks.
- * SOURCE: the phases of a pod: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
- */
-const unfinished = 'status.phase!=Succeeded,status.phase!=Failed';
-const runningPods = { ...allPods, metadataOnly: true, fieldSelector: unfinished };
+const runningPods = { ...allPods, metadataOnly: true, fieldSelector: unfinishedPods };
 
 /**
  * LIMIT: to find a holder that is named after its node, at most this many pods of a workload are read one by one. A workload with more is

@@ -113,7 +113,7 @@ export class PodIndex {
   /** The pods whose specs must still be read, because the holder's identity may name the node of one of them. */
   withUnreadNode(holder: HolderPodClues): readonly PodRef[] {
     if (this.resolve(holder)?.state === 'runs' || this.#replicasOf(holder.identity).length > 0) return [];
-    return this.#ofProgram(holder).filter(({ node }) => node === null);
+    return this.ofProgram(holder).filter(({ node }) => node === null);
   }
 
   /** Whether the pod of a holder could turn out to be in `namespace`, once the pods of all namespaces are listed. */
@@ -121,7 +121,7 @@ export class PodIndex {
     const { identity, judged } = holder;
     if (judged !== null) return judged.pod.namespace === namespace;
     const named = [identity, ...possiblePodNamesInIdentity(identity)].flatMap((name) => this.#named(name));
-    return [...named, ...this.#replicasOf(identity), ...this.#ofProgram(holder)].some(
+    return [...named, ...this.#replicasOf(identity), ...this.ofProgram(holder)].some(
       (pod) => pod.namespace === namespace,
     );
   }
@@ -192,7 +192,7 @@ export class PodIndex {
   #byNode(holder: HolderPodClues): HolderPod | null {
     const { lock, identity, heldMs } = holder;
     if (!this.#isListed(lock.namespace)) return null;
-    const onNode = this.#ofProgram(holder).filter(
+    const onNode = this.ofProgram(holder).filter(
       ({ node, createdMs }) =>
         identityContainsNodeName(identity, node ?? '') &&
         (createdMs ?? 0) <= (heldMs ?? Infinity) + serverTimestampResolutionMs,
@@ -207,12 +207,13 @@ export class PodIndex {
    * pods.
    */
   #isNamedLikeNodes(holder: HolderPodClues): boolean {
-    return this.#ofProgram(holder).some(({ node }) =>
+    return this.ofProgram(holder).some(({ node }) =>
       identityContainsPodName(holder.identity, workloadOf(node ?? '')?.name ?? ''),
     );
   }
 
-  #ofProgram({ lock, managers }: HolderPodClues): readonly IndexedPod[] {
+  /** The pods that are named like the holder's program. */
+  ofProgram({ lock, managers }: HolderPodClues): readonly IndexedPod[] {
     if (isNodeOrApiServerLease(lock)) return [];
     // Match workloads against the lock's field managers first, and against the lock's name only then: a lock may be named after a Service
     // or volume instead of its program.

@@ -1,33 +1,68 @@
-/**
- * Finds out whether the workloads of leaderless locks were deleted, scaled to zero or moved to another lock, so that an abandoned lock is
- * not mistaken for an outage.
- */
+/** Gathers the facts that tell an abandoned lock from an outage: which locks each workload holds, and which pods could take a lock. */
 import type { KubeClient } from '../../../kube-client/client.ts';
-import { nullOnErrorKind } from '../../../kube-client/errors.ts';
-import { listWithoutPaging } from '../../../kube-client/list.ts';
 import { get } from '../../../kube-client/requests.ts';
-import { replicaSets } from '../../../kube-client/resources.ts';
-import { deploymentPodSuffixPattern, workloadOf } from '../../../core/pod-names.ts';
+import { workloadOf } from '../../../core/pod-names.ts';
 import {
   factThatWorkloadHoldsLockFromState,
   namespacedWorkloadKey,
+  workloadKeyFromPodName,
   apiResourceByWorkloadKind,
 } from '../../../features/diagnosis/abandoned.ts';
 import type { DiagnosisFact, LockLoss } from '../../../features/diagnosis/evidence.ts';
 import type { LockLoader } from '../lock-loader.ts';
-import type { HolderPodLoader } from './holder-pods.ts';
 import { currentHolderOfLock } from './holder.ts';
+import { candidatesFact, isHeir } from '../../../features/diagnosis/heirs.ts';
+import { isOld } from '../../../features/diagnosis/demand.ts';
+import { readPodByName } from '../../../kube-client/pod-reports.ts';
+import { nullOnKubeError } from '../read.ts';
+import { holderNamedInLogOrEvent } from './holder-pods.ts';
 
 export const abandonedLocksUnknownMessage = 'whether locks were abandoned is not known';
 
-/**
- * LIMIT: at most this many workloads are checked for having been deleted or scaled down, because each takes a request, and all are sent at
- * once. The locks that lost their leader most recently come first.
- */
-const workloadsMax = 30;
+/** LIMIT: a workload or a pod is read for at most this many locks, the most recently lost first, because all requests are sent at once. */
+const readsMax = 30;
+
+/** @throws KubeError */
+export async function readDemand(
+  client: KubeClient,
+  loader: LockLoader,
+  losses: readonly LockLoss[],
+): Promise<readonly DiagnosisFact[]> {
+  const { index, workloads, error } = loader.pods;
+  // A free lock without a known former holder may as well be in use as a mutex.
+  const isListed = ({ pod, holder }: LockLoss): boolean =>
+    pod === null
+      ? holder !== null && error === null
+      : (index.namespaces?.includes(pod.split('/')[0] ?? '') ?? true);
+  const byWorkload = Map.groupBy(workloads?.all() ?? [], ({ pod }) => workloadKeyFromPodName(pod) ?? pod);
+  const reads = losses
+    .filter((loss) => workloads !== null && loss.next === null && loss.vacantMs !== null && isListed(loss))
+    .sort((a, b) => Number(b.pod !== null) - Number(a.pod !== null) || b.atMs - a.atMs)
+    .map(async (loss, rank) => {
+      if (loss.pod === null) return candidatesFact(loss, isOld(loss) ? 0 : namesakesOf(loss, loader), null);
+      const pods = byWorkload.get(workloadKeyFromPodName(loss.pod) ?? loss.pod) ?? [];
+      if (pods.length === 0 && rank < readsMax) return readWorkload(client, loss);
+      const [first, ...others] = pods.filter(({ pod }) => isHeir(pod, loss));
+      if (first === undefined) return candidatesFact(loss, 0, null);
+      const only =
+        others.length === 0 && rank < readsMax ? await nullOnKubeError(readPodByName(client, first)) : null;
+      return candidatesFact(loss, 1 + others.length, only);
+    });
+  return [...holdings(loader), ...(await Promise.all(reads))];
+}
+
+/** An identity may name a node or nothing, so the pods of the holder's program are found by their names. */
+function namesakesOf({ lock, holder, atMs }: LockLoss, loader: LockLoader): number {
+  const clues = holderNamedInLogOrEvent(
+    loader.locks,
+    { lock, identity: holder ?? '', heldMs: atMs },
+    loader.now(),
+  );
+  return loader.pods.index.ofProgram(clues).length;
+}
 
 /** Evidence of which running pod holds each unexpired lock, from which a diagnosis sees that a workload has changed locks. */
-export function evidenceOfPodsHoldingLocks(loader: LockLoader): readonly DiagnosisFact[] {
+function holdings(loader: LockLoader): readonly DiagnosisFact[] {
   const [{ index }, now] = [loader.pods, loader.now()];
   return [...loader.locks.all()].flatMap((history) => {
     const holder = currentHolderOfLock(history, now);
@@ -41,59 +76,23 @@ export function evidenceOfPodsHoldingLocks(loader: LockLoader): readonly Diagnos
   });
 }
 
-/**
- * Finds the workloads of leaderless locks that have been deleted or scaled to zero. A workload that merely fails to create its pods is not
- * included, because that is an outage. @throws KubeError
- */
-export async function readDeletedOrScaledDownWorkloads(
-  client: KubeClient,
-  losses: readonly LockLoss[],
-  { index, workloads }: HolderPodLoader,
-): Promise<readonly DiagnosisFact[]> {
-  const vacant = losses.filter(({ next, vacantMs }) => next === null && vacantMs !== null);
-  const withoutPods = vacant
-    .toSorted((a, b) => b.atMs - a.atMs)
-    .flatMap(({ pod, atMs, isPodKnown }) => {
-      const [namespace = '', name = ''] = pod?.split('/') ?? [];
-      const workload = workloadOf(name);
-      const isListed = index.namespaces?.includes(namespace) ?? true;
-      if (workload === null || !isListed || workloads?.hasReplicaOf({ namespace, name }) !== false) return [];
-      const place = { ...apiResourceByWorkloadKind[workload.kind], namespace, name: workload.name };
-      const key = namespacedWorkloadKey(namespace, workload);
-      return [[key, { place, pod: name, isPodKnown, workload: key, atMs }] as const];
-    });
-  const reads = [...new Map(withoutPods).values()]
-    .slice(0, workloadsMax)
-    .map(async ({ place, pod, isPodKnown, ...known }) => {
-      const object = await get(client, place);
-      const isScaledDown = object?.spec?.replicas === 0;
-      const isGone =
-        object === null &&
-        (await hasLostReplicaSet(client, pod, isPodKnown === true ? place.namespace : null));
-      return isGone || isScaledDown ? [{ kind: 'gone', isScaledDown, ...known } as const] : [];
-    });
-  return (await Promise.all(reads)).flat();
-}
-
-/**
- * Whether the ReplicaSet that owned a pod has been deleted. A missing Deployment alone proves nothing, because the workload's kind and
- * namespace are guessed from the pod's name, and an operator, a Job or an Argo Rollout may have made the pod. The name of a ReplicaSet's
- * pod gives its owner exactly, unless Kubernetes has shortened it.
- *
- * @throws KubeError
- */
-async function hasLostReplicaSet(
-  client: KubeClient,
-  pod: string,
-  knownNamespace: string | null,
-): Promise<boolean> {
-  if (!new RegExp(`-${deploymentPodSuffixPattern}$`, 'u').test(pod)) return false;
-  const owner = pod.slice(0, pod.lastIndexOf('-'));
-  const named = { ...replicaSets, fieldSelector: `metadata.name=${owner}` };
-  const found = await listWithoutPaging(client, named).catch(nullOnErrorKind('not-found'));
-  // Ignore ReplicaSets of that name in other namespaces if the pod's namespace is known: one Helm chart produces the same name in each
-  // namespace.
-  return (
-    found?.every(({ metadata }) => knownNamespace !== null && metadata?.namespace !== knownNamespace) === true
-  );
+/** A workload without pods still wants to lead if it merely fails to create them. @throws KubeError */
+async function readWorkload(client: KubeClient, loss: LockLoss): Promise<DiagnosisFact> {
+  const [namespace = '', pod = ''] = loss.pod?.split('/') ?? [];
+  const workload = workloadOf(pod);
+  if (workload === null) return candidatesFact(loss, 0, null);
+  const object = await get(client, {
+    ...apiResourceByWorkloadKind[workload.kind],
+    namespace,
+    name: workload.name,
+  });
+  const replicas = object?.spec?.replicas;
+  return replicas === 0
+    ? {
+        kind: 'gone',
+        isScaledDown: true,
+        workload: namespacedWorkloadKey(namespace, workload),
+        atMs: loss.atMs,
+      }
+    : candidatesFact(loss, object === null ? 0 : (replicas ?? 1), null);
 }

@@ -4,7 +4,6 @@
  */
 import type { Pod } from '../../../kube-client/objects.ts';
 import type { WatchedObject } from '../../../kube-client/resource.ts';
-import { arePodsOfSameWorkload } from '../../../core/pod-names.ts';
 import {
   podWithWorkloadAndState,
   workloadOwningPod,
@@ -47,12 +46,6 @@ export class WorkloadPodStore {
 
   all(): readonly WorkloadPod[] {
     return [...this.#byNamespace.values()].flatMap((pods) => [...pods.values()]);
-  }
-
-  /** Whether the workload of `pod` has any pod at present, of any revision. Membership is decided by the pods' names. */
-  hasReplicaOf(pod: NamedPod): boolean {
-    const names = [...(this.#byNamespace.get(pod.namespace)?.keys() ?? [])];
-    return names.some((name) => arePodsOfSameWorkload({ ...pod, name }, pod));
   }
 }
 

@@ -21,14 +21,11 @@ import {
 import { describeRepeatedHolderRestarts } from '../../../features/diagnosis/restarts.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import { currentHolderOfLock } from '../pods/holder.ts';
-import {
-  abandonedLocksUnknownMessage,
-  evidenceOfPodsHoldingLocks,
-  readDeletedOrScaledDownWorkloads,
-} from '../pods/workload-facts.ts';
+import { abandonedLocksUnknownMessage, readDemand } from '../pods/workload-facts.ts';
 import { forEachListedObject, nullOnKubeError, readNodeLease, type ClientAndNamespaces } from '../read.ts';
 import type { BestEffortClusterReader } from '../reading.ts';
 import type { EvidenceForLockFindings } from '../snapshot.ts';
+import { knownTerms } from './candidate-hazards.ts';
 
 export interface DiagnosisWithoutLogs extends Pick<EvidenceForLockFindings, 'diagnosed' | 'abandoned'> {
   /** The recent cases in which a lock lost its leader, without orderly handovers and old locks that a program has left behind. */
@@ -56,6 +53,8 @@ export async function diagnoseLocksWithoutLogs(
     const { lock, last, record } = history;
     if (last === null || !mayBeElectionLock(lock, ownNamespace)) continue;
     addEvidenceFromLockObject(evidence, lock, last.state, nowMs);
+    // A released lock does not say who held it.
+    if (record?.holder == null) evidence.acquisitions.push(...knownTerms(history, loader).slice(-1));
     const [key, holder] = [describeLock(lock), currentHolderOfLock(history, now)];
     const pod = holder && holderPods.index.resolve(holder);
     // If the holder's pod is not among the running pods, guess its name from the identity and fetch it later: it may have finished. The
@@ -85,16 +84,9 @@ export async function diagnoseLocksWithoutLogs(
   const read = async (key: string) =>
     [key, await nullOnKubeError(readPod(reading, key, evidence, nowMs))] as const;
   const pods = new Map(await Promise.all([...wanted].slice(0, podsMax).map(read)));
-  const gone = await reading.attempt(
-    abandonedLocksUnknownMessage,
-    readDeletedOrScaledDownWorkloads(client, losses, holderPods),
-  );
-  const whole = { ...evidence, facts: evidence.facts.concat(evidenceOfPodsHoldingLocks(loader), gone ?? []) };
-
+  const demand = await reading.attempt(abandonedLocksUnknownMessage, readDemand(client, loader, losses));
+  const whole = { ...evidence, facts: evidence.facts.concat(demand ?? []) };
   const diagnosis = diagnoseLockLosses(whole);
-  const abandoned = [...diagnosis.incidents, ...diagnosis.abandoned].flatMap(({ lock, abandoned: why }) =>
-    why === undefined ? [] : [[lock, why] as const],
-  );
   const incidents = diagnosis.incidents.filter(
     ({ lock, cause, time, ledAgain, ongoing, pod }) =>
       holders.has(lock) &&
@@ -105,7 +97,7 @@ export async function diagnoseLocksWithoutLogs(
     const restarts = describeRepeatedHolderRestarts(pods.get(holders.get(lock) ?? '') ?? null, ofLock, nowMs);
     return [lock, { open: ofLock.filter(({ ongoing }) => ongoing), restarts }] as const;
   });
-  return { incidents, evidence: whole, diagnosed: new Map(diagnosed), abandoned: new Map(abandoned) };
+  return { incidents, evidence: whole, diagnosed: new Map(diagnosed), abandoned: diagnosis.whyAbandoned };
 }
 
 async function readPod(

@@ -89,7 +89,7 @@ interface WantedLock {
  * The acquisitions of a lock that are known even after their Events have expired: those that lockwarden's replicas have recorded, and the
  * last one that the command has seen in the lock itself.
  */
-function knownTerms(history: LockHistory, loader: LockLoader): readonly LockAcquisition[] {
+export function knownTerms(history: LockHistory, loader: LockLoader): readonly LockAcquisition[] {
   const { lock, memory, last, lastHeld } = history;
   const termOf = (
     holder: string,

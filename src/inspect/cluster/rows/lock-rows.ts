@@ -205,6 +205,8 @@ function rowWithRecord(
     findings: findingsForLockRow({
       view,
       pod,
+      pods: snapshot.pods,
+      hasEnded: context.holderDetails?.get(key)?.process === 'ended',
       history,
       at,
       settings: effective?.settings ?? null,

@@ -1,5 +1,5 @@
 /** Finds and explains the problems and anomalies of one lock, for the lock's row in `lockwarden locks`. Pure. */
-import { flappingHolderChangesMin, flappingWindowMs } from '../../../core/flapping.ts';
+import { flappingSentence, isFlapping } from '../../../core/flapping.ts';
 import { releasedLeaseDurationMs, type LockRecord, type LockRef } from '../../../core/lock.ts';
 import { deadHolderPodReportsOf, type DurationlessLock } from '../../../core/locks/durationless-holders.ts';
 import { formatDurationInSeconds } from '../../../core/message.ts';
@@ -32,12 +32,15 @@ import {
   unreadableLockWarning,
   missingLeaseTimingWarning,
 } from '../../locks/remarks.ts';
-import type { HolderPod } from '../pods/pod-index.ts';
+import type { HolderPod, PodIndex } from '../pods/pod-index.ts';
 import type { LockDiagnosis } from '../snapshot.ts';
 
 interface FindingInputs {
   readonly view: LockDisplayState;
   readonly pod: HolderPod | null;
+  readonly pods: PodIndex;
+  /** Whether the holder's process is proven to have ended. */
+  readonly hasEnded: boolean;
   readonly history: LockHistory;
   readonly at: MonotonicMs;
   /** The settings by which lockwarden checks writes to the lock. Null if neither a policy nor the defaults cover it. */
@@ -61,6 +64,8 @@ interface FindingInputs {
  * 2 s plus up to 120 % jitter: 4.4 s.
  */
 const candidateRetryMs = 5_000;
+/** LIMIT: most programs leave their lock to expire when their pod is replaced. Up to this lease, that wait is an ordinary handover. */
+const handoverMaxMs = 60_000;
 /** LIMIT: the maximum length of a Kubernetes name. */
 const nameMax = 253;
 
@@ -170,7 +175,8 @@ function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | nu
  * Reports a lock whose holder's pod is gone. A pod that was only guessed from the holder's identity is not reported while the lease is
  * live, because the identity may name something other than a pod.
  */
-function podGone({ pod, view: { lease } }: FindingInputs): string | null {
+function podGone({ pod, hasEnded, view: { lease, leaseDurationMs } }: FindingInputs): string | null {
+  if (hasEnded && lease === 'live' && (leaseDurationMs ?? 0) <= handoverMaxMs) return null;
   if (pod?.state !== 'gone' || lease === 'free') return null;
   const name = printable(`${pod.namespace}/${pod.name}`, 2 * nameMax);
   if (pod.told === 'judged') return `the pod ${name} took it, and does not run any more`;
@@ -178,14 +184,13 @@ function podGone({ pod, view: { lease } }: FindingInputs): string | null {
   return `by its identity its holder is the pod ${name}, and no such pod runs`;
 }
 
-/**
- * Reports a lock whose holder changes too often. Only changes that the command has seen count. `leaseTransitions` is ignored, because a
- * restore from a backup brings the count of another cluster.
- */
-function flapping({ history, at }: FindingInputs): string | null {
-  const recent = history.changedAt.filter((changedAt) => at - changedAt <= flappingWindowMs).length;
-  if (recent < flappingHolderChangesMin) return null;
-  return `it was seen to change hands ${recent} times in the last ${formatTimeSpan(flappingWindowMs)}`;
+/** Only the losses that the command has seen count. A holder whose pod is gone was replaced, which is no fault. */
+function flapping({ history, at, pods }: FindingInputs): string | null {
+  const { namespace } = history.lock;
+  const losses = history.losses.filter(
+    ({ holder }) => pods.byIdentity(holder, namespace, false)?.state !== 'gone',
+  );
+  return isFlapping(losses, at) ? flappingSentence : null;
 }
 
 function durations(held: LockRecord, settings: Settings, { renewals }: LockHistory): string | null {

@@ -437,7 +437,7 @@ describe('lockwarden locks', () => {
     const { text } = await resultOf((io) =>
       runLocksCommand({ ...options, sortBy: 'name', output: 'json' }, io),
     );
-    expect(text).toMatch(/"code": "abandoned",\s+"message": "the workload team\/app is gone/);
+    expect(text).toMatch(/"code": "abandoned",\s+"message": "the workload team\/app has no pod/);
     expect(text).not.toContain('pod-gone');
   });
 });

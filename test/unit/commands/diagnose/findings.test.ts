@@ -65,6 +65,7 @@ it('many findings of one code push no other code out', async () => {
     (_, index) => [`job-${index}`, { renewedAgoMs: 60_000 + 1_000 * index }] as const,
   );
   cluster.leases('team', { ...Object.fromEntries(leftovers), orders: endless });
+  cluster.runElector('team');
   expect(await textOf()).toMatch(/^51 locks have problems[^]*orders durations.*\n47 more are left out/);
   expect(await findingsOf()).toHaveLength(51);
 });

@@ -158,7 +158,6 @@ it('gives the same advice with and without a fence, as `review timeline` knows o
 
 describe('a lock whose last pod is gone', () => {
   const deployment = '/apis/apps/v1/namespaces/team/deployments/app';
-  const replicaSets = '/apis/apps/v1/replicasets';
   const vacant = leaseObject(orders, { holder: `${a}_1`, renewed: -120, acquired: -600 });
 
   /** The Event of a replica that has seen the end of the term. */
@@ -174,19 +173,11 @@ describe('a lock whose last pod is gone', () => {
   }
 
   it.each([
-    ['exists', [vacant], [], 1],
-    ['was deleted', [], [], 0],
-    ['has a namesake of its ReplicaSet in another namespace', [vacant], ['other'], 1],
-    ['still has its ReplicaSet', [vacant], ['team'], 0],
-  ])('is counted as abandoned, or not, if it %s', async (_, stored, namespaces, count) => {
+    ['exists', [vacant], 1],
+    ['was deleted', [], 0],
+  ])('is counted as abandoned, or not, if it %s', async (_, stored, count) => {
     recordLoss();
     cluster.lists.set(leases, stored);
-    cluster.lists.set(
-      replicaSets,
-      namespaces.map((namespace) => ({
-        metadata: { namespace, name: 'app-7d4b9c8f6d', resourceVersion: '1' },
-      })),
-    );
     expect((await report()).abandoned).toHaveLength(count);
   });
 
@@ -221,7 +212,7 @@ describe('a lock whose last pod is gone', () => {
   it.each<[string, string | null, string | null, JsonObject | null, number | null]>([
     ['a renaming', 'now holds lease/team/new instead', c, otherLock(c, -130, 0), 1],
     ['a renaming and a failover', 'now holds lease/team/new instead', c, otherLock(c, -130, 1), 1],
-    ['an uninstallation', 'is gone', null, null, null],
+    ['an uninstallation', 'has no pod that wants it', null, null, null],
     ['scaling down', 'is scaled to zero', null, null, 0],
     ['pods that cannot be created', null, null, null, 1],
     ['pods that no Deployment makes', null, c, null, null],
@@ -230,7 +221,6 @@ describe('a lock whose last pod is gone', () => {
   ])('after %s has the reason %j to be abandoned', async (_, reason, pod, other, replicas) => {
     cluster.lists.set(leases, other === null ? [vacant] : [vacant, other]);
     cluster.lists.set(pods, pod === null ? [] : [podObject(pod)]);
-    cluster.lists.set(replicaSets, []);
     if (replicas !== null) cluster.objects.set(deployment, { spec: { replicas } });
     const { abandoned, incidents } = await report();
     expect(abandoned).toMatchObject(
@@ -239,17 +229,14 @@ describe('a lock whose last pod is gone', () => {
     expect(incidents.filter(({ ongoing }) => ongoing)).toHaveLength(reason === null ? 1 : 0);
   });
 
-  it('stays an incident if the ReplicaSet of its pod exists, in whatever namespace', async () => {
-    cluster.lists.set(leases, [vacant]);
-    const metadata = { name: a.slice(0, -6), namespace: 'other', uid: 'rs', resourceVersion: '1' };
-    cluster.lists.set(replicaSets, [{ metadata }]);
-    expect(await report()).toMatchObject({ incidents: [{ ongoing: true }], abandoned: [] });
-  });
-
-  it('stays an incident if its pod is named like that of a StatefulSet, because operators make such pods too', async () => {
+  it.each([
+    ['is abandoned if no such pod is left', [], 0],
+    ['stays an incident while another such pod is there', [podObject('orders-2')], 1],
+  ])('of a pod that an operator has made %s', async (_, listed, count) => {
     cluster.lists.set(leases, [leaseObject(orders, { holder: 'orders-1', renewed: -120, acquired: -600 })]);
-    cluster.lists.set(replicaSets, []);
-    expect(await report()).toMatchObject({ incidents: [{ ongoing: true }], abandoned: [] });
+    cluster.lists.set(pods, listed);
+    const { incidents, abandoned } = await report();
+    expect([incidents.length, abandoned.length]).toEqual([count, 1 - count]);
   });
 
   it('stays an incident if its workload may not be read', async () => {

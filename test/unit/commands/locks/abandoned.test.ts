@@ -133,6 +133,7 @@ it('old leftovers push no recent outage out of `status`', async () => {
     recent: { renewedAgoMs: 60_000 },
     untimed: { durationS: null },
   });
+  cluster.runElector('team');
   expect((await runStatus('table')).text).toMatch(
     /^Problems +lease\/team\/recent: [^]*lease\/team\/untimed: [^]*and 6 more/m,
   );

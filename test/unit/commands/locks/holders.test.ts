@@ -38,8 +38,14 @@ async function diagnosed(options: Partial<DiagnoseOptions>) {
   const { text } = await resultOf((io) =>
     runDiagnoseCommand({ ...common, log: [], auditLog: [], allNamespaces: false, ...options }, io),
   );
-  const { incidents, limits } = JSON.parse(text) as { incidents: LockLossIncident[]; limits: string[] };
-  return { pods: [...new Set(incidents.map(({ pod }) => pod))], limits: limits.join('\n') };
+  const { incidents, abandoned, limits } = JSON.parse(text) as Record<
+    'incidents' | 'abandoned',
+    LockLossIncident[]
+  > & { limits: string[] };
+  return {
+    pods: [...new Set([...incidents, ...abandoned].map(({ pod }) => pod))],
+    limits: limits.join('\n'),
+  };
 }
 
 const keyOf = ({ pod }: Pick<LockRow, 'pod'>) => pod && `${pod.namespace}/${pod.name}`;

@@ -35,6 +35,7 @@ const { kubeconfig } = clusterPerTest((started) => {
   });
   for (const path of ['/api/v1/pods', '/api/v1/namespaces/team/pods'])
     cluster.lists.set(path, [pod(deployed)]);
+  cluster.runElector('team');
 });
 
 function withDefaults(options: Partial<LocksCommandOptions>): LocksCommandOptions {

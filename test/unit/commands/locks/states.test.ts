@@ -82,6 +82,8 @@ const states: Readonly<Record<string, () => unknown>> = {
   'without-permissions': restrict,
   'with-problems': () => {
     cluster.leases('shop', { cart: { renewedAgoMs: 300_000 }, search: { holder: 'node-a' } });
+    cluster.lists.set('/api/v1/pods', cluster.lists.get('/api/v1/namespaces/team/pods'));
+    cluster.runElector('shop');
     const rules = [{ operations: ['*'], apiGroups: ['*'], apiVersions: ['*'], resources: ['*'] }];
     const webhooks = [{ name: 'validate.example.com', failurePolicy: 'Fail', rules }];
     cluster.objects.set(`${webhookConfigurationsApiPath}/policy-engine`, {

@@ -332,6 +332,7 @@ describe('lockwarden status', () => {
   it('names invalid policies and locks with problems, which leave the cluster protected', async () => {
     cluster.lists.set(clusterPolicies, [wrongPolicy]);
     cluster.leases('team', { orders: { renewedAgoMs: 3_600_000 } });
+    cluster.runElector('team');
     const { protected: isProtected, invalidPolicies, locks } = await data();
     expect(isProtected).toBe(true);
     expect(invalidPolicies).toMatchObject([{ policy: 'clusterlockpolicy/wrong' }]);

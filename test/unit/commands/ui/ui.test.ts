@@ -36,6 +36,7 @@ beforeAll(async () => {
     orders: { holder: 'c-0', renewedAgoMs: 1_000 },
     payments: { holder: '<b>p-0</b>', renewedAgoMs: 600_000 },
   });
+  cluster.runElector('team');
   const others = Array.from({ length: 998 }, (_, index) =>
     lease({ kind: 'Lease', namespace: `n${index % 100}`, name: `l${index}` }),
   );

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { CandidateLogReader } from '../../../../src/features/diagnosis/logs/candidate-log.ts';
 import { emptyDiagnosisEvidence } from '../../../../src/features/diagnosis/evidence.ts';
 import { lockLossIncidentsInEvidence } from '../../../../src/features/diagnosis/incident.ts';
+import { parseElectionLogLine } from '../../../../src/features/diagnosis/logs/remarks.ts';
 
 const nowMs = Date.parse('2026-03-02T00:00:00Z');
 const time = (second: number): string => `2026-03-01T03:00:${String(second).padStart(2, '0')}.000Z`;
@@ -25,6 +26,14 @@ const read = (second: number, error: string) =>
 const gaveUp = [30, 'failed to renew lease team/orders: timed out waiting for the condition'] as const;
 const denied = 'leases.coordination.k8s.io "orders" is forbidden: User "orders" cannot get resource "leases"';
 const rejected = 'Get "https://10.96.0.1:443/apis": dial tcp 10.96.0.1:443: connect: connection refused';
+
+it.each(['create', 'update'])(
+  'a failure to %s an object that is named like "lock" is no failed request',
+  (verb) => {
+    const text = `"Error syncing endpoint slices" err="failed to ${verb} lockwarden-x2b4k EndpointSlice for Service a/lockwarden: not found"`;
+    expect(parseElectionLogLine(text)).toBeNull();
+  },
+);
 
 describe('the log of a candidate', () => {
   it.each<[string, typeof klog]>([

@@ -1,6 +1,6 @@
-/** For any snapshot, the commands say the same, and say nothing that depends on an object that was not read. */
+/** For any snapshot, the commands say the same, and say nothing that depends on an object that was not read. Replicas agree with them. */
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { KubeError } from '../../../../src/kube-client/errors.ts';
 import { renderExplanation } from '../../../../src/commands/explain/render.ts';
 import { locksTableHeadline } from '../../../../src/commands/locks/locks-summary.ts';
@@ -26,10 +26,21 @@ import {
   type ApiServerHealthReport,
 } from '../../../../src/webhook/heartbeat/server-report.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
-import { testIo } from '../../commands/support/io.ts';
+import { resultOf, testIo } from '../../commands/support/io.ts';
 import { lease, orders, t0 } from '../support/leases.ts';
-import { ownNamespace, proof, standIn } from '../support/installed.ts';
+import { install, ownNamespace, proof, standIn } from '../support/installed.ts';
 import { found, missing, snapshotWith } from '../support/snapshots.ts';
+import { clusterPerTest, type Cluster as FakeCluster } from '../support/cluster.ts';
+import { World } from '../../features/diagnosis/incidents/world.ts';
+import { podObject, timeAt } from '../../features/diagnosis/objects.ts';
+import { listAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { runDiagnoseCommand } from '../../../../src/commands/diagnose/diagnose.ts';
+import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
+import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
+import { runStatusCommand } from '../../../../src/commands/status/status.ts';
+import { readClusterSnapshot } from '../../../../src/inspect/cluster/read-cluster.ts';
+import { lockRowOf, problemsOfLockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
+import { findingNeedsAttention } from '../../../../src/inspect/locks/finding-codes.ts';
 
 /** Most clusters are healthy in most respects. Otherwise the worst causes would hide all others. */
 function mostly<const T>(usual: T, ...others: readonly T[]): fc.Arbitrary<T> {
@@ -301,4 +312,117 @@ it('an object that was not read never becomes a claim', () => {
   });
   fc.assert(property, runs);
   expect([...promised]).toEqual(expect.arrayContaining(['Enforcing', 'Release', null]));
+});
+
+describe('a lock without a leader', () => {
+  let cluster: FakeCluster;
+  const { kubeconfig } = clusterPerTest((started) => {
+    cluster = started;
+    install(cluster);
+  });
+  const clock = { monotonicMs: () => start, wallMs: () => t0 };
+  const [first, twin, newer] = ['app-7d4b9c8f6d-bbbbb', 'app-7d4b9c8f6d-ccccc', 'app-5c9f7b6d48-ddddd'];
+  const podsPath = '/api/v1/namespaces/team/pods';
+  /** The second in which the holder stops. The commands run in the second 0. */
+  const stop = -100;
+  const deleted = (world: World) =>
+    world.pod(first, { deleted: stop - 1, ended: { at: stop + 1, exitCode: 0 } });
+
+  function completes(world: World): void {
+    const terminated = { exitCode: 0, reason: 'Completed', finishedAt: timeAt(stop + 1) };
+    const status = { phase: 'Succeeded', containerStatuses: [{ name: 'main', state: { terminated } }] };
+    world.objects.set(`${podsPath}/${first}`, { ...podObject(first), status });
+  }
+
+  function upgrades(world: World, flag: string): void {
+    deleted(world);
+    world.objects.set(`${podsPath}/${newer}`, {
+      ...podObject(newer),
+      spec: { containers: [{ name: 'main', args: [flag] }] },
+    });
+  }
+
+  /** Shows the commands what the replica has seen and recorded. */
+  function mirror({ objects, events }: World): void {
+    const startingWith = (prefix: string) =>
+      [...objects].flatMap(([key, each]) => (key.startsWith(prefix) ? [objectAt(each)] : []));
+    const pods = startingWith(podsPath).filter(
+      (each) => textAt(each, 'metadata', 'deletionTimestamp') === '',
+    );
+    for (const path of [podsPath, '/api/v1/pods']) cluster.lists.set(path, pods);
+    const leases = startingWith('metadata.name=').map((each) => objectAt(listAt(each, 'items')[0]));
+    for (const scope of ['', '/namespaces/team']) {
+      cluster.lists.set(`/apis/coordination.k8s.io/v1${scope}/leases`, leases);
+      cluster.lists.set(
+        `/api/v1${scope}/events`,
+        events.map(({ id, annotations }) => ({
+          metadata: { name: id, namespace: 'team', uid: id, resourceVersion: '1', annotations },
+          involvedObject: orders,
+        })),
+      );
+    }
+  }
+
+  async function alarmsOfCommands(): Promise<Record<string, boolean>> {
+    const common = { kubeconfig, lockwardenNamespace: ownNamespace, output: 'json' } as const;
+    const scoped = { ...common, namespace: 'team', allNamespaces: false };
+    const data = async (run: Parameters<typeof resultOf>[0]): Promise<unknown> =>
+      JSON.parse((await resultOf(run, { clock })).text);
+    const locks = await resultOf(
+      (io) => runLocksCommand({ ...scoped, watch: false, sortBy: 'name', failOn: 'any' }, io),
+      { clock },
+    );
+    const status = await data((io) =>
+      runStatusCommand(
+        { kubeconfig, namespace: ownNamespace, output: 'json', wait: false, timeout: '1s' },
+        io,
+      ),
+    );
+    const explanation = await data((io) => runExplainCommand({ ...common, lock: 'lease/orders' }, io));
+    const diagnosis = await data((io) => runDiagnoseCommand({ ...scoped, log: [], auditLog: [] }, io));
+    // The page shows these rows.
+    const { snapshot } = await readClusterSnapshot({
+      client: cluster.server.client,
+      clock,
+      namespace: null,
+      ownNamespace,
+    });
+    return {
+      locks: locks.exitCode === 3,
+      status: listAt(status, 'locks', 'problems').length > 0,
+      explain: listAt(explanation, 'findings').some((each) => findingNeedsAttention(textAt(each, 'code'))),
+      diagnose: listAt(diagnosis, 'incidents').length + listAt(diagnosis, 'findings').length > 0,
+      page: problemsOfLockRow(lockRowOf(snapshot, orders)!).length > 0,
+    };
+  }
+
+  it.each<[string, boolean, (world: World) => void]>([
+    ['hangs', true, () => undefined],
+    ['crashes', true, (world) => world.pod(first, { ended: { at: stop + 1, exitCode: 2 } })],
+    [
+      'is deleted, and its standby does not take over',
+      true,
+      (world) => {
+        deleted(world);
+        world.pod(twin, {});
+      },
+    ],
+    ['is upgraded, and the new pod does not take over', true, (world) => upgrades(world, '--leader-elect')],
+    ['is upgraded to one pod without an election', false, (world) => upgrades(world, '--leader-elect=false')],
+    ['is the last pod, and is deleted', false, deleted],
+    ['completes', false, completes],
+    ['releases it after a task, and runs on', false, (world) => world.write('orders', '')],
+  ])('whose holder %s is an outage in all outputs, or in none: %s', async (_, isOutage, play) => {
+    const world = await Object.assign(new World(), { second: stop - 8, acquired: stop - 8 }).lead(first);
+    world.renewing.clear();
+    play(world);
+    await world.pass(-stop);
+    mirror(world);
+    const alarms = {
+      ...(await alarmsOfCommands()),
+      Events: world.events.some(({ type }) => type === 'Warning'),
+      gauge: world.recorder.leaderless > 0,
+    };
+    expect(alarms).toEqual(Object.fromEntries(Object.keys(alarms).map((key) => [key, isOutage])));
+  });
 });

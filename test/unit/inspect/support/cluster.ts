@@ -50,6 +50,14 @@ export class Cluster extends ServedModel {
     this.lists.set(`/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`, items);
   }
 
+  /** Adds a pod of the program that writes the Leases, so that somebody wants those without a leader. */
+  runElector(namespace: string): void {
+    const metadata = { name: 'elector-0', namespace, uid: 'uid-elector', resourceVersion: '1' };
+    const paths = ['/api/v1/pods', `/api/v1/namespaces/${namespace}/pods`];
+    const lists = paths.map((path) => [path, this.#listed.has(path) ? this.lists.get(path) : []] as const);
+    for (const [path, pods] of lists) this.lists.set(path, [...pods, { metadata }]);
+  }
+
   override intercept = (asked: Asked): boolean => {
     const { pathname, searchParams } = asked.url;
     const isInstalled =

@@ -29,31 +29,22 @@ function watch(name: string, holders: string, kind: LockKind = 'Lease'): void {
 }
 
 const gauges = (kind: LockKind = 'Lease'): Promise<unknown[]> =>
-  Promise.all(
-    ['held_locks', 'lock_holders', 'flapping_locks'].map((name) => metric(`${name}{kind="${kind}"}`)),
-  );
+  Promise.all(['held_locks', 'lock_holders'].map((name) => metric(`${name}{kind="${kind}"}`)));
 
 test.each([
-  ['a a b -', [3, 2, 0]],
-  ['a- bx c', [1, 1, 0]],
+  ['a a b -', [3, 2]],
+  ['a- bx c', [1, 1]],
   // The first lock is evicted.
-  ['b a a a a a', [5, 1, 0]],
-  ['aba-b', [1, 1, 0]],
-  ['a aba-bxa', [2, 1, 1]],
-  ['a-a-a-a-a-a-', [0, 0, 0]],
-])('the locks %j count as held, holders and flapping: %j', async (locks, expected) => {
+  ['b a a a a a', [5, 1]],
+  ['aba-b', [1, 1]],
+  ['a aba-bxa', [2, 1]],
+  ['a-a-a-a-a-a-', [0, 0]],
+])('the locks %j count as held and holders: %j', async (locks, expected) => {
   watch('other', 'a', 'ConfigMap');
-  expect(await gauges('ConfigMap')).toEqual([1, 1, 0]);
+  expect(await gauges('ConfigMap')).toEqual([1, 1]);
   locks.split(' ').forEach((holders, index) => watch(`${index}`, holders));
   expect(await gauges()).toEqual(expected);
-  expect(await gauges('Endpoints')).toEqual([0, 0, 0]);
-});
-
-test('flapping is tracked for 10,000 locks and ten minutes', async () => {
-  for (let index = 0; index <= 10_000; index += 1) watch(`${index}`, 'ababa');
-  expect(await gauges()).toEqual([5, 1, 10_000]);
-  time.advance(600_000);
-  expect(await gauges()).toEqual([5, 1, 0]);
+  expect(await gauges('Endpoints')).toEqual([0, 0]);
 });
 
 test('the lag is measured for watch events only, and only if the server time is known', async () => {

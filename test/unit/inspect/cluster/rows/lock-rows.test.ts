@@ -238,7 +238,7 @@ describe('a watch', () => {
 
   it('finds a flapping lock, until it has been quiet', () => {
     const locks = watched(['b', 'a', 'b', 'a'], 20_000);
-    const flapping = 'flapping: it was seen to change hands 4 times in the last 10m';
+    const flapping = 'flapping: it changed hands at least 4 times in 10m without a release by its holder';
     expect(findingsOf(rowsOf(locks, {}, 81_000)[0])).toEqual([flapping]);
     expect(findingsOf(rowsOf(locks, {}, 660_000)[0]).join()).not.toContain('flapping');
   });

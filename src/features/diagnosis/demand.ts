@@ -1,0 +1,57 @@
+/**
+ * Decides whether somebody wants to lead a lock that has no leader. If so, that is an outage. Otherwise the lock is abandoned.
+ *
+ * INVARIANT: commands, Events and gauges all get this answer from `whyAbandoned`, and differ only in the facts that they have.
+ */
+import { hasWorkloadMovedToOtherLock, workloadKeyFromPodName } from './abandoned.ts';
+import type { DiagnosisFactOfKind as Fact, LockLoss } from './evidence.ts';
+import type { FactIndex } from './fact-index.ts';
+
+/** LIMIT: nobody leaves a broken rollout alone for a day. After that, a program that ignores its old lock is taken not to need it. */
+const oldMs = 86_400_000;
+/** LIMIT: a shorter term that its holder ends by itself was a task under a mutex. A leader keeps its lock for as long as it runs. */
+const taskMaxMs = 600_000;
+/** LIMIT: more locks of one workload are not compared with the lost one. */
+const holdingsMax = 100;
+
+interface Signs {
+  /** Whether a candidate waits for the lock, or fails to get it. */
+  readonly isAskedFor: boolean;
+  /** Whether the holder neither failed to renew nor was told to stop. */
+  readonly wasUndisturbed: boolean;
+  /** Whether the holder's process has outlasted its term by more than a shutdown takes. */
+  readonly runsOn: boolean;
+}
+
+/** Null if somebody wants to lead, or if nobody has looked for pods that might. */
+export function whyAbandoned(loss: LockLoss, facts: FactIndex, signs: Signs): string | null {
+  if (signs.isAskedFor) return null;
+  const key = workloadKeyFromPodName(loss.pod) ?? '';
+  const workload = `the workload ${key.slice(key.indexOf('/') + 1)}`;
+  const other = facts('holds', key)
+    .near(Infinity, holdingsMax)
+    .findLast((each) => replacesLock(each, loss, signs.runsOn));
+  if (other) return `${workload} now holds ${other.lock} instead`;
+  const gone = facts('gone', key).all.at(-1);
+  if (gone) return `${workload} ${gone.isScaledDown ? 'is scaled to zero' : 'is gone'}`;
+  const pods = facts('candidates', loss.lock).all.at(-1);
+  if (pods === undefined) return null;
+  if (pods.count === 0)
+    return key === '' ? 'no pod is known to want it' : `${workload} has no pod that wants it`;
+  const wasTask = loss.ending === 'released' && (loss.termMs ?? Infinity) < taskMaxMs;
+  return wasTask && signs.wasUndisturbed ? 'its last holder has finished its work' : null;
+}
+
+/** Whether the other lock is the one that the workload needs. Shards and sidecars need several locks at once. */
+export function replacesLock(holding: Fact<'holds'>, loss: LockLoss, runsOn = false): boolean {
+  if (holding.lock === loss.lock) return false;
+  const nameOf = (lock: string) => lock.slice(lock.indexOf('/'));
+  const isSuperseded = !loss.isElection || isOld(loss) || nameOf(holding.lock) === nameOf(loss.lock);
+  return (
+    (isSuperseded && holding.seenMs === undefined) || (!runsOn && hasWorkloadMovedToOtherLock(holding, loss))
+  );
+}
+
+export function isOld({ atMs, vacantMs }: LockLoss): boolean {
+  return (vacantMs ?? 0) - atMs > oldMs;
+}
