@@ -42,11 +42,12 @@ export async function runLocksCommand(
 ): Promise<number> {
   const any = findingCodes.filter(findingNeedsAttention);
   const failOn = parseFlagChoiceList('--fail-on', options.failOn, ['any', ...findingCodes], any);
+  const flagged = parseNamespace(options.lockwardenNamespace);
   const config = kubeconfigOf(options);
   const namespace = options.allNamespaces
     ? null
     : parseNamespace(options.namespace ?? contextNamespace(config));
-  const ownNamespace = await ownNamespaceOf(options, options.lockwardenNamespace);
+  const ownNamespace = await ownNamespaceOf(options, flagged);
   return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace, ownNamespace };
     const read = await readClusterSnapshot(scope);

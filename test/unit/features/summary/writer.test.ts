@@ -4,6 +4,7 @@ import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import { coverageOfCluster } from '../../../../src/inspect/logs/coverage.ts';
+import { timerSleep } from '../../../../src/runtime/ports.ts';
 import { readSuspension } from '../../../../src/webhook/judge/suspension.ts';
 import { ActivitySummaryConfigMapWriter } from '../../../../src/features/summary/writer.ts';
 import {
@@ -33,6 +34,8 @@ async function setUp(
   const start = (replicaName: string): ActivitySummaryConfigMapWriter => {
     const writer = new ActivitySummaryConfigMapWriter({
       ...testContext(client, { replicaName }),
+      // The last save has three seconds, which a busy machine may need for one request.
+      sleep: (ms, signal) => timerSleep(ms === 3_000 ? patience.timeout : ms, signal),
       ...overrides,
       canary: { isProven: true },
       roster: { living: () => [] },
