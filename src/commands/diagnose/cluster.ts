@@ -41,7 +41,7 @@ import { describeUnreadData } from '../../inspect/cluster/limits.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
 import { holderNamedInLogOrEvent } from '../../inspect/cluster/pods/holder-pods.ts';
 import type { HolderPodClues } from '../../inspect/cluster/pods/holder.ts';
-import { abandonedLocksUnknownMessage, readDemand } from '../../inspect/cluster/pods/workload-facts.ts';
+import { abandonedLocksUnknownMessage, addDemand } from '../../inspect/cluster/pods/workload-facts.ts';
 import {
   warningIfForbidden,
   listReplicaPods,
@@ -145,7 +145,8 @@ export class ClusterEvidenceReader {
       (lock) => this.#presentPods.get(lock) ?? null,
     );
     await this.#ifAllowed('remedies have no command for the workload', this.#readWorkloads());
-    await this.#ifAllowed(abandonedLocksUnknownMessage, this.#readAbandoned());
+    const demand = addDemand(this.#evidence.facts, this.#question.client, this.#loader, this.losses());
+    await this.#ifAllowed(abandonedLocksUnknownMessage, demand);
     for (const [lock, found] of this.#loader.leaseless.found)
       if (this.holders.has(lock))
         this.stuck.push(...incidentsForStuckDurationlessLock(found, this.#evidence.facts, this.nowMs));
@@ -185,11 +186,6 @@ export class ClusterEvidenceReader {
     await forEachConcurrently([...pods].slice(0, podsMax), async (pod) =>
       this.#workloads.set(pod, await readWorkloadOfPod(this.#question.client, pod)),
     );
-  }
-
-  async #readAbandoned(): Promise<void> {
-    for (const fact of await readDemand(this.#question.client, this.#loader, this.losses()))
-      this.#evidence.facts.push(fact);
   }
 
   async #ifAllowed(consequence: string, read: Promise<unknown>): Promise<void> {

@@ -22,12 +22,13 @@ export const abandonedLocksUnknownMessage = 'whether locks were abandoned is not
 /** LIMIT: a workload or a pod is read for at most this many locks, the most recently lost first, because all requests are sent at once. */
 const readsMax = 30;
 
-/** @throws KubeError */
-export async function readDemand(
+/** @throws KubeError if a workload cannot be read, after adding all other facts */
+export async function addDemand(
+  facts: DiagnosisFact[],
   client: KubeClient,
   loader: LockLoader,
   losses: readonly LockLoss[],
-): Promise<readonly DiagnosisFact[]> {
+): Promise<void> {
   const { index, workloads, error } = loader.pods;
   // A free lock without a known former holder may as well be in use as a mutex.
   const isListed = ({ pod, holder }: LockLoss): boolean =>
@@ -48,7 +49,9 @@ export async function readDemand(
         others.length === 0 && rank < readsMax ? await nullOnKubeError(readPodByName(client, first)) : null;
       return candidatesFact(loss, 1 + others.length, only);
     });
-  return [...holdings(loader), ...(await Promise.all(reads))];
+  for (const fact of holdings(loader)) facts.push(fact);
+  for (const read of await Promise.allSettled(reads)) if (read.status === 'fulfilled') facts.push(read.value);
+  await Promise.all(reads);
 }
 
 /** An identity may name a node or nothing, so the pods of the holder's program are found by their names. */
@@ -67,7 +70,7 @@ function holdings(loader: LockLoader): readonly DiagnosisFact[] {
   return [...loader.locks.all()].flatMap((history) => {
     const holder = currentHolderOfLock(history, now);
     const pod = holder?.isLive === true ? index.resolve(holder) : null;
-    if (pod?.state !== 'runs' || history.last === null) return [];
+    if (pod?.state !== 'runs' || history.last === null || history.record?.leaseDurationMs == null) return [];
     return factThatWorkloadHoldsLockFromState(
       history.lock,
       history.last.state,

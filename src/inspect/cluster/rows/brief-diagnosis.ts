@@ -21,7 +21,7 @@ import {
 import { describeRepeatedHolderRestarts } from '../../../features/diagnosis/restarts.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import { currentHolderOfLock } from '../pods/holder.ts';
-import { abandonedLocksUnknownMessage, readDemand } from '../pods/workload-facts.ts';
+import { abandonedLocksUnknownMessage, addDemand } from '../pods/workload-facts.ts';
 import { forEachListedObject, nullOnKubeError, readNodeLease, type ClientAndNamespaces } from '../read.ts';
 import type { BestEffortClusterReader } from '../reading.ts';
 import type { EvidenceForLockFindings } from '../snapshot.ts';
@@ -84,9 +84,8 @@ export async function diagnoseLocksWithoutLogs(
   const read = async (key: string) =>
     [key, await nullOnKubeError(readPod(reading, key, evidence, nowMs))] as const;
   const pods = new Map(await Promise.all([...wanted].slice(0, podsMax).map(read)));
-  const demand = await reading.attempt(abandonedLocksUnknownMessage, readDemand(client, loader, losses));
-  const whole = { ...evidence, facts: evidence.facts.concat(demand ?? []) };
-  const diagnosis = diagnoseLockLosses(whole);
+  await reading.attempt(abandonedLocksUnknownMessage, addDemand(evidence.facts, client, loader, losses));
+  const diagnosis = diagnoseLockLosses(evidence);
   const incidents = diagnosis.incidents.filter(
     ({ lock, cause, time, ledAgain, ongoing, pod }) =>
       holders.has(lock) &&
@@ -97,7 +96,7 @@ export async function diagnoseLocksWithoutLogs(
     const restarts = describeRepeatedHolderRestarts(pods.get(holders.get(lock) ?? '') ?? null, ofLock, nowMs);
     return [lock, { open: ofLock.filter(({ ongoing }) => ongoing), restarts }] as const;
   });
-  return { incidents, evidence: whole, diagnosed: new Map(diagnosed), abandoned: diagnosis.whyAbandoned };
+  return { incidents, evidence, diagnosed: new Map(diagnosed), abandoned: diagnosis.whyAbandoned };
 }
 
 async function readPod(

@@ -239,6 +239,21 @@ describe('a lock whose last pod is gone', () => {
     expect([incidents.length, abandoned.length]).toEqual([count, 1 - count]);
   });
 
+  it('is abandoned after a renaming, although the workload of another lock may not be read', async () => {
+    const state = { holder: 'web-7d4b9c8f6d-bbbbb_1', renewed: -120, acquired: -600 };
+    cluster.lists.set(leases, [
+      vacant,
+      otherLock(c, -130, 0),
+      leaseObject({ ...orders, name: 'web' }, state),
+    ]);
+    cluster.lists.set(pods, [podObject(c)]);
+    cluster.forbidden.add(deployment.replace(/app$/, 'web'));
+    expect(await report()).toMatchObject({
+      incidents: [{ lock: 'lease/team/web' }],
+      abandoned: [{ lock: 'lease/team/orders' }],
+    });
+  });
+
   it('stays an incident if its workload may not be read', async () => {
     cluster.lists.set(leases, [vacant]);
     cluster.forbidden.add(deployment);
