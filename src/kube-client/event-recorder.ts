@@ -35,6 +35,8 @@ export interface EventRecorderOptions {
  * flood of Events fills the queue.
  */
 const seriesMax = 256;
+/** The Events of a deleted namespace go with it, so one that comes too late is no loss. */
+const deletedNamespace = /because it is being terminated|namespaces "[^"]+" not found/;
 /**
  * An Event that repeats within this time continues its series, as in client-go; a later repeat creates a new Event.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/events/event_broadcaster.go (finishTime)
@@ -170,6 +172,7 @@ export class EventRecorder {
         return true;
       } catch (error) {
         if (!(error instanceof KubeError) || error.kind === 'aborted') return false;
+        if (deletedNamespace.test(error.message)) return true;
         if (!isTransientError(error) || attempt === attemptsMax) {
           if (!this.#isFailing) this.#options.logger.warn({ reason: error.message }, 'events not written');
           this.#isFailing = true;

@@ -136,6 +136,16 @@ describe('a write', () => {
     expect([dropped, logger.lines]).toEqual([[], []]);
   });
 
+  test.each([
+    [403, 'Forbidden', 'unable to create new content in namespace team because it is being terminated'],
+    [404, 'NotFound', 'namespaces "team" not found'],
+  ])('is no loss if its namespace is deleted: %i', async (code, reason, message) => {
+    recorder.record(event());
+    (await expectNext('POST', events, {})).reply(code, failure(code, reason, message));
+    await recorder.stop();
+    expect([dropped, logger.lines]).toEqual([[], []]);
+  });
+
   test('that is rejected is counted as dropped, and logged once', async () => {
     for (const note of ['one', 'two']) {
       recorder.record(event(note));
