@@ -1,5 +1,5 @@
 /**
- * What a feature gets from a replica. Each feature has a `plug-in.ts`, which `features/all.ts` calls before the replica starts.
+ * What a feature gets from a replica. `features/all.ts` calls each feature's `plug-in.ts` before the replica starts.
  *
  * INVARIANT: no hook can change a verdict. Listeners hear of a decision after it has been answered, and policies are never rejected.
  */
@@ -32,8 +32,11 @@ export interface Replica extends Pick<ComponentLifecycleManager, 'add' | 'lead'>
   readonly heartbeat: HeartbeatLeaseRenewer | null;
   readonly canary: ApiServerProber;
 
-  /** `lockwarden test` stages thefts on purpose, so decisions about its locks are left out unless `withTests` is set. */
+  /**
+   * Also hears dry runs. `lockwarden test` stages thefts on purpose, so decisions about its locks are left out unless `withTests` is set.
+   */
   onDecision(listener: DecisionListener, options?: { readonly withTests: boolean }): void;
+  /** Hears the violations and changes of holder that are meant for the log, before its rate limits. */
   onRecord(listener: RecordListener): void;
   /** `remove` runs when a standalone process stops, after the webhook configuration is gone. It must not throw. */
   onUnregister(remove: (hurry: AbortSignal) => Promise<void>): void;
