@@ -37,8 +37,16 @@ function* remarksOn(
 ): Generator<LintRemark> {
   for (const [left, { op, args: text }] of comparedPairs(parse(expression).ast)) {
     const variable = variableNameOf(left) ?? '';
+    if (op !== 'value' || typeof text !== 'string') continue;
+    if (variable === 'requester.serviceAccount' && text !== '' && !text.includes('/'))
+      yield {
+        rule: 'ImpossibleComparison',
+        path,
+        message: `\`${variable}\` is never \`${text}\``,
+        suggestion: 'write it as `NAMESPACE/NAME`',
+      };
     const values = enumVariables.get(variable);
-    if (values === undefined || op !== 'value' || typeof text !== 'string') continue;
+    if (values === undefined) continue;
     const possible = variable === 'transition' ? transitions : values;
     if (possible.includes(text)) continue;
     yield {

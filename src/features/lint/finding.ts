@@ -72,7 +72,7 @@ export const lintRules = {
   FailBeyondNames: 'warning',
   /** A policy sets a `deadHolder` action but covers no Leases, and only Leases can be released early. */
   NeverReleased: 'warning',
-  /** A rule in a policy has little or no effect without another setting, such as `CandidateNotAllowed` without `candidates`. */
+  /** A value in a policy does not do what it seems to without another setting, such as `CandidateNotAllowed` without `candidates`. */
   NeedsSetting: 'warning',
   /** A policy sets a value that has no effect, such as `deadHolder.container` with the action `Wait`. */
   NoEffect: 'warning',

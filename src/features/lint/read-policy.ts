@@ -48,7 +48,7 @@ export function* lintDroppedNamespace(
   if (ref.kind !== 'ClusterLockPolicy' || namespace === '' || namespace === ownNamespace) return;
   if ((spec.match?.namespaces ?? spec.match?.namespaceSelector) !== undefined) return;
   yield {
-    rule: 'NoEffect',
+    rule: 'NeedsSetting',
     path,
     message: `a ClusterLockPolicy has no namespace, so this one holds in the whole cluster, and not only in ${quoteValueForMessage(namespace)}`,
     suggestion: 'name the namespace in `spec.match.namespaces`; if you mean the whole cluster, remove it',

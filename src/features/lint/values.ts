@@ -3,7 +3,7 @@ import type { Settings } from '../../core/settings.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 
 export function describeServiceAccounts(usernames: readonly string[]): string {
-  return joinOrNone(usernames.map((name) => name.replace('system:serviceaccount:', '')));
+  return joinOrNone(usernames.map((name) => name.replace('system:serviceaccount:', '').replace(':', '/')));
 }
 
 export function describeCandidates({ usernames, holder, holderCondition }: Settings['candidates']): string {

@@ -147,7 +147,7 @@ describe('explain', () => {
       conditions: [{ name: 'by-day', expression: 'true', message: 'at night nobody takes it' }],
     });
     const onlyIf = [
-      'its ServiceAccount is one of: team:orders',
+      'its ServiceAccount is one of: team/orders',
       'its identity begins with the name of its pod',
       'its lease is at least 10s',
       'the condition `lockpolicy/team/p: by-day` is met',
@@ -155,7 +155,7 @@ describe('explain', () => {
     const free = explained([strict], { state: freed });
     expect(free.takeover).toEqual({ outcome: 'Free', messages: [], onlyIf });
     expect(renderExplanation(free, 'table')).toContain(
-      'There is nothing to take over.\nThe policy lets nobody take it unless\n  its ServiceAccount is one of: team:orders\n',
+      'There is nothing to take over.\nThe policy lets nobody take it unless\n  its ServiceAccount is one of: team/orders\n',
     );
     expect(renderExplanation(free, 'table')).not.toContain('anybody may acquire');
     // The holder that was here is no reason to expect that the next one breaks the policy.

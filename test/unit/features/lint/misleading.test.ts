@@ -55,6 +55,17 @@ describe('a condition', () => {
 });
 
 it.each([
+  ['billing', /^ImpossibleComparison: `requester.serviceAccount` is never `billing`; .*`NAMESPACE\/NAME`/m],
+  ['system:serviceaccount:pay:billing', /^ImpossibleComparison/m],
+  ['pay/billing', /^$/],
+  ['', /^$/],
+])('a comparison of the requester’s ServiceAccount with `%s`', (text, remark) =>
+  expect(
+    said(policy(`conditions: [{ name: c, expression: 'requester.serviceAccount != "${text}"' }]`)),
+  ).toMatch(remark),
+);
+
+it.each([
   ['staging', 'enforcement: Warn', true],
   ['staging', 'match: { names: [orders] }', true],
   ['staging', 'match: { namespaces: [staging] }', false],
@@ -62,7 +73,7 @@ it.each([
   ['lockwarden-system', 'enforcement: Warn', false],
 ])('a ClusterLockPolicy in %s with %s is warned of: %s', (namespace, spec, isWarned) =>
   expect(said(policy(spec, `name: c, namespace: ${namespace}`, 'ClusterLockPolicy'))).toMatch(
-    isWarned ? /^NoEffect: .*the whole cluster, and not only in `staging`/ : /^$/,
+    isWarned ? /^NeedsSetting: .*the whole cluster, and not only in `staging`/ : /^$/,
   ),
 );
 

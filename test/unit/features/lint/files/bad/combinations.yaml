@@ -27,7 +27,7 @@ spec:
   tolerance: 5s # ! BelowFloor makes it `1s`
   deletion: Tombstone # ! BelowFloor makes it `Deny`
   leaseDuration: { min: 2m } # ! BelowFloor (at most 60s), and no candidate can meet both
-  candidates: { serviceAccounts: [ops/a, b] } # ! BelowFloor (ops:a; holder PodName)
+  candidates: { serviceAccounts: [ops/a, b] } # ! BelowFloor (ops/a; holder PodName)
   exempt: { users: [dana] } # ! BelowFloor nobody is exempt by it
   inspectRenewals: false # ! BelowFloor makes it `true`
   failurePolicy: Ignore # ! BelowFloor makes it `Fail`
