@@ -37,7 +37,8 @@ export function ownerOf(object: KubeObject | null, field: readonly string[] = []
   const marks = {
     tags: { ...metadata.labels, ...metadata.annotations },
     writers: writersOf(object, field),
-    parent: metadata.ownerReferences?.[0],
+    // A Namespace owns an object only to have it deleted along with it.
+    parent: metadata.ownerReferences?.find(({ kind }) => kind !== 'Namespace'),
   };
   // Helm is checked after cloud providers, operators, Flux and Argo CD, which may all install a chart with Helm's labels.
   return provider(marks) ?? operator(marks) ?? flux(marks) ?? argo(marks) ?? helm(marks) ?? otherTool(marks);

@@ -69,7 +69,7 @@ export const adviceByLockLossCause: Readonly<Record<LockLossCause, (around: Circ
   TakenEarly: ({ loss }) =>
     loss.releaseNote !== undefined
       ? 'Nothing, if the release was intended.'
-      : `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}.${ifCamel(loss)} lockwarden rejects such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
+      : `If ${loss.next?.holder ?? 'the new holder'} is a program, check its lease duration and its clock.${ifCamel(loss)} To see who is exempt, and which takeovers are rejected: \`lockwarden explain ${loss.lock}\`.`,
   NoCandidate: () =>
     'Restart a pod only if it should lead. Make the program exit, or stand again, when it loses the lock. Its log shows whether it tries and is rejected.',
   ProbeFailed: () =>

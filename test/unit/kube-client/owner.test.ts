@@ -18,3 +18,10 @@ it.each([
 
 it('takes the label of lockwarden’s own manifests for no tool', () =>
   expect(ownerOf({ metadata: { labels: { 'app.kubernetes.io/managed-by': 'lockwarden' } } })).toBeNull());
+
+it.each([
+  ['Namespace', undefined],
+  ['Database', 'An operator'],
+])('takes an owner of the kind %s for the manager %s', (kind, name) =>
+  expect(ownerOf({ metadata: { ownerReferences: [{ kind, name: 'a' }] } })?.name).toBe(name),
+);
