@@ -13,9 +13,11 @@ export const standsForLabel = 'lockwarden.dev/stands-for';
 
 /** The name that a test's namespace stands for. Null for any other namespace. */
 export function nameStoodFor(namespace: string, labels: Labels, ownLabels: Labels): string | null {
-  const isMarked =
-    namespace.startsWith(testNamespacePrefix) && Object.hasOwn(ownLabels, testMarkPrefix + namespace);
-  return isMarked ? (labels[standsForLabel] ?? null) : null;
+  return isMarkedAsTest(namespace, ownLabels) ? (labels[standsForLabel] ?? null) : null;
+}
+
+export function isMarkedAsTest(namespace: string, ownLabels: Labels): boolean {
+  return namespace.startsWith(testNamespacePrefix) && Object.hasOwn(ownLabels, testMarkPrefix + namespace);
 }
 
 /** Begins the names of the ClusterLockPolicies of the test that plays in `namespace`. */

@@ -1,9 +1,12 @@
 /** A check with `--fail-on` whose filter can match nothing would pass for ever, so it is wrong usage. */
+import { lockKinds } from '../../core/lock.ts';
 import { forEachListedObject, isNamespaceMissing, nullOnKubeError } from '../../inspect/cluster/read.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
+import { lockResources, type LockObject } from '../../kube-client/lock-resources.ts';
 import { namespaces } from '../../kube-client/resources.ts';
 import { usageError, type LockwardenError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
+import type { ParsedLockArgument } from './lock-name.ts';
 
 export function cannotFail(why: string): LockwardenError {
   return usageError(`--fail-on could find nothing, because ${why}`);
@@ -11,10 +14,35 @@ export function cannotFail(why: string): LockwardenError {
 
 /** @throws LockwardenError if the cluster says that the namespace does not exist */
 export async function requireNamespace(client: KubeClient, namespace: string): Promise<void> {
-  if (!(await isNamespaceMissing(client, namespace))) return;
+  const missing = await describeMissingNamespace(client, namespace);
+  if (missing !== null) throw cannotFail(missing);
+}
+
+/** Null unless the cluster says that the namespace does not exist. */
+export async function describeMissingNamespace(
+  client: KubeClient,
+  namespace: string,
+): Promise<string | null> {
+  if (!(await isNamespaceMissing(client, namespace))) return null;
   const names: string[] = [];
   const all = { ...namespaces, metadataOnly: true };
   await nullOnKubeError(forEachListedObject(client, all, ({ name }) => void names.push(name)));
   const hint = didYouMean(namespace, names) || '; check the name after -n';
-  throw cannotFail(`the namespace \`${namespace}\` does not exist${hint}`);
+  return `the namespace \`${namespace}\` does not exist${hint}`;
+}
+
+/** @throws LockwardenError if the cluster shows that no lock has the name. One that cannot be listed may exist. */
+export async function requireLock(
+  client: KubeClient,
+  { kind, namespace, name }: ParsedLockArgument,
+): Promise<void> {
+  for (const each of kind === null ? lockKinds : [kind]) {
+    const names: string[] = [];
+    const named = { ...lockResources[each], namespace, fieldSelector: `metadata.name=${name}` };
+    const listed = await nullOnKubeError(
+      forEachListedObject<LockObject>(client, named, (lock) => void names.push(lock.name)),
+    );
+    if (listed === null || names.includes(name)) return;
+  }
+  throw cannotFail(`no lock \`${name}\` exists, and no record names one; check the name after --lock`);
 }

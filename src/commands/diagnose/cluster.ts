@@ -1,7 +1,10 @@
 /** Reads the evidence for `diagnose` from a cluster: locks, Events, pods, nodes and logs. RBAC denials become warnings. */
 import type { Pod } from '../../kube-client/objects.ts';
 import { get } from '../../kube-client/requests.ts';
-import { configMaps } from '../../kube-client/resources.ts';
+import { labelsOf } from '../../kube-client/resource.ts';
+import { configMaps, namespaces } from '../../kube-client/resources.ts';
+import type { Labels } from '../../policy/selector.ts';
+import { isMarkedAsTest } from '../../policy/test-namespaces.ts';
 import { parseLockRef, describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
 import { serverTimeOfLastRenewal } from '../../core/stamps.ts';
 import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
@@ -98,6 +101,8 @@ export class ClusterEvidenceReader {
   /** The locks in other namespaces that pods of the diagnosed namespace hold, or have held. */
   readonly #elsewhere = new Set<string>();
   #looksElsewhere = false;
+  /** The labels of lockwarden's namespace, which mark the namespaces of policy tests. Read only for `-A`. */
+  #ownLabels: Labels = {};
   readonly #namespaces: NamespacePodAndEventReader;
   readonly #workloads = new Map<Pod, WorkloadObject | null>();
   readonly #question: ClusterDiagnosisOptions;
@@ -167,6 +172,7 @@ export class ClusterEvidenceReader {
 
   /** Whether a lock is part of the diagnosis: the user asked about it, or pods of the diagnosed namespace use it in another namespace. */
   covers(lock: string): boolean {
+    if (isMarkedAsTest(lock.split('/')[1] ?? '', this.#ownLabels)) return false;
     return this.#question.isWanted(lock) || this.#elsewhere.has(lock);
   }
 
@@ -204,6 +210,10 @@ export class ClusterEvidenceReader {
       reading.time(),
     );
     this.nowMs = loader.now().min;
+    if (namespace === null)
+      this.#ownLabels = labelsOf(
+        (await nullOnKubeError(get(reading.client, { ...namespaces, name: ownNamespace }))) ?? {},
+      );
     for (const history of locks.all()) if (this.#isAsked(history.lock)) this.#addLock(history);
     this.#looksElsewhere = namespace !== null && !(isNamed && this.holders.size > 0);
     if (this.#looksElsewhere && !loader.unlisted.includes('Lease'))
@@ -262,6 +272,10 @@ export class ClusterEvidenceReader {
     );
     for (const each of readLockouts(read, this.nowMs))
       (this.#evidence.lockouts ??= []).push(toObservedCandidateLockout(each, null));
+  }
+
+  isLockedOut(lock: string): boolean {
+    return this.#evidence.lockouts?.some((each) => each.lock === lock) === true;
   }
 
   /** When the lock's present holder last renewed it; null if the lock has no holder. */

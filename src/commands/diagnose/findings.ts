@@ -14,6 +14,7 @@ import { readSnapshotLockDetails } from '../../inspect/cluster/read-cluster.ts';
 import { resultOrKubeError, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
 import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
 import { problemsOfAllLocks, type LockProblem } from '../../inspect/cluster/rows/lock-rows.ts';
+import { claimsNobodyStands } from '../../inspect/locks/lock-findings.ts';
 import type { ClusterEvidenceReader } from './cluster.ts';
 
 interface ClusterProblems {
@@ -38,7 +39,10 @@ export async function readCurrentLockProblems(
   const reasons = unreadDataWarningLines(limits).filter((each) => !cluster.caveats.includes(each));
   return {
     problems: problems.filter(
-      ({ lock }) => cluster.covers(lock) && !isLockwardensOwnLock(parseLockRef(lock), scope.ownNamespace),
+      ({ lock, code }) =>
+        cluster.covers(lock) &&
+        !isLockwardensOwnLock(parseLockRef(lock), scope.ownNamespace) &&
+        !(claimsNobodyStands(code) && cluster.isLockedOut(lock)),
     ),
     caveats: reasons.length === 0 ? [] : [`findings may be missing: ${reasons.join('; ')}`],
   };

@@ -31,6 +31,7 @@ import {
   canFencedAccountImpersonate,
 } from '../../inspect/cluster/impersonation.ts';
 import type { FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
+import { realPoliciesIn } from '../../inspect/cluster/policies.ts';
 
 /** The problems in a lock's policies, each as a clause of a sentence. `holding` is null if nobody holds the lock. Pure. */
 export function policyProblemsOfLock(
@@ -80,7 +81,7 @@ const policiesMax = 5;
  */
 function policiesNotInForce(store: PolicyStore, lock: LockRef): readonly string[] {
   const labels = store.labelsOf(lock.namespace);
-  const faults = [...store.policies]
+  const faults = realPoliciesIn(store)
     .filter(({ inForce }) => inForce?.scope.lockRank(lock, labels) !== null)
     .flatMap((policy) => {
       const why = describeWhyPolicyNotInForce(policy);

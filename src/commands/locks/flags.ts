@@ -14,7 +14,7 @@ Examples:
 Findings:
   expired          its lease has expired, and nobody has taken it, although its program is there
   no-election      nobody takes it, and several pods seem to work without it
-  no-candidate     nobody tries to take it, although its last holder’s pod runs
+  no-candidate     nobody tries to take it, although its last holder’s pod runs, or its candidates are rejected
   shared-identity  several processes renew it under one identity, so all of them lead
   two-locks        two revisions of its workload hold a lock each, so both lead
   two-workloads    two workloads want it, so one of them does no work
@@ -35,7 +35,7 @@ Findings:
 
 Nothing is stored in the cluster. Ages are by the API server’s clock. Missing permissions are reported on standard error, and
 the rest is shown. The exit code is 0, 3 if --fail-on has found something (\`any\`: everything but abandoned and unguarded),
-1 if no lock can be listed, 2 for wrong usage.`;
+1 if no lock can be listed, 2 for wrong usage. A remark on a policy, such as that it may leave a lock without a leader, is no finding.`;
 
 export function addLocksCommand(program: CliCommand): void {
   program

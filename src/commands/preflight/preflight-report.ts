@@ -8,6 +8,7 @@ import { buildPreflightLockReport, type PreflightLockReport } from './lock-repor
 import { compareLocksByName } from '../../inspect/locks/lock-store.ts';
 import { suggestExceptionPoliciesYaml, suggestStrictPoliciesYaml } from './suggested-policies.ts';
 import { countWarnings } from '../../inspect/locks/verdicts.ts';
+import { realPoliciesIn } from '../../inspect/cluster/policies.ts';
 
 /** Where `preflight` got its writes. `from` and `to` are the log's first and last write in Unix milliseconds, or null if it has none. */
 export type PreflightDataSource =
@@ -76,7 +77,7 @@ export function preflightReport(
     .map((each) => buildPreflightLockReport(each, history.options))
     .sort(deniedFirst);
   const needsRequester = locks.some((lock) => dependsOnRequester(store.effectiveFor(lock)?.settings));
-  const policies = [...store.policies].filter(({ inForce }) => inForce !== null);
+  const policies = realPoliciesIn(store).filter(({ inForce }) => inForce !== null);
   return {
     source,
     conclusion: conclusionOf(locks, source),

@@ -84,7 +84,8 @@ Examples:
 
 Choose --cluster if you may read lockwarden’s logs, and --live if not; it knows only the time since the replicas started.
 Lines that other programs wrote are skipped; lines that were cut are counted. ${exitCodes}
-With --fail-on or --may-enforce, it is 3 for a finding, and 1 if part of the period was not seen. A dry run is no finding.`;
+With --fail-on or --may-enforce, it is 3 for a finding, and 1 if part of the period was not seen. A dry run is no finding.
+Beside --fail-on, an unknown --reason is wrong usage. So is a namespace or lock that is in no record, if the cluster shows that it does not exist.`;
 
 const showExamples = `
 Examples:

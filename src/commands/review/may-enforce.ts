@@ -19,6 +19,7 @@ import {
   policyToEdit,
   readPolicies,
   type LoadedPolicies,
+  realPoliciesIn,
 } from '../../inspect/cluster/policies.ts';
 import {
   PolicyBasedRejectionPredictor,
@@ -210,7 +211,7 @@ function heldBackIn(
   { namespace, lockwardenNamespace }: LogSourceOptions,
 ): SettingsPreventingEnforcement {
   const { store } = loaded;
-  const all = [...store.policies].flatMap(({ inForce }) => inForce ?? []);
+  const all = realPoliciesIn(store).flatMap(({ inForce }) => inForce ?? []);
   const policies = (namespace === undefined ? all : store.policiesFor(namespace)).filter(
     isBlanketNonEnforcingPolicy,
   );

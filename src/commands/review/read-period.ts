@@ -68,7 +68,7 @@ export async function clusterMayHaveFences(sources: LogSourceOptions): Promise<b
   return fences === null || fences.size > 0;
 }
 
-function readsCluster({ cluster, live = false, server }: LogSourceOptions): boolean {
+export function readsCluster({ cluster, live = false, server }: LogSourceOptions): boolean {
   return cluster || (live && server === undefined);
 }
 

@@ -12,6 +12,7 @@ import {
   clusterMayHaveFences,
   findMissingRequestedNamespace,
   readLogEntriesOfPeriod,
+  readsCluster,
 } from './read-period.ts';
 import { mergeRepeats } from '../../inspect/logs/rejections.ts';
 import { LogCollector } from '../../inspect/logs/collector.ts';
@@ -23,9 +24,9 @@ import { supportsColour, terminalWidthOrInfinity } from '../../text/print/termin
 import { reportTimeCoverageAsJson, isWholePeriodCovered } from '../../features/summary/coverage.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
-import { cannotFail, requireNamespace } from '../cli/fail-on.ts';
+import { cannotFail, requireLock, requireNamespace } from '../cli/fail-on.ts';
 import { exitCodeForFindings } from '../cli/io.ts';
-import { parseLockArgument } from '../cli/lock-name.ts';
+import { parseLockArgument, type ParsedLockArgument } from '../cli/lock-name.ts';
 import {
   rejectionsCsv,
   rejectionPrinterForFollow,
@@ -113,8 +114,11 @@ async function list(
     throw cannotFail(
       '-n names the namespace of the locks, and those in lockwarden’s own are excluded; leave out -n',
     );
+  const lock = options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace);
+  let isLockRecorded = false;
   const reading = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {
     onEntry(entry) {
+      isLockRecorded ||= namesLock(entry, lock);
       if (entry.kind !== 'rejection' || !isMatch(entry)) return;
       newest.add(entry);
       note(entry);
@@ -128,6 +132,9 @@ async function list(
   const missingNamespace = matches.length === 0 ? await findMissingRequestedNamespace(sources) : null;
   if (failOn.length > 0 && missingNamespace !== null)
     await withKubeClient(kubeconfigOf(sources), (client) => requireNamespace(client, missingNamespace));
+  isLockRecorded ||= reading.summarised.some((entry) => namesLock(entry, lock));
+  if (failOn.length > 0 && lock !== null && !isLockRecorded && readsCluster(sources))
+    await withKubeClient(kubeconfigOf(sources), (client) => requireLock(client, lock));
   const mayMissFences = matches.length === 0 && (await clusterMayHaveFences(sources));
   printList(
     { matches, shown, leftOut, reading, source, missingNamespace, mayMissFences },
@@ -144,6 +151,14 @@ async function list(
     ? 'a line that may be a rejection cannot be read; save the log again, or give a --since that begins after the gap'
     : 'ask again later, or give a shorter --since';
   throw new LockwardenError('StorageFailed', `--fail-on cannot pass for a time that was not seen: ${advice}`);
+}
+
+function namesLock({ record }: LockLogEntry, lock: ParsedLockArgument | null): boolean {
+  return (
+    record.name === lock?.name &&
+    (lock.kind ?? record.lockKind) === record.lockKind &&
+    (lock.namespace ?? record.namespace) === record.namespace
+  );
 }
 
 function printList(list: RejectionList, output: RejectionOutputFormat, io: ReviewCommandIo): void {

@@ -28,12 +28,8 @@ import type { WebhookNotCalledReason } from './health.ts';
 import { foundObjectOrNull } from './installation.ts';
 import { holderPodsGuessedMessage } from './lock-loader.ts';
 import type { LockWithRejectedCandidates } from './lockouts.ts';
-import {
-  changeOfDefaultInSource,
-  invalidPoliciesIn,
-  policiesRejectingCurrentHolder,
-  policyToEdit,
-} from './policies.ts';
+import { changeOfDefaultInSource, invalidPoliciesIn, policyToEdit } from './policies.ts';
+import { policyProblemsIn } from './policy-problems.ts';
 import { isEnforcementStateKnown } from './rows/claims.ts';
 import { isAbandonedLock, problemsOfLockRow, type LockRow } from './rows/lock-rows.ts';
 import { isCausedByLockwardenOutage } from './rows/row-findings.ts';
@@ -91,6 +87,7 @@ const ranking = {
   NotCalled: notCalled,
   ServerLetsPass: serverLetsPass,
   SharedIdentity: sharedIdentity,
+  PolicyLocksOut: policyLocksOut,
   Unread: unread,
   HoldersUnread: holdersUnread,
   ReadFailed: readFailed,
@@ -306,6 +303,15 @@ function sharedIdentity({ snapshot, rows }: ClusterProblemInputs): Found {
   };
 }
 
+function policyLocksOut({ snapshot: { context } }: ClusterProblemInputs): Found {
+  const [first] = policyProblemsIn(context.policies, null);
+  if (first?.condition !== 'LocksOut') return null;
+  return {
+    headline: `${printable(first.policy)} may leave a lock without a leader.`,
+    remedy: `Correct ${printable(policyToEdit(context.policies, first.policy))}.`,
+  };
+}
+
 function unread({ snapshot }: ClusterProblemInputs): Found {
   const { doubt, obstacle } = snapshot.own;
   if (doubt === null || doubt.kind === 'ReplicaFails' || obstacle !== null) return null;
@@ -509,10 +515,7 @@ function frozenView({ snapshot: { own, objects } }: ClusterProblemInputs): Found
 /** Advice on the most urgent minor problem, such as an invalid policy, for a cluster that has no worse one. */
 function chore({ snapshot, rows, survey, hasCertificateFindings }: ClusterProblemInputs): Found {
   const { own, context, ownNamespace } = snapshot;
-  const [policy] = [
-    ...policiesRejectingCurrentHolder(context.policies),
-    ...invalidPoliciesIn(context.policies),
-  ];
+  const [policy] = invalidPoliciesIn(context.policies);
   const hasProblems = rows.some((row) =>
     problemsOfLockRow(row).some(({ code }) => !isCausedByLockwardenOutage(code, row, ownNamespace)),
   );

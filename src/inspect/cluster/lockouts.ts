@@ -1,12 +1,7 @@
 /** Finds the locks that have no leader because lockwarden rejects their candidates. Pure. */
 import { parseLockRef, describeLock } from '../../core/lock.ts';
-import {
-  describeLockoutOrigin,
-  lockoutRemedy,
-  readLockouts,
-  type Lockout,
-} from '../../features/lockouts/lockout.ts';
-import { lockProtectionInSnapshot } from './rows/claims.ts';
+import { describeLockoutOrigin, lockoutRemedy, type Lockout } from '../../features/lockouts/lockout.ts';
+import { currentLockoutsIn, lockProtectionInSnapshot } from './rows/claims.ts';
 import type { LockRow } from './rows/lock-rows.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
@@ -25,12 +20,10 @@ export function locksWithRejectedCandidates(
   snapshot: ClusterSnapshot,
   rows: readonly LockRow[],
 ): readonly LockWithRejectedCandidates[] {
-  const { lockouts: reports, nowMs } = snapshot.objects;
+  const { nowMs } = snapshot.objects;
   const { installation } = snapshot.own;
-  const isCurrent =
-    reports.kind === 'found' && installation.webhook === 'called' && !installation.isSuspended;
   const live = new Map(rows.filter(({ lease }) => lease === 'live').map((row) => [describeLock(row), row]));
-  const rejected = (isCurrent ? readLockouts(reports.object, nowMs) : [])
+  const rejected = currentLockoutsIn(snapshot)
     .filter((each) => !wasRenewedSince(each, live.get(each.lock), nowMs))
     .map((each) => ({
       lock: each.lock,

@@ -16,6 +16,7 @@ import { enforcementLabel } from '../../policy/built-in.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { unvalidatedPolicyFromApiObject } from '../../policy/stored-object.ts';
+import { isPolicyOfTest } from '../../policy/test-namespaces.ts';
 import { foundObjectOrNull, toObjectReadResult } from './installation.ts';
 import { describeUnreadData } from './limits.ts';
 import { forEachListedObject, resultOrKubeError, type ClientAndNamespaces } from './read.ts';
@@ -63,7 +64,19 @@ export async function readPoliciesCollectingErrors(
     configuration.kind === 'unread' && configuration.failure,
     ...(await Promise.all(reads.map(resultOrKubeError))),
   ];
-  return { store, statuses, defaultOwner, errors: results.filter((each) => each instanceof KubeError) };
+  const real = new Set(realPoliciesIn(store).map(({ ref }) => describePolicy(ref)));
+  return {
+    store,
+    statuses: statuses.filter(({ policy }) => real.has(policy)),
+    defaultOwner,
+    errors: results.filter((each) => each instanceof KubeError),
+  };
+}
+
+/** The policies to report on. Leaves out the copies that `lockwarden test --cluster` has made, which affect no real lock. */
+export function realPoliciesIn(store: PolicyStore) {
+  const ofTests = [...store.namespaces].filter((name) => store.standsFor(name) !== null);
+  return [...store.policies].filter(({ ref }) => !ofTests.some((name) => isPolicyOfTest(ref, name)));
 }
 
 /**
@@ -137,7 +150,7 @@ export interface InvalidPolicy {
 }
 
 export function invalidPoliciesIn({ store }: LoadedPolicies): readonly InvalidPolicy[] {
-  return [...store.policies]
+  return realPoliciesIn(store)
     .filter(({ faults }) => faults.length > 0)
     .map(({ ref, faults }) => ({
       policy: describePolicy(ref),

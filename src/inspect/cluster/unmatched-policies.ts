@@ -3,8 +3,8 @@ import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { isPolicyOfTest } from '../../policy/test-namespaces.ts';
 import { nearestName } from '../../text/input/nearest.ts';
+import { realPoliciesIn } from './policies.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
 export interface UnmatchedPolicy {
@@ -25,9 +25,7 @@ export function unmatchedPoliciesIn(
   // and select by namespace labels.
   const seesCluster = namespace === null && errors.length === 0;
   const byNamespace = Map.groupBy(locks, (lock) => lock.namespace);
-  const ofTests = [...store.namespaces].filter((name) => store.standsFor(name) !== null);
-  return [...store.policies].flatMap(({ ref, inForce }) => {
-    if (ofTests.some((name) => isPolicyOfTest(ref, name))) return [];
+  return realPoliciesIn(store).flatMap(({ ref, inForce }) => {
     if (inForce === null || (ref.kind === 'ClusterLockPolicy' && !seesCluster)) return [];
     const near = ref.kind === 'LockPolicy' ? (byNamespace.get(ref.namespace) ?? []) : locks;
     if (near.some((lock) => inForce.scope.lockRank(lock, store.labelsOf(lock.namespace)) !== null)) return [];

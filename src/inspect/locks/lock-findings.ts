@@ -88,6 +88,11 @@ export function recentElectionRiskMessages(
   };
 }
 
+/** Whether a finding guesses that nobody tries to take the lock, which a rejected candidate disproves. */
+export function claimsNobodyStands(code: FindingCode): boolean {
+  return code === 'no-candidate' || code === 'no-election' || code === 'abandoned';
+}
+
 export function lockFindingsFromMessagesByCode(messages: Messages): readonly LockFinding[] {
   return findingCodes.flatMap((code) => {
     const [message, remedy] = [messages[code], remedies[code]];

@@ -138,6 +138,9 @@ it('all commands tell of a free lock whose candidate is rejected', async () => {
   expect((await commands.locks('table')).text).toMatch(
     /^No leader: lease\/team\/orders has[^]*Next: correct the policy/,
   );
+  expect(JSON.parse((await commands.locks('json')).text)).toHaveProperty('locks.0.findings', [
+    { code: 'no-candidate', message: 'it has no leader, and no candidate that may take it' },
+  ]);
   const { text } = await commands.explain('table');
   expect(text.match(/rejects its candidate orders/g)).toHaveLength(1);
   expect(text).not.toContain('Nothing needs to be done');

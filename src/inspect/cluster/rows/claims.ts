@@ -4,6 +4,7 @@
  *
  * INVARIANT: an answer is null if it depends on something that could not be read.
  */
+import { readLockouts, type Lockout } from '../../../features/lockouts/lockout.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../../core/lock.ts';
 import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/time.ts';
 import { legacyLockKindAlsoHeld } from '../../../features/failover/dual-lock.ts';
@@ -116,4 +117,14 @@ function releaseObstacleIn(
       ? missingPatchPermissionMessage(namespace)
       : stop)
   );
+}
+
+/** The candidates that replicas keep rejecting. Their reports count only while lockwarden can reject anybody. */
+export function currentLockoutsIn({
+  objects: { lockouts, nowMs },
+  own: { installation },
+}: ClusterSnapshot): readonly Lockout[] {
+  const isCurrent =
+    lockouts.kind === 'found' && installation.webhook === 'called' && !installation.isSuspended;
+  return isCurrent ? readLockouts(lockouts.object, nowMs) : [];
 }

@@ -17,7 +17,7 @@ import { isNodeLease, describeWhyLockIsExcluded } from '../../../policy/built-in
 import { hasApacheCamelLabel } from '../../locks/client-form.ts';
 import { policyYamlForApacheCamelLock } from '../../locks/exception.ts';
 import { findingNeedsAttention } from '../../locks/finding-codes.ts';
-import type { LockFinding } from '../../locks/lock-findings.ts';
+import { claimsNobodyStands, type LockFinding } from '../../locks/lock-findings.ts';
 import type { LockHistory } from '../../locks/lock-history.ts';
 import { compareLocksByName } from '../../locks/lock-store.ts';
 import { onePodPerIdentityPolicyYaml } from '../../locks/one-pod-policy.ts';
@@ -25,7 +25,7 @@ import type { KnownLockState } from '../../locks/seen-write.ts';
 import { currentHolderOfLock, type HolderPodClues } from '../pods/holder.ts';
 import type { HolderPod } from '../pods/pod-index.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { predictFailoverIfHolderDies, lockProtectionInSnapshot } from './claims.ts';
+import { currentLockoutsIn, predictFailoverIfHolderDies, lockProtectionInSnapshot } from './claims.ts';
 import { findingsForLockRow, findingsForDurationlessLock } from './row-findings.ts';
 
 /** The program and the holders of a lock that has no lease duration. The strings are already escaped for printing. */
@@ -101,10 +101,21 @@ export function lockRowOf(snapshot: ClusterSnapshot, lock: LockRef): LockRow | n
   return (
     row && {
       ...row,
+      findings: findingsWithLockout(snapshot, row),
       ifHolderDies: predictFailoverIfHolderDies(snapshot, lock),
       ...shownProtection(snapshot, lock),
     }
   );
+}
+
+function findingsWithLockout(snapshot: ClusterSnapshot, row: PlainRow): readonly LockFinding[] {
+  const isVacant = row.lease === 'free' || row.lease === 'expired';
+  if (!isVacant || !currentLockoutsIn(snapshot).some(({ lock }) => lock === describeLock(row)))
+    return row.findings;
+  const kept = row.findings.filter(({ code }) => !claimsNobodyStands(code));
+  return kept.some(({ code }) => code === 'expired')
+    ? kept
+    : [{ code: 'no-candidate', message: 'it has no leader, and no candidate that may take it' }, ...kept];
 }
 
 function plainRowOf(seen: SeenLocks, lock: LockRef, isRegistered: boolean): PlainRow | null {

@@ -60,6 +60,16 @@ const forbidden = [-9, -6, -3].map(
 const elects = { args: ['--leader-elect'] };
 
 describe('diagnose -A', () => {
+  it('leaves out the locks of a policy test', async () => {
+    const namespace = 'locktest-801a276fbe';
+    cluster.leases(namespace, { orders: { renewedAgoMs: 60_000 } });
+    cluster.runElector(namespace);
+    expect((await run()).text).toContain(namespace);
+    const labels = { [`test.lockwarden.dev/${namespace}`]: '' };
+    cluster.objects.set('/api/v1/namespaces/lockwarden-system', { metadata: { labels } });
+    expect((await run()).text).not.toContain(namespace);
+  });
+
   it('finds a program without a lock among more pods than it reads, and counts the others', async () => {
     addPods(
       ...Array.from({ length: 249 }, (_, index) => pod('apps', `web${index}`)),

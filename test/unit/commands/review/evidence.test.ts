@@ -122,6 +122,17 @@ it.each<[string, Installation, Partial<ReviewCommandOptions>, number]>([
   expect((await (await install(installation)).review({ failOn: 'any', ...options })).code).toBe(code),
 );
 
+it.each<[string, Installation, string, boolean]>([
+  ['is nowhere', afterRollout(), 'orderz', true],
+  ['cannot be listed', { ...afterRollout(), forbidden: ['/api/v1/configmaps'] }, 'orderz', false],
+  ['is in the log', afterRollout({}, [violationLine(5, { name: 'gone' })]), 'gone', false],
+  ['is in the summary', afterRollout({ violations: [row([500], { name: 'gone' })] }), 'gone', false],
+  ['exists', { ...afterRollout(), lease: 'quiet' }, 'quiet', false],
+])('--fail-on with a lock that %s', async (_, installation, lock, isWrong) => {
+  const { err, code } = await (await install(installation)).review({ lock, failOn: 'Deny' });
+  expect([err.includes(`no lock \`${lock}\` exists`), code === 0]).toEqual([isWrong, !isWrong]);
+});
+
 describe('a namespace without rejections', () => {
   it('is said not to exist, which is wrong usage only beside --fail-on', async () => {
     const { review } = await install(afterRollout());

@@ -85,6 +85,8 @@ export interface Installation {
   /** Policies by their `namespace/name`, or by their name alone. */
   readonly policies?: Readonly<Record<string, object>>;
   readonly isEnforcing?: boolean;
+  /** The name of a Lease in `team`. */
+  readonly lease?: string;
   readonly hasFence?: boolean;
   readonly forbidden?: readonly string[];
 }
@@ -123,6 +125,7 @@ export async function install(installation: Installation): Promise<Commands> {
   onTestFinished(() => cluster.server.close());
   for (const path of forbidden) cluster.forbidden.add(path);
   servePods(cluster, pods);
+  if (installation.lease !== undefined) cluster.leases('team', { [installation.lease]: {} });
   servePolicies(cluster, installation);
   if (installation.hasFence === true)
     cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', [
