@@ -14,6 +14,7 @@ import {
 import { policyResources, type PolicyStatus } from '../../policy/api.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
+import type { StoredPolicy } from '../../policy/group.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { unvalidatedPolicyFromApiObject } from '../../policy/stored-object.ts';
 import { isPolicyOfTest } from '../../policy/test-namespaces.ts';
@@ -74,7 +75,7 @@ export async function readPoliciesCollectingErrors(
 }
 
 /** The policies to report on. Leaves out the copies that `lockwarden test --cluster` has made, which affect no real lock. */
-export function realPoliciesIn(store: PolicyStore) {
+export function realPoliciesIn(store: PolicyStore): readonly StoredPolicy[] {
   const ofTests = [...store.namespaces].filter((name) => store.standsFor(name) !== null);
   return [...store.policies].filter(({ ref }) => !ofTests.some((name) => isPolicyOfTest(ref, name)));
 }
