@@ -518,6 +518,8 @@ spec:
                 !has(self.match) || !has(self.match.namespaces) || !self.match.namespaces.exists(name,
                 name in [''kube-system'', ''kube-public'', ''kube-node-lease''])'
           status:
+            default:
+              observedGeneration: 0
             description: The state of the policy, as observed by lockwarden.
             properties:
               conditions:
@@ -958,6 +960,8 @@ spec:
                   rule: duration(self) <= duration('10s')
             type: object
           status:
+            default:
+              observedGeneration: 0
             description: The state of the policy, as observed by lockwarden.
             properties:
               conditions:

@@ -490,6 +490,8 @@ spec:
                     !has(self.match.namespaces) || !self.match.namespaces.exists(name, name in ['kube-system',
                     'kube-public', 'kube-node-lease'])"
             status:
+              default:
+                observedGeneration: 0
               description: The state of the policy, as observed by lockwarden.
               properties:
                 conditions:

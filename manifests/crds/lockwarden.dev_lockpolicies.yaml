@@ -333,6 +333,8 @@ spec:
                       rule: duration(self) <= duration('10s')
               type: object
             status:
+              default:
+                observedGeneration: 0
               description: The state of the policy, as observed by lockwarden.
               properties:
                 conditions:

@@ -74,7 +74,8 @@ export function structuralSchemaOf({ description, spec, status }: CustomKindDefi
       kind: { description: 'The kind of policy.', type: 'string' },
       metadata: { type: 'object' },
       spec: structural(spec),
-      status: structural(status),
+      // Flux and Helm take an object without a status for healthy, before a replica has checked it.
+      status: { ...structural(status), default: { observedGeneration: 0 } },
     },
   };
 }

@@ -428,6 +428,13 @@ describe('users see', () => {
     }
   });
 
+  test('that no replica has checked a new policy', async () => {
+    const path = await createPolicy(client, { name: 'unchecked', namespace: name }, {});
+    const policy = await get(path);
+    await client.request({ method: 'DELETE', path });
+    expect(objectAt(policy, 'status')).toEqual({ observedGeneration: 0 });
+  });
+
   test.each(['LockPolicy', 'ClusterLockPolicy'])('the columns of a %s', async (kind) => {
     const table = await get(collectionOf(kind, name), 'application/json;as=Table;v=v1;g=meta.k8s.io');
     const columns = listAt(table, 'columnDefinitions').map((column) => textAt(column, 'name'));

@@ -1,6 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
-{{- if include "lockwarden.rendersCrd" (list . "clusterlockpolicies.lockwarden.dev" "491641c39a0871bb") }}
+{{- if include "lockwarden.rendersCrd" (list . "clusterlockpolicies.lockwarden.dev" "1008245371097883") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -448,6 +448,8 @@ spec:
                 - message: "the control plane is never made to wait for lockwarden: failurePolicy Fail cannot be had for kube-system, kube-public or kube-node-lease"
                   rule: "!has(self.failurePolicy) || self.failurePolicy != 'Fail' || !has(self.match) || !has(self.match.namespaces) || !self.match.namespaces.exists(name, name in ['kube-system', 'kube-public', 'kube-node-lease'])"
             status:
+              default:
+                observedGeneration: 0
               description: The state of the policy, as observed by lockwarden.
               properties:
                 conditions:
@@ -541,7 +543,7 @@ spec:
         status: {}
 {{- end }}
 {{- end }}
-{{- if include "lockwarden.rendersCrd" (list . "lockpolicies.lockwarden.dev" "491641c39a0871bb") }}
+{{- if include "lockwarden.rendersCrd" (list . "lockpolicies.lockwarden.dev" "1008245371097883") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -845,6 +847,8 @@ spec:
                       rule: duration(self) <= duration('10s')
               type: object
             status:
+              default:
+                observedGeneration: 0
               description: The state of the policy, as observed by lockwarden.
               properties:
                 conditions:
@@ -1070,6 +1074,8 @@ spec:
                 - writes
               type: object
             status:
+              default:
+                observedGeneration: 0
               properties:
                 conditions:
                   description: The current conditions of this object.

@@ -136,6 +136,8 @@ spec:
                 - writes
               type: object
             status:
+              default:
+                observedGeneration: 0
               properties:
                 conditions:
                   description: The current conditions of this object.

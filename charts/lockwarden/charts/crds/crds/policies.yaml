@@ -7,7 +7,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: 491641c39a0871bb
+    lockwarden.dev/digest: "1008245371097883"
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -449,6 +449,8 @@ spec:
                 - message: "the control plane is never made to wait for lockwarden: failurePolicy Fail cannot be had for kube-system, kube-public or kube-node-lease"
                   rule: "!has(self.failurePolicy) || self.failurePolicy != 'Fail' || !has(self.match) || !has(self.match.namespaces) || !self.match.namespaces.exists(name, name in ['kube-system', 'kube-public', 'kube-node-lease'])"
             status:
+              default:
+                observedGeneration: 0
               description: The state of the policy, as observed by lockwarden.
               properties:
                 conditions:
@@ -548,7 +550,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: 491641c39a0871bb
+    lockwarden.dev/digest: "1008245371097883"
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -846,6 +848,8 @@ spec:
                       rule: duration(self) <= duration('10s')
               type: object
             status:
+              default:
+                observedGeneration: 0
               description: The state of the policy, as observed by lockwarden.
               properties:
                 conditions:
