@@ -14,21 +14,12 @@ export function cannotFail(why: string): LockwardenError {
 
 /** @throws LockwardenError if the cluster says that the namespace does not exist */
 export async function requireNamespace(client: KubeClient, namespace: string): Promise<void> {
-  const missing = await describeMissingNamespace(client, namespace);
-  if (missing !== null) throw cannotFail(missing);
-}
-
-/** Null unless the cluster says that the namespace does not exist. */
-export async function describeMissingNamespace(
-  client: KubeClient,
-  namespace: string,
-): Promise<string | null> {
-  if (!(await isNamespaceMissing(client, namespace))) return null;
+  if (!(await isNamespaceMissing(client, namespace))) return;
   const names: string[] = [];
   const all = { ...namespaces, metadataOnly: true };
   await nullOnKubeError(forEachListedObject(client, all, ({ name }) => void names.push(name)));
   const hint = didYouMean(namespace, names) || '; check the name after -n';
-  return `the namespace \`${namespace}\` does not exist${hint}`;
+  throw cannotFail(`the namespace \`${namespace}\` does not exist${hint}`);
 }
 
 /** @throws LockwardenError if the cluster shows that no lock has the name. One that cannot be listed may exist. */

@@ -4,15 +4,15 @@ import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
 import { shouldStatusCommandFail } from '../../inspect/cluster/assessment.ts';
-import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { readWhatStatusWaitsFor, readStatusReport } from './read-status.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
 import { statusTable } from './table.ts';
-import { checkNamedNamespace, detectTeamNamespaceScope, printTeamNamespaceStatus } from './team.ts';
-import { ownNamespaceOf, type OwnNamespaceFlags } from '../cli/own-namespace.ts';
+import { detectTeamNamespaceScope, printTeamNamespaceStatus } from './team.ts';
+import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
-export interface StatusOptions extends OwnNamespaceFlags {
+export interface StatusOptions extends KubeconfigFlags {
   /** `-n`: the namespace in which lockwarden is installed, or a team's namespace, whose locks are then shown instead. */
   readonly namespace: string;
   readonly allNamespaces?: boolean;
@@ -34,19 +34,15 @@ export async function runStatusCommand(options: StatusOptions, io: CommandIo = p
   const config = kubeconfigOf(options);
   return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace: null, ownNamespace };
-    // `-n` may name a team's namespace, except with `--wait`, `--enforcing` or `-o json`, by which scripts check the installation itself.
-    const isForScript = output !== 'table' || options.wait || enforcing;
-    const isNamed = flags.findsOwnNamespace !== true;
     if (options.wait) {
-      if (isNamed) await checkNamedNamespace(scope, { isForScript, waits: true });
       const shown = showProgress(io.stderr);
       await waitUntil(() => readWhatStatusWaitsFor(scope, enforcing), { ...io, shown, timeoutMs }).finally(
         shown.done,
       );
     }
     const report = await readStatusReport(scope, contextNamespace(config));
-    if (isNamed && !options.wait && !report.called)
-      await checkNamedNamespace(scope, { isForScript, waits: false });
+    // `-n` may name a team's namespace, except with `--wait`, `--enforcing` or `-o json`, by which scripts check the installation itself.
+    const isForScript = output !== 'table' || options.wait || enforcing;
     const team = isForScript || allNamespaces ? null : await detectTeamNamespaceScope(report, scope, io);
     if (team !== null) return printTeamNamespaceStatus(team, io);
     const { summary, ...data } = report;

@@ -1,38 +1,16 @@
 /** `lockwarden status -n TEAM`, for a namespace other than lockwarden's: shows whether the locks there are protected. */
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { printable } from '../../text/print/text.ts';
-import { usageError } from '../../runtime/errors.ts';
-import { findInstallationConflict, findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
+import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import { readClusterSnapshot } from '../../inspect/cluster/read-cluster.ts';
-import { isNamespaceMissing, nullOnKubeError, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import { isNamespaceMissing, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
 import { lockListingOf } from '../locks/lock-listing.ts';
 import type { StatusReport } from './report.ts';
 import { defaultLockwardenNamespace } from '../cli/command.ts';
-import { describeMissingNamespace } from '../cli/fail-on.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { LocksPrinter } from '../locks/locks-table.ts';
 
 type TeamScope = ClientAndNamespaces & { readonly namespace: string };
-
-/**
- * Checks `-n` if lockwarden's only installation is known to be in another namespace. `--wait` may wait for a namespace to be created.
- *
- * @throws LockwardenError if the namespace does not exist, or a script would take the answer for one about that installation
- */
-export async function checkNamedNamespace(
-  { client, ownNamespace: named }: ClientAndNamespaces,
-  { isForScript, waits }: { readonly isForScript: boolean; readonly waits: boolean },
-): Promise<void> {
-  const found = await nullOnKubeError(findOwnNamespace(client));
-  if (found === null || found === named || (await isNamespaceMissing(client, found))) return;
-  if ((await nullOnKubeError(findInstallationConflict(client))) !== null) return;
-  const missing = await describeMissingNamespace(client, named);
-  if (missing !== null && !waits) throw usageError(missing);
-  if (missing === null && isForScript)
-    throw usageError(
-      `lockwarden is installed in \`${found}\`, not in \`${named}\`. With --wait, --enforcing or -o, leave out -n, or run \`lockwarden locks -n ${named}\``,
-    );
-}
 
 /**
  * Decides whether `status -n` names a team's namespace instead of lockwarden's, and returns the settings for reading that team's locks.

@@ -241,6 +241,7 @@ describe('the admin of one namespace', () => {
 
   it('sees its locks, and one line about the missing permissions', async () => {
     restrict();
+    cluster.runElector('team');
     cluster.leases('team', { orders: { holder }, payments: { holder: 'p-0', renewedAgoMs: 60_000 } });
     const interrupted = () => vi.waitUntil(() => cluster.watches.size === 3, patience);
     const options = { ...common, namespace: 'team', for: '1m', output: 'table' } as const;

@@ -1,5 +1,5 @@
 /** `lockwarden status` as it is called, against an API server that answers what each test says. */
-import { beforeEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { textAt } from '../../../../src/core/locks/json.ts';
 import { admissionObjectPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
@@ -89,27 +89,6 @@ it('-A shows the whole cluster', async () => {
   const service = { namespace: 'lockwarden-system' };
   objects.set(configuration, { webhooks: [{ name: 'leases', clientConfig: { service } }] });
   expect((await run({ allNamespaces: true, namespace: 'team' })).text).toBe((await run()).text);
-});
-
-describe('-n, while lockwarden is known to be in another namespace', () => {
-  beforeEach(() => {
-    const service = { namespace: 'lockwarden-system' };
-    objects.set(configuration, { webhooks: [{ name: 'leases', clientConfig: { service } }] });
-    objects.set('/api/v1/namespaces/pay', {});
-  });
-
-  it.each([{ wait: true }, { enforcing: true }, { output: 'json' as const }])(
-    'is wrong usage with %j',
-    (options) =>
-      expect(run({ namespace: 'pay', ...options })).rejects.toThrow(
-        'installed in `lockwarden-system`, not in `pay`',
-      ),
-  );
-
-  it('must exist, unless the command waits for it', async () => {
-    await expect(run({ namespace: 'pya' })).rejects.toThrow('the namespace `pya` does not exist');
-    expect((await run({ namespace: 'pya', wait: true })).errors).toContain('waiting for the namespace `pya`');
-  });
 });
 
 it('leaves out the policies of a test', async () => {

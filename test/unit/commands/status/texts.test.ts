@@ -248,13 +248,15 @@ describe('`status -n team`', () => {
     expect(exitCode).toBe(1);
   });
 
-  it.each<[Partial<StatusOptions>, string]>([
-    [{ output: 'json' }, 'lockwarden is installed in `lockwarden-system`, not in'],
-    [{ enforcing: true }, 'lockwarden is installed in `lockwarden-system`, not in'],
-    [{ namespace: 'lockwarden-sytem' }, 'the namespace `lockwarden-sytem` does not exist'],
-  ])('is wrong usage with %j', async (options, message) => {
+  it.each<Partial<StatusOptions>>([
+    { output: 'json' },
+    { enforcing: true },
+    { namespace: 'lockwarden-sytem' },
+  ])('still looks for an installation with %j', async (options) => {
     run();
-    await expect(statusOfTeam(options)).rejects.toThrow(message);
+    const { text, exitCode } = await statusOfTeam(options);
+    expect(text).toContain('lockwarden is installed in `lockwarden-system`, not in');
+    expect(exitCode).toBe(1);
   });
 });
 
