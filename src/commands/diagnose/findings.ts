@@ -6,15 +6,14 @@ import { findCandidatesByLock, podWithWorkloadAndState } from '../../features/di
 import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import type { LockLossDiagnosis, LockLossIncident } from '../../features/diagnosis/incident.ts';
 import { describeCompetingWorkloads } from '../../features/diagnosis/rivals.ts';
-import type { FindingCode } from '../../inspect/locks/finding-codes.ts';
-import { lockFindingsFromMessagesByCode } from '../../inspect/locks/lock-findings.ts';
+import type { FindingCode, LockProblem } from '../../inspect/locks/finding-codes.ts';
+import { claimsNobodyStands, findingsOf } from '../../inspect/locks/lock-findings.ts';
 import { unreadDataWarningLines, type UnreadData } from '../../inspect/cluster/limits.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
 import { readSnapshotLockDetails } from '../../inspect/cluster/read-cluster.ts';
 import { resultOrKubeError, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
 import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
-import { problemsOfAllLocks, type LockProblem } from '../../inspect/cluster/rows/lock-rows.ts';
-import { claimsNobodyStands } from '../../inspect/locks/lock-findings.ts';
+import { problemsOfAllLocks } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { ClusterEvidenceReader } from './cluster.ts';
 
 interface ClusterProblems {
@@ -86,12 +85,10 @@ export function findWorkloadsSharingOneLock(
   return [
     ...findCandidatesByLock(evidence, pods, (namespace) => cluster?.hasListed(namespace) === true),
   ].flatMap(([lock, candidates]) =>
-    lockFindingsFromMessagesByCode({ 'two-workloads': describeCompetingWorkloads(lock, candidates) }).map(
-      (finding) => ({
-        lock,
-        ...finding,
-      }),
-    ),
+    findingsOf({ 'two-workloads': describeCompetingWorkloads(lock, candidates) }).map((finding) => ({
+      lock,
+      ...finding,
+    })),
   );
 }
 

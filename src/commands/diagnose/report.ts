@@ -33,7 +33,7 @@ import { LockwardenError } from '../../runtime/errors.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
 import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
-import type { LockProblem } from '../../inspect/cluster/rows/lock-rows.ts';
+import type { LockProblem } from '../../inspect/locks/finding-codes.ts';
 import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
 import { ClusterEvidenceReader, type ClusterDiagnosisOptions } from './cluster.ts';
 import { readEvidenceFromLogFiles, type LogFileReadResult } from './files.ts';

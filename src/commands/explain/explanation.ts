@@ -45,7 +45,7 @@ import { describePolicy } from '../../policy/policy-ref.ts';
 import type { SingleValuedPolicyField } from '../../policy/policy.ts';
 import { hasApacheCamelLabel } from '../../inspect/locks/client-form.ts';
 import { policyYamlForApacheCamelLock } from '../../inspect/locks/exception.ts';
-import type { LockFinding } from '../../inspect/locks/lock-findings.ts';
+import type { LockFinding } from '../../inspect/locks/finding-codes.ts';
 import type { ClusterProblem } from '../../inspect/cluster/causes.ts';
 import { describeUnreadData, unreadDataWarningLines, type UnreadData } from '../../inspect/cluster/limits.ts';
 import type { LockWithHolderProcess } from '../../inspect/cluster/one-lock.ts';

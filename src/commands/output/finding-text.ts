@@ -2,12 +2,16 @@
  * Formats the problems that were found with locks as human-readable text, without any I/O. Locks with the same message share a line, and
  * the advice for each kind of problem is given once.
  */
-import { findingCodes, findingNeedsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
-import type { LockFinding } from '../../inspect/locks/lock-findings.ts';
+import {
+  findingCodes,
+  findingNeedsAttention,
+  type FindingCode,
+  type LockFinding,
+  type LockProblem,
+} from '../../inspect/locks/finding-codes.ts';
 import { parseLockRef } from '../../core/lock.ts';
 import { releaseCommandLine } from '../../core/message.ts';
 import { printable } from '../../text/print/text.ts';
-import type { LockProblem } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { TextStyler, TerminalTextStyle } from '../../text/print/terminal.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 

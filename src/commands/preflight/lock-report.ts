@@ -12,7 +12,8 @@ import {
   wouldRejectApacheCamelTakeover,
 } from '../../inspect/locks/exception.ts';
 import type { PastWriteCheckerOptions } from '../../inspect/past-writes/past-write-checker.ts';
-import { electionRiskFindings, type LockFinding } from '../../inspect/locks/lock-findings.ts';
+import type { LockFinding } from '../../inspect/locks/finding-codes.ts';
+import { electionRiskFindings } from '../../inspect/locks/lock-findings.ts';
 import type { LockHistory } from '../../inspect/locks/lock-history.ts';
 import { printableTruncatedName } from '../../webhook/judge/lock-view.ts';
 import {

@@ -77,10 +77,14 @@ export async function runPreflightByWatchingLocks(
     kinds: watches.kinds,
   } as const;
   const report = preflightReport(history, source, limits.map(describeUnreadData));
+  // Events about near misses may be from before the period that the report covers.
+  const current = Map.groupBy(
+    hazards.filter(({ code }) => code !== 'near-miss'),
+    ({ lock }) => lock,
+  );
   const locks = report.locks.map((lock) => {
     const seen = history.locks.get(lock);
-    // Drop the Events about dangerously late renewals, because they may be from before the period that the report covers.
-    const found = { ...hazards.get(describeLock(lock)), 'near-miss': undefined };
+    const found = current.get(describeLock(lock));
     if (abandoned.has(describeLock(lock))) return { ...lock, findings: [] };
     return seen === null ? lock : { ...lock, findings: electionRiskFindings(seen, ownNamespace, found) };
   });

@@ -10,7 +10,7 @@ import type { MonotonicMs } from '../../core/time.ts';
 import type { FailoverForecastInput } from '../../features/failover/outlook.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
-import type { ElectionRiskMessages } from '../locks/lock-findings.ts';
+import type { LockFinding } from '../locks/finding-codes.ts';
 import type { LockHistoryStore } from '../locks/lock-store.ts';
 import type { LockwardenHealthObjects } from './health-objects.ts';
 import { lockwardenHealthOf, type LockwardenHealth } from './health.ts';
@@ -74,8 +74,7 @@ export interface EvidenceForLockFindings {
   readonly diagnosed: ReadonlyMap<string, LockDiagnosis>;
   /** For each lock that seems abandoned, the reason, such as a deleted workload. */
   readonly abandoned: ReadonlyMap<string, string>;
-  readonly hazards: ReadonlyMap<string, ElectionRiskMessages>;
-  readonly sharedIdentities: ReadonlyMap<string, string>;
+  readonly hazards: ReadonlyMap<string, readonly LockFinding[]>;
   /** The risks to elections that the API does not reveal, such as webhooks loaded from files, each as a clause of a sentence. */
   readonly blindSpots: readonly string[];
   readonly limits: readonly UnreadData[];
@@ -91,7 +90,6 @@ export const noEvidenceForLockFindings: EvidenceForLockFindings = {
   diagnosed: new Map(),
   abandoned: new Map(),
   hazards: new Map(),
-  sharedIdentities: new Map(),
   blindSpots: [],
   limits: [],
 };

@@ -26,6 +26,17 @@ export const findingCodes = [
 
 export type FindingCode = (typeof findingCodes)[number];
 
+export interface LockFinding {
+  readonly code: FindingCode;
+  readonly message: string;
+  /** Advice on how to fix the lock's problem. Absent if the problem's message already includes the advice. */
+  readonly remedy?: string;
+  /** The YAML of a policy that fixes the lock's problem, if the advice is to apply one. */
+  readonly policy?: string;
+}
+
+export type LockProblem = LockFinding & { readonly lock: string };
+
 /** A lock that no program uses (`abandoned`) or that is excluded (`unguarded`) is reported only for information. */
 export function findingNeedsAttention(code: string): boolean {
   return code !== 'abandoned' && code !== 'unguarded';

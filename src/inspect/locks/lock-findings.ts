@@ -1,40 +1,10 @@
-/**
- * Builds findings: the problems that commands report about a lock, each with advice on how to fix it. That includes early signs that the
- * lock's election may fail. It does no I/O.
- */
+/** Builds a lock's findings, each with its advice. Pure. */
 import { mayBeElectionLock } from '../../features/diagnosis/elections.ts';
 import { twoWorkloadsOneLockAdvice } from '../../features/diagnosis/rivals.ts';
 import { nearlyLostLockAdvice } from '../../features/diagnosis/near-miss.ts';
-import {
-  sharedIdentityRemedy,
-  sharedIdentityEvidenceMaxAgeMs,
-} from '../../features/diagnosis/shared-identity.ts';
-import { findingCodes, type FindingCode } from './finding-codes.ts';
+import { sharedIdentityRemedy } from '../../features/diagnosis/shared-identity.ts';
+import { findingCodes, type FindingCode, type LockFinding } from './finding-codes.ts';
 import type { LockHistory } from './lock-history.ts';
-import type { TimestampedFindingMessage } from './lock-renewals.ts';
-
-export interface LockFinding {
-  readonly code: FindingCode;
-  readonly message: string;
-  /** Advice on how to fix the lock's problem. Absent if the problem's message already includes the advice. */
-  readonly remedy?: string;
-  /** The YAML of a policy that fixes the lock's problem, if the advice is to apply one. */
-  readonly policy?: string;
-}
-
-type HazardCode =
-  | 'no-election'
-  | 'no-candidate'
-  | 'shared-identity'
-  | 'two-locks'
-  | 'two-workloads'
-  | 'stuck-rollout'
-  | 'flapping'
-  | 'near-miss'
-  | 'webhook';
-
-/** Messages about risks to a lock's election that come from other objects than the lock: admission webhooks, pods and Events. */
-export type ElectionRiskMessages = Readonly<Partial<Record<HazardCode, string | undefined>>>;
 
 const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
   'no-candidate':
@@ -50,42 +20,21 @@ const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
   webhook: 'Exclude locks from that webhook’s rules.',
 };
 
-/** LIMIT: a renewal so late that the leader nearly lost its lock is reported for as long as Kubernetes keeps the Event about it. */
-const nearMissShownMs = 3_600_000;
-
-/** Returns the risks to a lock's election, such as dangerously late renewals, however long ago they were observed. */
+/** The risks to a lock's election: `hazards` from other objects, and what its renewals show at `atMs`, by default of any age. */
 export function electionRiskFindings(
-  history: LockHistory,
-  ownNamespace: string,
-  hazards?: ElectionRiskMessages,
-): readonly LockFinding[] {
-  return lockFindingsFromMessagesByCode(
-    recentElectionRiskMessages(history, ownNamespace, -Infinity, hazards),
-  );
-}
-
-type Messages = Readonly<Partial<Record<FindingCode, string | null | undefined>>>;
-
-/** Describes the risks to a lock's election, such as dangerously late renewals, except those last observed long before `atMs`. */
-export function recentElectionRiskMessages(
   { lock, renewals, record }: LockHistory,
   ownNamespace: string,
-  atMs: number,
-  hazards: ElectionRiskMessages = {},
-): Messages {
-  if (!mayBeElectionLock(lock, ownNamespace)) return {};
-  const ifRecent = (seen: TimestampedFindingMessage | null, shownMs: number): string | null =>
-    seen !== null && atMs - seen.atMs < shownMs ? seen.message : null;
-  return {
-    ...hazards,
-    // The problem that nobody tries to take the lock is dropped if it has a holder: it may have been taken since the pods were read.
-    'no-candidate': record?.holder == null ? hazards['no-candidate'] : null,
-    'near-miss': ifRecent(renewals.nearMiss, nearMissShownMs) ?? hazards['near-miss'],
-    // If a lockwarden replica has found that pods share one holder identity, that beats a guess from the timing of renewals, because the
-    // replica may have seen the pods' tokens.
-    'shared-identity':
-      hazards['shared-identity'] ?? ifRecent(renewals.sharedIdentity, sharedIdentityEvidenceMaxAgeMs),
-  };
+  hazards: readonly LockFinding[] = [],
+  atMs = -Infinity,
+): readonly LockFinding[] {
+  if (!mayBeElectionLock(lock, ownNamespace)) return [];
+  return findingsOf({}, [
+    // A replica may have seen the pods' tokens, which beats a guess from the timing of renewals.
+    ...hazards.filter(({ code }) => code === 'shared-identity'),
+    ...renewals.findingsAt(atMs),
+    // The lock may have been taken since the pods were read.
+    ...hazards.filter(({ code }) => code !== 'no-candidate' || record?.holder == null),
+  ]);
 }
 
 /** Whether a finding guesses that nobody tries to take the lock, which a rejected candidate disproves. */
@@ -93,9 +42,14 @@ export function claimsNobodyStands(code: FindingCode): boolean {
   return code === 'no-candidate' || code === 'no-election' || code === 'abandoned';
 }
 
-export function lockFindingsFromMessagesByCode(messages: Messages): readonly LockFinding[] {
+/** One finding for each code, the most severe first. A code without a message takes the first one of `others`. */
+export function findingsOf(
+  messages: Partial<Record<FindingCode, string | null | undefined>>,
+  others: readonly LockFinding[] = [],
+): readonly LockFinding[] {
   return findingCodes.flatMap((code) => {
-    const [message, remedy] = [messages[code], remedies[code]];
-    return message == null ? [] : { code, message, ...(remedy !== undefined && { remedy }) };
+    const message = messages[code] ?? others.find((each) => each.code === code)?.message;
+    const remedy = remedies[code];
+    return message === undefined ? [] : { code, message, ...(remedy !== undefined && { remedy }) };
   });
 }

@@ -16,19 +16,18 @@ import {
 import {
   SharedIdentityDetector,
   evidenceThatTwoPodsShareIdentity,
+  sharedIdentityEvidenceMaxAgeMs,
 } from '../../features/diagnosis/shared-identity.ts';
+import type { LockFinding } from './finding-codes.ts';
 
-export interface TimestampedFindingMessage {
-  readonly message: string;
-  readonly atMs: number;
-}
+/** LIMIT: a near miss is reported for as long as Kubernetes keeps the Event about it. */
+const shownMs = { 'near-miss': 3_600_000, 'shared-identity': sharedIdentityEvidenceMaxAgeMs };
 
 export class LockRenewalStatistics {
   count = 0;
   /** The longest interval between two renewals, ignoring intervals in which writes may have been missed. Null if none was measured. */
   longestMs: number | null = null;
-  nearMiss: TimestampedFindingMessage | null = null;
-  sharedIdentity: TimestampedFindingMessage | null = null;
+  #found: readonly { readonly finding: LockFinding; readonly untilMs: number }[] = [];
   /**
    * The leadership term from which the lock's usual renewal interval is computed. A new term replaces it only after a few renewals, because
    * a new holder's first renewal may come immediately.
@@ -41,6 +40,10 @@ export class LockRenewalStatistics {
 
   get everyMs(): number | null {
     return medianRenewalIntervalMs(this.#paced);
+  }
+
+  findingsAt(atMs: number): readonly LockFinding[] {
+    return this.#found.flatMap(({ finding, untilMs }) => (atMs < untilMs ? finding : []));
   }
 
   /** Restarts the measurement of renewal intervals, because the holder has changed at `atMs`, or renewals were missed. */
@@ -65,14 +68,19 @@ export class LockRenewalStatistics {
     if (gap !== null) this.#addGap(gap, term, atMs);
     // Whether pods share one holder identity is guessed from the timing of renewals only if no audit log names the writing pod.
     const sign = client?.pod == null ? this.#sharing.stored(before, after, atMs) : null;
-    if (sign !== null) this.sharedIdentity = { message: sign.message, atMs };
+    if (sign !== null) this.#note('shared-identity', sign.message, atMs);
   }
 
   shared({ from, to }: LeadershipTermChange, atMs: number): void {
     const [first, second] = [from.client?.pod, to.client?.pod];
     if (first == null || second == null) return;
     const { message } = evidenceThatTwoPodsShareIdentity(to.record?.holder ?? '', first.name, second.name);
-    this.sharedIdentity = { message, atMs };
+    this.#note('shared-identity', message, atMs);
+  }
+
+  #note(code: keyof typeof shownMs, message: string, atMs: number): void {
+    const others = this.#found.filter(({ finding }) => finding.code !== code);
+    this.#found = [...others, { finding: { code, message }, untilMs: atMs + shownMs[code] }];
   }
 
   #addGap(gap: IntervalBetweenRenewals, term: LeadershipTerm, atMs: number): void {
@@ -80,7 +88,7 @@ export class LockRenewalStatistics {
     if (this.#suspect === null || term.gapsMs.length <= minSamplesForUsualRenewalInterval) return;
     const usualMs = medianRenewalIntervalMs(term) ?? Infinity;
     if (isUnusuallyLongRenewalInterval(this.#suspect, usualMs))
-      this.nearMiss = { message: describeNearlyLostLock(this.#suspect, usualMs), atMs };
+      this.#note('near-miss', describeNearlyLostLock(this.#suspect, usualMs), atMs);
     this.#suspect = null;
   }
 }

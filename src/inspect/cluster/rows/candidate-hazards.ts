@@ -18,7 +18,8 @@ import { describeCompetingWorkloads, isLockSharedByDesign } from '../../../featu
 import { roundingMs, usualLeaseMs } from '../../../features/diagnosis/timing.ts';
 import type { ElectionCandidatePod } from '../../../features/history/candidates.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
-import type { ElectionRiskMessages } from '../../locks/lock-findings.ts';
+import type { LockFinding, LockProblem } from '../../locks/finding-codes.ts';
+import { findingsOf } from '../../locks/lock-findings.ts';
 import type { LockHistory } from '../../locks/lock-history.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import { holderOfLockAtTime, currentHolderOfLock } from '../pods/holder.ts';
@@ -38,20 +39,16 @@ const podReadsMax = 200;
 
 const unchecked = 'stuck rollouts and missing candidates were not checked';
 
-/**
- * Finds the risks that the candidates' pods show for each lock in `elections`, keyed by lock. `evidence` comes from
- * `diagnoseLocksWithoutLogs`.
- */
 export async function readCandidatePodRisks(
   reading: BestEffortClusterReader,
   loader: LockLoader,
   elections: readonly LockHistory[],
   evidence: DiagnosisEvidence,
-): Promise<ReadonlyMap<string, ElectionRiskMessages>> {
+): Promise<readonly LockProblem[]> {
   const { workloads, index, error } = loader.pods;
   if (workloads === null) {
     reading.note(unchecked, error);
-    return new Map();
+    return [];
   }
   const acquisitions = evidence.acquisitions.concat(elections.flatMap((each) => knownTerms(each, loader)));
   const isListed = (namespace: string): boolean => index.namespaces?.includes(namespace) ?? true;
@@ -68,12 +65,13 @@ export async function readCandidatePodRisks(
       `missing candidates were not checked for ${countWithNoun(unknown.length, 'released lock')}, because the last holder’s pod is not known`,
     );
   const reader = new CandidateReader(reading, loader, workloads, locks);
-  const hazards = new Map<string, ElectionRiskMessages>();
+  const hazards: LockProblem[] = [];
   for (const each of locks) {
     const lock = describeLock(each.history.lock);
     const rivals = describeCompetingWorkloads(lock, each.candidates);
     const ofReplicas = await reading.attempt(unchecked, reader.read(each));
-    hazards.set(lock, { ...(rivals !== null && { 'two-workloads': rivals }), ...ofReplicas });
+    for (const finding of findingsOf({ 'two-workloads': rivals }, ofReplicas ?? []))
+      hazards.push({ lock, ...finding });
   }
   return hazards;
 }
@@ -171,8 +169,8 @@ class CandidateReader {
   }
 
   /** @throws KubeError */
-  async read({ history, candidates, holder }: WantedLock): Promise<ElectionRiskMessages> {
-    if (holder === null) return {};
+  async read({ history, candidates, holder }: WantedLock): Promise<readonly LockFinding[]> {
+    if (holder === null) return [];
     const replicas = candidates.flatMap(({ pod, workload, state }) =>
       workload === holder.workload && state === 'runs' ? (this.#workloads.get(pod) ?? []) : [],
     );
@@ -188,7 +186,10 @@ class CandidateReader {
             this.#loader.now().min,
           );
     const isSeen = history.memory.known.asserted.some(({ pod }) => pod?.namespace === namespace);
-    return isSeen || namespace === history.lock.namespace ? hazards : markedAsGuess(hazards, namespace);
+    if (isSeen || namespace === history.lock.namespace) return hazards;
+    // Different teams give their pods the same names.
+    const guess = `if the holder is in ${namespace}, which is a guess from names`;
+    return hazards.map((each) => ({ ...each, message: `${guess}: ${each.message}` }));
   }
 
   async #whileHeld(
@@ -196,21 +197,22 @@ class CandidateReader {
     holder: ElectionCandidatePod,
     replicas: readonly WorkloadPod[],
     led: readonly LockWithLeaderPod[],
-  ): Promise<ElectionRiskMessages> {
+  ): Promise<readonly LockFinding[]> {
     const listed = this.#workloads.get(holder.pod);
-    if (history.record?.holder == null || listed === null) return {};
+    if (history.record?.holder == null || listed === null) return [];
     const own = led.find(({ lock }) => lock === describeLock(history.lock));
     const hasOlderLeader =
       own !== undefined && led.some(({ leader }) => isPodOfNewerRevision(listed, leader));
-    if (!hasOlderLeader && !replicas.some((each) => isPodOfNewerRevision(each, listed))) return {};
+    if (!hasOlderLeader && !replicas.some((each) => isPodOfNewerRevision(each, listed))) return [];
     const read = await this.#readPods(replicas);
     const leader = read.find(({ pod }) => pod === holder.pod);
-    if (leader === undefined) return {};
+    if (leader === undefined) return [];
     const others = read.filter((each) => each !== leader);
-    return {
-      ...rolloutRisksOfHeldLock(leader, others, this.#loader.now().min),
-      ...(hasOlderLeader && { 'two-locks': describeRenamedLock(own, led, read) }),
-    };
+    const renamed = hasOlderLeader ? describeRenamedLock(own, led, read) : null;
+    return findingsOf(
+      { 'two-locks': renamed },
+      rolloutRisksOfHeldLock(leader, others, this.#loader.now().min),
+    );
   }
 
   #ledLock({ history, candidates, holder }: WantedLock): LockWithLeaderPod | null {
@@ -253,16 +255,4 @@ class CandidateReader {
     );
     return evidence.facts.some((fact) => fact.kind === 'probeKill' && fact.pod === `${namespace}/${name}`);
   }
-}
-
-/**
- * Marks the messages about a lock as guesses, for a holder whose pod was found only by its name in another namespace. Different teams give
- * their pods the same names.
- */
-function markedAsGuess(hazards: ElectionRiskMessages, namespace: string): ElectionRiskMessages {
-  const marked = Object.entries(hazards).map(([code, message]) => [
-    code,
-    message && `if the holder is in ${namespace}, which is a guess from names: ${message}`,
-  ]);
-  return Object.fromEntries(marked) as ElectionRiskMessages;
 }

@@ -10,13 +10,12 @@ import { ownWebhookConfigurationName } from '../../../webhook/registration/webho
 import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
 import type { DiagnosisEvidence } from '../../../features/diagnosis/evidence.ts';
 import { usualLeaseMs } from '../../../features/diagnosis/timing.ts';
-import type { ElectionRiskMessages } from '../../locks/lock-findings.ts';
+import type { LockProblem } from '../../locks/finding-codes.ts';
 import type { LockHistory } from '../../locks/lock-history.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import type { LoadedPolicies } from '../policies.ts';
 import { forEachListedObject } from '../read.ts';
 import type { BestEffortClusterReader } from '../reading.ts';
-import type { EvidenceForLockFindings } from '../snapshot.ts';
 import { readCandidatePodRisks } from './candidate-hazards.ts';
 import { readLockFindingsFromEvents } from './lock-events.ts';
 import { describeWebhookRiskToRenewals, type ThirdPartyWebhook } from './other-webhooks.ts';
@@ -36,12 +35,11 @@ export async function readElectionRisks(
   loader: LockLoader,
   policies: LoadedPolicies,
   evidence: DiagnosisEvidence,
-): Promise<Pick<EvidenceForLockFindings, 'hazards' | 'blindSpots'>> {
-  const hazards = new Map<string, ElectionRiskMessages>();
+): Promise<{ readonly hazards: readonly LockProblem[]; readonly blindSpots: readonly string[] }> {
   const elections = [...loader.locks.all()].filter(
     ({ lock, record }) => record !== null && mayBeElectionLock(lock, reading.ownNamespace),
   );
-  if (elections.length === 0) return { hazards, blindSpots: [] };
+  if (elections.length === 0) return { hazards: [], blindSpots: [] };
   const webhooks = await reading.attempt('other webhooks were not checked', readWebhooks(reading));
   const events = await reading.attempt(
     'earlier near misses were not checked',
@@ -49,18 +47,14 @@ export async function readElectionRisks(
   );
   const acquisitions = evidence.acquisitions.concat(events?.formerTerms ?? []);
   const ofCandidates = await readCandidatePodRisks(reading, loader, elections, { ...evidence, acquisitions });
-  for (const history of elections) {
-    const key = describeLock(history.lock);
-    const webhook = webhooks && hazardOfWebhooks(history, webhooks, policies);
-    const nearMiss = events?.nearMisses.get(key);
-    const flapping = events?.flapping.get(key);
-    hazards.set(key, {
-      ...(webhook !== null && { webhook }),
-      ...(nearMiss !== undefined && { 'near-miss': nearMiss }),
-      ...(flapping !== undefined && { flapping }),
-      ...ofCandidates.get(key),
-    });
-  }
+  const ofWebhooks = elections.flatMap((history): LockProblem[] => {
+    const message = webhooks && hazardOfWebhooks(history, webhooks, policies);
+    return message === null ? [] : [{ lock: describeLock(history.lock), code: 'webhook', message }];
+  });
+  const keys = new Set(elections.map(({ lock }) => describeLock(lock)));
+  const hazards = [...ofWebhooks, ...(events?.problems ?? []), ...ofCandidates].filter(({ lock }) =>
+    keys.has(lock),
+  );
   return { hazards, blindSpots: await readBlindSpots(reading) };
 }
 

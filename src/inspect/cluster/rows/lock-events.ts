@@ -3,7 +3,6 @@
  * that several processes share.
  */
 import type { CoreEvent } from '../../../kube-client/objects.ts';
-import type { WatchedResource } from '../../../kube-client/resource.ts';
 import { coreEvents } from '../../../kube-client/resources.ts';
 import { flappingWindowMs } from '../../../core/flapping.ts';
 import type { LockAcquisition } from '../../../features/diagnosis/evidence.ts';
@@ -20,27 +19,18 @@ import {
   sharedIdentityEventReason,
   sharedIdentityEvidenceMaxAgeMs,
 } from '../../../features/diagnosis/shared-identity.ts';
+import type { FindingCode, LockProblem } from '../../locks/finding-codes.ts';
 import { forEachListedObject, type ClientAndNamespaces } from '../read.ts';
-
-/** The problems of locks that lockwarden's replicas have reported in Events. The maps are keyed by `KIND/NAMESPACE/NAME`. */
-export interface LockFindingsFromEvents {
-  /** For each lock, a sentence about the latest renewal that came so late that the leader nearly lost the lock. */
-  readonly nearMisses: ReadonlyMap<string, string>;
-  /** For each lock whose holder has recently changed unusually often, the message of the Event that says so. */
-  readonly flapping: ReadonlyMap<string, string>;
-  /** For each lock that has passed from one workload to another according to lockwarden's Events, the pod that held it before. */
-  readonly formerTerms: readonly LockAcquisition[];
-}
 
 /** LIMIT: an Event's message is cut to this length. lockwarden's are shorter, but anybody in a namespace can write an Event. */
 const noteMax = 200;
 const evidenceMax = 900;
 
-/** @throws KubeError */
+/** The problems that replicas have reported, the latest first, and who held a lock before another workload took it. @throws KubeError */
 export async function readLockFindingsFromEvents(
   scope: ClientAndNamespaces,
   nowMs: number,
-): Promise<LockFindingsFromEvents> {
+): Promise<{ readonly problems: readonly LockProblem[]; readonly formerTerms: readonly LockAcquisition[] }> {
   const messageOf = ({ message = '' }: CoreEvent): string => printable(message, noteMax);
   const nearMisses = await readNotes(scope, lockNearlyLostEventReason, messageOf);
   const flapping = await readNotes(scope, lockFlappingEventReason, messageOf);
@@ -48,8 +38,10 @@ export async function readLockFindingsFromEvents(
     printable(event.metadata?.annotations?.[formerHolderPodAnnotation] ?? '', evidenceMax),
   );
   return {
-    nearMisses: latestSentences(nearMisses),
-    flapping: latestSentences(flapping.filter(({ atMs }) => nowMs - atMs < flappingWindowMs)),
+    problems: [
+      ...nearMisses.map(dated('near-miss')),
+      ...flapping.filter(({ atMs }) => nowMs - atMs < flappingWindowMs).map(dated('flapping')),
+    ].toReversed(),
     formerTerms: moves.map(({ lock, atMs, note: pod }) => ({
       lock,
       atMs,
@@ -66,7 +58,7 @@ export async function readLockFindingsFromEvents(
 export async function readSharedHolderIdentityEvents(
   scope: ClientAndNamespaces,
   nowMs: number,
-): Promise<ReadonlyMap<string, string>> {
+): Promise<readonly LockProblem[]> {
   const notes = await readNotes(scope, sharedIdentityEventReason, (event) =>
     printable(event.metadata?.annotations?.[sharedIdentityEvidenceAnnotation] ?? '', evidenceMax),
   );
@@ -75,8 +67,10 @@ export async function readSharedHolderIdentityEvents(
   );
   // Use the Event that was created last. An Event with proof of a shared identity follows the one with a suspicion, and replicas may keep
   // updating both.
-  const sorted = current.toSorted((a, b) => a.firstMs - b.firstMs);
-  return new Map(sorted.map(({ lock, note }) => [lock, note]));
+  return current
+    .toSorted((a, b) => a.firstMs - b.firstMs)
+    .toReversed()
+    .map(({ lock, note }) => ({ lock, code: 'shared-identity', message: note }));
 }
 
 interface Note {
@@ -94,7 +88,8 @@ async function readNotes(
   noteOf: (event: CoreEvent) => string,
 ): Promise<readonly Note[]> {
   const notes: Note[] = [];
-  await forEachListedObject(scope.client, eventsWith(reason, scope), ({ namespace, object }) => {
+  const events = { ...coreEvents, namespace: scope.namespace, fieldSelector: `reason=${reason}` };
+  await forEachListedObject(scope.client, events, ({ namespace, object }) => {
     const { kind = '', namespace: ofLock, name = '' } = object.involvedObject ?? {};
     const firstMs = Date.parse(object.eventTime ?? '');
     const atMs = Date.parse(object.series?.lastObservedTime ?? '') || firstMs;
@@ -103,19 +98,13 @@ async function readNotes(
     const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
     notes.push({ lock, firstMs, atMs, note: noteOf(object) });
   });
-  return oldestFirst(notes);
+  return notes.sort((a, b) => a.atMs - b.atMs);
 }
 
-function latestSentences(notes: readonly Note[]): ReadonlyMap<string, string> {
-  return new Map(
-    notes.map(({ lock, atMs, note }) => [lock, `${note} (seen at ${formatRfc3339Seconds(atMs)})`]),
-  );
-}
-
-function eventsWith(reason: string, { namespace }: ClientAndNamespaces): WatchedResource<CoreEvent> {
-  return { ...coreEvents, namespace, fieldSelector: `reason=${reason}` };
-}
-
-function oldestFirst<T extends { readonly atMs: number }>(items: readonly T[]): readonly T[] {
-  return items.toSorted((a, b) => a.atMs - b.atMs);
+function dated(code: FindingCode): (note: Note) => LockProblem {
+  return ({ lock, atMs, note }) => ({
+    lock,
+    code,
+    message: `${note} (seen at ${formatRfc3339Seconds(atMs)})`,
+  });
 }

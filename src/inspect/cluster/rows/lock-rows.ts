@@ -16,8 +16,8 @@ import { isAddOnLock } from '../../../policy/add-ons.ts';
 import { isNodeLease, describeWhyLockIsExcluded } from '../../../policy/built-in.ts';
 import { hasApacheCamelLabel } from '../../locks/client-form.ts';
 import { policyYamlForApacheCamelLock } from '../../locks/exception.ts';
-import { findingNeedsAttention } from '../../locks/finding-codes.ts';
-import { claimsNobodyStands, type LockFinding } from '../../locks/lock-findings.ts';
+import { findingNeedsAttention, type LockFinding, type LockProblem } from '../../locks/finding-codes.ts';
+import { claimsNobodyStands } from '../../locks/lock-findings.ts';
 import type { LockHistory } from '../../locks/lock-history.ts';
 import { compareLocksByName } from '../../locks/lock-store.ts';
 import { onePodPerIdentityPolicyYaml } from '../../locks/one-pod-policy.ts';
@@ -67,10 +67,6 @@ interface ShownProtection {
 /** A snapshot of the cluster without the data on lockwarden's health. `PlainRow` has the fields of a lock's table row that need no more. */
 type SeenLocks = Omit<ClusterSnapshot, 'objects' | 'own' | 'hasAllLocks' | 'lockLimits'>;
 type PlainRow = Omit<LockRow, keyof ShownProtection | 'ifHolderDies'>;
-
-export interface LockProblem extends LockFinding {
-  readonly lock: string;
-}
 
 /** One table row for each lock that exists, sorted by namespace, name and kind. */
 export function lockRowsOf(snapshot: ClusterSnapshot): readonly LockRow[] {
@@ -225,7 +221,7 @@ function rowWithRecord(
       ownNamespace,
       diagnosed: findings.diagnosed.get(key),
       abandoned: findings.abandoned.get(key),
-      hazards: { ...findings.hazards.get(key), 'shared-identity': findings.sharedIdentities.get(key) },
+      hazards: findings.hazards.get(key),
       onePodPolicy: () => onePodPerIdentityPolicyYaml(lock, store),
       leaseless,
       policy: policyYamlForApacheCamelLock(lock, last.object, effective, context.accounts.get(key) ?? null),

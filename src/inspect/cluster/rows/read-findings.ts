@@ -26,7 +26,7 @@ export async function readEvidenceForLockFindings(
 ): Promise<EvidenceForLockFindings> {
   const brief =
     isThorough || hasLeaderlessLock(reading, loader) ? await diagnoseLocksWithoutLogs(reading, loader) : null;
-  const hazards =
+  const risks =
     isThorough && brief !== null ? await readElectionRisks(reading, loader, policies, brief.evidence) : null;
   // Only lockwarden's replicas record Events about shared holder identities, so skip the search if it is not installed.
   const mayShare = loader.locks.size > 0 && (await readIsWebhookRegistered(reading)) !== false;
@@ -37,8 +37,8 @@ export async function readEvidenceForLockFindings(
   return {
     ...noEvidenceForLockFindings,
     ...(brief && { diagnosed: brief.diagnosed, abandoned: brief.abandoned }),
-    ...hazards,
-    sharedIdentities: shared ?? new Map(),
+    hazards: Map.groupBy([...(risks?.hazards ?? []), ...(shared ?? [])], ({ lock }) => lock),
+    blindSpots: risks?.blindSpots ?? [],
     limits: reading.takeLimits(),
   };
 }

@@ -9,7 +9,8 @@ import { arePodsOfDifferentReplicaSets } from '../../../features/diagnosis/aband
 import { findLeaderElectFlagInPod } from '../../../features/diagnosis/remedy/election-flags.ts';
 import { printable } from '../../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
-import type { ElectionRiskMessages } from '../../locks/lock-findings.ts';
+import type { LockFinding } from '../../locks/finding-codes.ts';
+import { findingsOf } from '../../locks/lock-findings.ts';
 import { isPodOfNewerRevision, workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
 
 export interface WorkloadPodWithObject extends WorkloadPod {
@@ -31,13 +32,14 @@ export function rolloutRisksOfHeldLock(
   leader: WorkloadPodWithObject,
   others: readonly WorkloadPodWithObject[],
   nowMs: number,
-): ElectionRiskMessages {
+): readonly LockFinding[] {
   // If the leader also has the flag that turns leader election off, that flag must be about a different election.
   const off = others.filter(
     (each) => isOff(each) && !isOff(leader) && runningMs(each, nowMs) > readyWithinMs,
   );
-  if (off.length > 0) return { 'no-election': `${turnedOff(off)}, beside the leader ${leader.name}` };
-  return { 'stuck-rollout': stuckRollout(leader, others, nowMs) };
+  if (off.length > 0)
+    return findingsOf({ 'no-election': `${turnedOff(off)}, beside the leader ${leader.name}` });
+  return findingsOf({ 'stuck-rollout': stuckRollout(leader, others, nowMs) });
 }
 
 /**
@@ -99,7 +101,7 @@ export function candidateRisksOfLeaderlessLock(
   replicas: readonly WorkloadPodWithObject[],
   vacancy: LeaderlessLockInfo,
   nowMs: number,
-): ElectionRiskMessages {
+): readonly LockFinding[] {
   const { sinceMs, isReleased, graceMs, holdsOtherLock } = vacancy;
   const { changed = [], same = [] } = Object.groupBy(
     replicas.filter((each) => runningMs(each, nowMs) > graceMs),
@@ -107,23 +109,25 @@ export function candidateRisksOfLeaderlessLock(
   );
   const off = changed.filter(isOff);
   if (off.length > 1)
-    return { 'no-election': `${turnedOff(off)}, and nobody has led since ${formatRfc3339Seconds(sinceMs)}` };
+    return findingsOf({
+      'no-election': `${turnedOff(off)}, and nobody has led since ${formatRfc3339Seconds(sinceMs)}`,
+    });
   // Suspect that leader election is off only if at least two new pods ignore the lock, and the workload holds no other lock. A single pod
   // needs no election, and a new revision may have renamed the lock.
   const idle = holdsOtherLock ? [] : changed.filter((each) => !isOff(each));
   const [first, second] = idle.filter(({ object }) => findLeaderElectFlagInPod(object) === null);
   if (first !== undefined && second !== undefined)
-    return {
+    return findingsOf({
       'no-election': `the election of ${workloadNameOf(first.name, first.object)} seems to be off: nobody has led since ${formatRfc3339Seconds(sinceMs)}, although the newer ${podsRun(idle)}. If they fail to get the lock instead, \`lockwarden diagnose\` finds that in their logs`,
-    };
-  if (!isReleased || same.length + idle.length === 0) return {};
+    });
+  if (!isReleased || same.length + idle.length === 0) return [];
   const hint =
     same.length === 0
       ? '. A newer pod may fail to get the lock, which `lockwarden diagnose` finds in its log'
       : '';
-  return {
+  return findingsOf({
     'no-candidate': `it was released at ${formatRfc3339Seconds(sinceMs)}, and nobody has stood for it since, although the ${podsRun([...same, ...idle])}${hint}`,
-  };
+  });
 }
 
 /**

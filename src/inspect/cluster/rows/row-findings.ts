@@ -16,13 +16,8 @@ import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
 import { printable } from '../../../text/print/text.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { apacheCamelTakeoverExplanation } from '../../locks/exception.ts';
-import type { FindingCode } from '../../locks/finding-codes.ts';
-import {
-  lockFindingsFromMessagesByCode,
-  recentElectionRiskMessages,
-  type ElectionRiskMessages,
-  type LockFinding,
-} from '../../locks/lock-findings.ts';
+import type { FindingCode, LockFinding } from '../../locks/finding-codes.ts';
+import { electionRiskFindings, findingsOf } from '../../locks/lock-findings.ts';
 import type { LockHistory } from '../../locks/lock-history.ts';
 import {
   holderClockSkewWarning,
@@ -56,7 +51,7 @@ interface FindingInputs {
   readonly diagnosed?: LockDiagnosis | undefined;
   /** Why the lock seems abandoned, for example because its workload was deleted. Undefined if it does not. */
   readonly abandoned?: string | undefined;
-  readonly hazards?: ElectionRiskMessages | undefined;
+  readonly hazards?: readonly LockFinding[] | undefined;
 }
 
 /**
@@ -79,11 +74,11 @@ const unlessWanted =
 export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[] {
   const { view, history, settings, unguardedWhy, leaseless, policy, abandoned } = inputs;
   const unguarded = unguardedWhy && `it is not checked: ${unguardedWhy}`;
-  if (electsNobody(inputs)) return lockFindingsFromMessagesByCode({ unguarded });
+  if (electsNobody(inputs)) return findingsOf({ unguarded });
   // For an abandoned lock, skip all other checks, because they are about a running election. The lease must still be expired or free, since
   // the watch may have delivered a new holder meanwhile.
   if (abandoned !== undefined && (view.lease === 'expired' || view.lease === 'free'))
-    return lockFindingsFromMessagesByCode({
+    return findingsOf({
       abandoned: `${printable(abandoned)}. ${unlessWanted}`,
       unguarded,
     });
@@ -91,16 +86,15 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
   // A release sets the lease to one second, and some clients leave their identity in the lock. That says nothing about their leases.
   const mayBeReleased = view.lease === 'expired' && held?.leaseDurationMs === releasedLeaseDurationMs;
   const timed = mayBeReleased ? null : held;
-  const foreseen = recentElectionRiskMessages(history, inputs.ownNamespace, inputs.at, inputs.hazards);
-  const findings = lockFindingsFromMessagesByCode({
-    ...foreseen,
+  const foreseen = electionRiskFindings(history, inputs.ownNamespace, inputs.hazards, inputs.at);
+  const messages = {
     expired: expired(inputs),
-    'no-candidate': noCandidate(inputs) ?? foreseen['no-candidate'],
+    'no-candidate': noCandidate(inputs),
     'pod-gone': leaseless === null ? podGone(inputs) : holdersGone(leaseless),
     'needs-policy':
       policy && `${apacheCamelTakeoverExplanation}, and lockwarden rejects that while the lease is live`,
     restarts: inputs.diagnosed?.restarts ?? null,
-    flapping: flapping(inputs) ?? foreseen.flapping,
+    flapping: flapping(inputs),
     // Do not report a wrong clock for the holders of lockwarden's own Leases, whose renew times can look too old without one. The heartbeat
     // Lease's renew time is that of the last confirmed webhook call, and a later write to any of these Leases, as to add a label, gives it
     // a newer managedFields timestamp.
@@ -115,8 +109,8 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
     unreadable: unreadableLockWarning(history),
     'own-namespace': isForeignLockInOwnNamespace(view, inputs.ownNamespace) ? lockInOwnNamespaceAdvice : null,
     unguarded,
-  });
-  return findings.map((each) => withPolicy(each, inputs));
+  };
+  return findingsOf(messages, foreseen).map((each) => withPolicy(each, inputs));
 }
 
 /**
@@ -143,7 +137,7 @@ function withPolicy(finding: LockFinding, { policy, onePodPolicy, settings }: Fi
 
 /** The problems of a ConfigMap lock that has no leader annotation and never expires: holders whose pods are gone. */
 export function findingsForDurationlessLock(leaseless: DurationlessLock): readonly LockFinding[] {
-  return lockFindingsFromMessagesByCode({ 'pod-gone': holdersGone(leaseless) });
+  return findingsOf({ 'pod-gone': holdersGone(leaseless) });
 }
 
 /** Describes the holders of a never-expiring lock whose pods are gone, with the remedy, which differs between programs. */

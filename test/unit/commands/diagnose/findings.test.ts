@@ -1,7 +1,7 @@
 /** `diagnose` shows the findings of `locks` for its scope. */
 import { expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
-import type { LockProblem } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
+import type { LockProblem } from '../../../../src/inspect/locks/finding-codes.ts';
 import { podObject } from '../../features/diagnosis/objects.ts';
 import { a, Scene } from './support/scene.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
