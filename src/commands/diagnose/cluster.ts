@@ -53,6 +53,7 @@ import {
   type ClientAndNamespaces,
 } from '../../inspect/cluster/read.ts';
 import type { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
+import { addReleasers } from '../../inspect/cluster/rows/brief-diagnosis.ts';
 import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
 import { readStoredLockLosses } from '../../inspect/logs/summary.ts';
 import { forEachConcurrently } from './for-each.ts';
@@ -94,10 +95,10 @@ export class ClusterEvidenceReader {
   readonly locks: LockHistoryStore;
   /** All pods of each namespace that has a diagnosed lock or one of its candidates, keyed by `NAMESPACE/NAME`. */
   readonly pods: ReadonlyMap<string, Pod>;
-  readonly #reading: BestEffortClusterReader;
-  readonly #loader: LockLoader;
+  readonly reading: BestEffortClusterReader;
+  readonly loader: LockLoader;
   /** The pod of each diagnosed lock's present holder, as `NAMESPACE/NAME`; null if the lock is free or the pod is not known. */
-  readonly #presentPods = new Map<string, string | null>();
+  readonly presentPods = new Map<string, string | null>();
   /** The locks in other namespaces that pods of the diagnosed namespace hold, or have held. */
   readonly #elsewhere = new Set<string>();
   #looksElsewhere = false;
@@ -116,10 +117,10 @@ export class ClusterEvidenceReader {
     evidence: DiagnosisEvidence,
   ) {
     this.#question = question;
-    this.#reading = reading;
+    this.reading = reading;
     this.#evidence = evidence;
-    this.#loader = new LockLoader(reading);
-    this.locks = this.#loader.locks;
+    this.loader = new LockLoader(reading);
+    this.locks = this.loader.locks;
     this.#namespaces = new NamespacePodAndEventReader(question.client, evidence);
     this.pods = this.#namespaces.pods;
     this.logs = new PodLogSearch(question, evidence);
@@ -128,8 +129,9 @@ export class ClusterEvidenceReader {
   /** @throws KubeError if no kind of lock can be listed */
   async read(): Promise<void> {
     await this.#readLocks();
-    this.#evidence.findPod = this.#loader.pods.finder(this.locks, this.#loader.now());
-    await this.#findPods(this.#loader.holders());
+    this.#evidence.findPod = this.loader.pods.finder(this.locks, this.loader.now());
+    await this.#findPods(this.loader.holders());
+    addReleasers(this.#evidence, this.loader, this.holders);
     await this.#ifAllowed(
       'lockwarden’s log was not read, so only its summary and its Events of the last hour count',
       this.#readOwnLogs(),
@@ -147,12 +149,12 @@ export class ClusterEvidenceReader {
       this.#evidence,
       this.holders,
       this.pods,
-      (lock) => this.#presentPods.get(lock) ?? null,
+      (lock) => this.presentPods.get(lock) ?? null,
     );
     await this.#ifAllowed('remedies have no command for the workload', this.#readWorkloads());
-    const demand = addDemand(this.#evidence.facts, this.#question.client, this.#loader, this.losses());
+    const demand = addDemand(this.#evidence.facts, this.#question.client, this.loader, this.losses());
     await this.#ifAllowed(abandonedLocksUnknownMessage, demand);
-    for (const [lock, found] of this.#loader.leaseless.found)
+    for (const [lock, found] of this.loader.leaseless.found)
       if (this.holders.has(lock))
         this.stuck.push(...incidentsForStuckDurationlessLock(found, this.#evidence.facts, this.nowMs));
   }
@@ -162,7 +164,7 @@ export class ClusterEvidenceReader {
   }
 
   get unlistedKinds(): readonly LockKind[] {
-    return this.#loader.unlisted;
+    return this.loader.unlisted;
   }
 
   /** Whether the pods of a namespace have been listed, even if the list was empty. */
@@ -183,7 +185,7 @@ export class ClusterEvidenceReader {
   }
 
   #podOf({ lock, pod }: LockLoss): Pod | undefined {
-    return this.pods.get(pod ?? '') ?? this.pods.get(this.#presentPods.get(lock) ?? '');
+    return this.pods.get(pod ?? '') ?? this.pods.get(this.presentPods.get(lock) ?? '');
   }
 
   async #readWorkloads(): Promise<void> {
@@ -201,7 +203,7 @@ export class ClusterEvidenceReader {
 
   async #readLocks(): Promise<void> {
     const { namespace, ownNamespace, isNamed } = this.#question;
-    const [reading, loader, { locks }] = [this.#reading, this.#loader, this];
+    const [reading, loader, { locks }] = [this.reading, this.loader, this];
     const error = await loader.list(reading);
     if (error !== null) throw error;
     recordApiServerClockSkew(
@@ -251,9 +253,9 @@ export class ClusterEvidenceReader {
         record.leaseDurationMs === null &&
         this.#isAsked(lock),
     );
-    const read = this.#loader.addFacts(this.#reading);
+    const read = this.loader.addFacts(this.reading);
     await (isNeeded
-      ? this.#reading.attempt('which pods hold Leases without a duration is not known', read)
+      ? this.reading.attempt('which pods hold Leases without a duration is not known', read)
       : nullOnKubeError(read));
   }
 
@@ -307,15 +309,15 @@ export class ClusterEvidenceReader {
   async #findPods(holders: readonly HolderPodClues[]): Promise<void> {
     const { namespace, ownNamespace } = this.#question;
     const asked = holders.filter(({ lock }) => this.#isAsked(lock));
-    await this.#loader.pods.find(this.#reading, asked);
+    await this.loader.pods.find(this.reading, asked);
     const others = holders.filter(({ lock }) => this.#mayInclude(lock));
-    for (const { lock } of await holdersWithPodsInNamespace(this.#reading, others, this.#loader.pods))
+    for (const { lock } of await holdersWithPodsInNamespace(this.reading, others, this.loader.pods))
       this.#include(lock);
     this.#includeMentioned();
     await this.#readNamespaces([
       namespace ?? ownNamespace,
       ...(namespace === null ? [...this.holders.keys()].map((lock) => parseLockRef(lock).namespace) : []),
-      ...asked.flatMap((holder) => this.#loader.pods.index.resolve(holder)?.namespace ?? []),
+      ...asked.flatMap((holder) => this.loader.pods.index.resolve(holder)?.namespace ?? []),
     ]);
     this.#notePresentPods();
   }
@@ -324,15 +326,15 @@ export class ClusterEvidenceReader {
     return [...this.#evidence.losses, ...this.#evidence.acquisitions].flatMap(({ lock, holder, atMs }) =>
       holder === null || isLockNameIncomplete(lock)
         ? []
-        : holderNamedInLogOrEvent(this.locks, { lock, identity: holder, heldMs: atMs }, this.#loader.now()),
+        : holderNamedInLogOrEvent(this.locks, { lock, identity: holder, heldMs: atMs }, this.loader.now()),
     );
   }
 
   #notePresentPods(): void {
     const pods = new GuessedPodNameVerifier(this.#evidence);
-    const renewals = new Map(this.#loader.holders().map(({ lock, heldMs }) => [describeLock(lock), heldMs]));
+    const renewals = new Map(this.loader.holders().map(({ lock, heldMs }) => [describeLock(lock), heldMs]));
     for (const [lock, holder] of this.holders)
-      this.#presentPods.set(lock, pods.ofHolder({ lock, holder, atMs: renewals.get(lock) ?? this.nowMs }));
+      this.presentPods.set(lock, pods.ofHolder({ lock, holder, atMs: renewals.get(lock) ?? this.nowMs }));
   }
 
   /**
@@ -350,7 +352,9 @@ export class ClusterEvidenceReader {
     if (!this.#mayInclude(lock)) return;
     this.#elsewhere.add(describeLock(lock));
     const history = this.locks.get(lock);
-    if (history !== null) this.#addLock(history);
+    if (history?.last == null) return;
+    this.#addLock(history);
+    this.loader.leaseless.saw(lock, history.last.object, true);
   }
 
   /**
@@ -396,9 +400,9 @@ export class ClusterEvidenceReader {
     const { sketches, caveats } = await this.#namespaces.sketchPods(namespace === null);
     const likely = likelyCandidatesFirst(sketches, {
       losers: this.#losers(),
-      holders: [...this.#presentPods.values()].filter((pod) => pod !== null),
+      holders: [...this.presentPods.values()].filter((pod) => pod !== null),
       lockNamespaces: [...this.holders.keys()].map((lock) => parseLockRef(lock).namespace),
-      unclearNamespaces: [...this.#presentPods].flatMap(([lock, pod]) =>
+      unclearNamespaces: [...this.presentPods].flatMap(([lock, pod]) =>
         pod === null && this.holders.get(lock) !== null ? parseLockRef(lock).namespace : [],
       ),
     }).filter((pod) => namespace === null || pod.namespace === namespace || pod.isOfElection);
@@ -411,9 +415,9 @@ export class ClusterEvidenceReader {
   async #readFormerHolders(): Promise<void> {
     const namespaces = new Set(this.#losers().flatMap((pod) => (pod.includes('/') ? pod.split('/', 1) : [])));
     const unread = [...namespaces].filter((each) => !this.hasListed(each));
-    const holders = this.#loader.holders().filter(({ lock }) => unread.includes(lock.namespace));
+    const holders = this.loader.holders().filter(({ lock }) => unread.includes(lock.namespace));
     await this.#readPods(unread);
-    await this.#loader.pods.find(this.#reading, holders);
+    await this.loader.pods.find(this.reading, holders);
   }
 
   async #readNodes(): Promise<void> {

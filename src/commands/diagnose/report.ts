@@ -37,11 +37,7 @@ import type { LockProblem } from '../../inspect/locks/finding-codes.ts';
 import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
 import { ClusterEvidenceReader, type ClusterDiagnosisOptions } from './cluster.ts';
 import { readEvidenceFromLogFiles, type LogFileReadResult } from './files.ts';
-import {
-  readCurrentLockProblems,
-  findWorkloadsSharingOneLock,
-  withoutAlreadyReportedProblems,
-} from './findings.ts';
+import { readLockProblems, findWorkloadsSharingOneLock, withoutAlreadyReportedProblems } from './findings.ts';
 import { readLockSettingsForRemedies } from './live-locks.ts';
 import { buildSplitBrainWritesReport, type SplitBrainWritesReport } from './work.ts';
 
@@ -101,10 +97,7 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
   const inFiles = question.cluster && [...new Set(evidence.losses.map(({ lock }) => lock))];
   const sinceAgoMs = question.sinceAgoMs ?? (question.cluster && usualSinceMs);
   const cluster = await readClusterInto(evidence, question, { isWanted, sinceAgoMs: sinceAgoMs ?? 0 });
-  const present =
-    question.cluster &&
-    cluster &&
-    (await readCurrentLockProblems({ ...question.cluster, clock, ownNamespace }, cluster));
+  const present = cluster && (await readLockProblems(evidence, cluster));
   const nowMs = cluster?.nowMs ?? clock.wallMs();
   const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
   const fromMs = sinceMs ?? 0;

@@ -53,6 +53,10 @@ export class LockHistoryStore extends LockTable<LockHistory> {
         this.vanished(lock, at);
   }
 
+  keepOnly(isWanted: (lock: LockRef) => boolean): void {
+    for (const { lock } of this.all()) if (!isWanted(lock)) this.forget(lock);
+  }
+
   /** Records that a lock has been deleted, although the watch or the audit log did not show the deletion itself. */
   vanished(lock: LockRef, at: MonotonicMs): void {
     const history = this.get(lock);

@@ -27,7 +27,7 @@ import type { BestEffortClusterReader } from '../reading.ts';
 import type { EvidenceForLockFindings } from '../snapshot.ts';
 import { knownTerms } from './candidate-hazards.ts';
 
-export interface DiagnosisWithoutLogs extends Pick<EvidenceForLockFindings, 'diagnosed' | 'abandoned'> {
+export interface RecentLosses extends Pick<EvidenceForLockFindings, 'diagnosed' | 'abandoned'> {
   /** The recent cases in which a lock lost its leader, without orderly handovers and old locks that a program has left behind. */
   readonly incidents: readonly LockLossIncident[];
   readonly evidence: DiagnosisEvidence;
@@ -42,7 +42,7 @@ export async function diagnoseLocksWithoutLogs(
   reading: BestEffortClusterReader,
   loader: LockLoader,
   agoMs = recentMs,
-): Promise<DiagnosisWithoutLogs> {
+): Promise<RecentLosses> {
   const { client, namespace, ownNamespace } = reading;
   const { locks, pods: holderPods } = loader;
   const now = loader.now();
@@ -53,8 +53,6 @@ export async function diagnoseLocksWithoutLogs(
     const { lock, last, record } = history;
     if (last === null || !mayBeElectionLock(lock, ownNamespace)) continue;
     addEvidenceFromLockObject(evidence, lock, last.state, nowMs);
-    // A released lock does not say who held it.
-    if (record?.holder == null) evidence.acquisitions.push(...knownTerms(history, loader).slice(-1));
     const [key, holder] = [describeLock(lock), currentHolderOfLock(history, now)];
     const pod = holder && holderPods.index.resolve(holder);
     // If the holder's pod is not among the running pods, guess its name from the identity and fetch it later: it may have finished. The
@@ -64,6 +62,7 @@ export async function diagnoseLocksWithoutLogs(
       pod === null ? guessPodFromHolderIdentity(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`,
     );
   }
+  addReleasers(evidence, loader, holders);
   const events = { ...coreEvents, namespace, fieldSelector: 'involvedObject.kind=Lease' };
   await nullOnKubeError(
     forEachListedObject(client, events, ({ object }) => addEvidenceFromKubernetesEvent(evidence, object)),
@@ -85,6 +84,28 @@ export async function diagnoseLocksWithoutLogs(
     [key, await nullOnKubeError(readPod(reading, key, evidence, nowMs))] as const;
   const pods = new Map(await Promise.all([...wanted].slice(0, podsMax).map(read)));
   await reading.attempt(abandonedLocksUnknownMessage, addDemand(evidence.facts, client, loader, losses));
+  return summarizeLosses(evidence, holders, pods, nowMs, agoMs);
+}
+
+/** A released lock does not say who held it, but the replicas may have recorded that. */
+export function addReleasers(
+  evidence: DiagnosisEvidence,
+  loader: LockLoader,
+  locks: ReadonlyMap<string, unknown>,
+): void {
+  for (const history of loader.locks.all())
+    if (history.record?.holder == null && locks.has(describeLock(history.lock)))
+      evidence.acquisitions.push(...knownTerms(history, loader).slice(-1));
+}
+
+/** @param holders for each lock to report, its holder's key in `pods` */
+export function summarizeLosses(
+  evidence: DiagnosisEvidence,
+  holders: ReadonlyMap<string, string | null>,
+  pods: ReadonlyMap<string, Pod | null>,
+  nowMs: number,
+  agoMs = recentMs,
+): RecentLosses {
   const diagnosis = diagnoseLockLosses(evidence);
   const incidents = diagnosis.incidents.filter(
     ({ lock, cause, time, ledAgain, ongoing, pod }) =>

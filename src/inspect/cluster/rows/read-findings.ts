@@ -10,22 +10,24 @@ import type { LoadedPolicies } from '../policies.ts';
 import { resultOrKubeError, type ClientAndNamespaces } from '../read.ts';
 import type { BestEffortClusterReader } from '../reading.ts';
 import { noEvidenceForLockFindings, type EvidenceForLockFindings } from '../snapshot.ts';
-import { diagnoseLocksWithoutLogs } from './brief-diagnosis.ts';
+import { diagnoseLocksWithoutLogs, type RecentLosses } from './brief-diagnosis.ts';
 import { readElectionRisks } from './hazards.ts';
 import { readSharedHolderIdentityEvents } from './lock-events.ts';
 
 /**
  * @param isThorough whether to look for restarts and risks to elections too. If false, the function only tells abandoned locks from
  * outages, and looks for shared holder identities, which takes one request while all locks have leaders.
+ * @param known from a command that has gathered the evidence already
  */
 export async function readEvidenceForLockFindings(
   reading: BestEffortClusterReader,
   loader: LockLoader,
   policies: LoadedPolicies,
   isThorough: boolean,
+  known?: RecentLosses,
 ): Promise<EvidenceForLockFindings> {
-  const brief =
-    isThorough || hasLeaderlessLock(reading, loader) ? await diagnoseLocksWithoutLogs(reading, loader) : null;
+  const isNeeded = isThorough || hasLeaderlessLock(reading, loader);
+  const brief = known ?? (isNeeded ? await diagnoseLocksWithoutLogs(reading, loader) : null);
   const risks =
     isThorough && brief !== null ? await readElectionRisks(reading, loader, policies, brief.evidence) : null;
   // Only lockwarden's replicas record Events about shared holder identities, so skip the search if it is not installed.

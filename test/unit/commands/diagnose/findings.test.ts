@@ -43,6 +43,12 @@ it('only the locks that are asked about have findings', async () => {
   expect(await findingsOf({ allNamespaces: true })).toHaveLength(2);
 });
 
+it('the findings come from the list of locks that the diagnosis has read', async () => {
+  cluster.leases('team', { orders: endless });
+  expect(await findingsOf()).toEqual(['lease/team/orders durations']);
+  expect(cluster.asked.filter((each) => each.endsWith('/namespaces/team/leases'))).toHaveLength(1);
+});
+
 it('a lock that a pod of the namespace holds elsewhere has findings', async () => {
   cluster.lists.set('/api/v1/namespaces/team/pods', [podObject(a)]);
   cluster.leases('kube-system', { app: { ...endless, holder: `${a}_1` } });
