@@ -1,5 +1,6 @@
 import type { Replica } from '../../webhook/feature.ts';
 import type { StandInReconciler } from '../stand-in/reconciler.ts';
+import { HolderRounds } from './holder-rounds.ts';
 import { LockProtectionReporter } from './protection-report.ts';
 
 export function addProtection(replica: Replica, standInKeeper: StandInReconciler): LockProtectionReporter {
@@ -8,6 +9,7 @@ export function addProtection(replica: Replica, standInKeeper: StandInReconciler
     ...context,
     store,
     holders,
+    rounds: replica.lead(new HolderRounds(context)),
     roster,
     webhookWriter,
     standInKeeper,

@@ -22,6 +22,7 @@ import {
   type ProtectionCounts,
   type ProtectionWhileWebhookIsDown,
 } from './protection.ts';
+import type { HolderRounds } from './holder-rounds.ts';
 import type { TheftTarget } from './thefts.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { installationStateOf } from './installation-state.ts';
@@ -39,6 +40,7 @@ interface Options extends PickDependencies<
 > {
   readonly store: PolicyStore;
   readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
+  readonly rounds: Pick<HolderRounds, 'processOf'>;
   readonly roster: Pick<ReplicaRoster, 'failures'>;
   readonly webhookWriter: Pick<WebhookConfigurationWriter, 'configuration'>;
   readonly standInKeeper: Pick<StandInReconciler, 'activeScope'>;
@@ -103,14 +105,17 @@ export class LockProtectionReporter implements LeaderTask {
   }
 
   #targetOf(lock: LockRef, installation: InstallationState): [TheftTarget, Settings | null] {
-    const { memories, clock, store, holders } = this.#options;
+    const { memories, clock, store, holders, rounds } = this.#options;
     const settings = store.effectiveFor(lock)?.settings ?? null;
     const needsHolder =
       settings !== null &&
       [settings, installation.standInFor(lock) ?? settings].some(exemptsAnyServiceAccount);
     const holder = needsHolder ? (holders.holdingOf(lock)?.requester ?? null) : null;
     const now = memories.serverTimeAt(clock.monotonicMs());
-    return [{ lock, memory: memories.memoryOf(lock), now, holder }, settings];
+    return [
+      { lock, memory: memories.memoryOf(lock), now, holder, holderProcess: rounds.processOf(lock) },
+      settings,
+    ];
   }
 
   /** Marks the counts of protected locks as outdated, unless the change is a plain renewal, which changes no protection. */

@@ -64,7 +64,13 @@ export class Conditions implements Check {
     const { trace, protection, scheduler } = this.#cluster;
     const { policy, spec, lock, dialects } = workload;
     const since = scheduler.now - followsMs;
-    const isKnown = dialects.every(({ kind }) => workload.ledgerOf(kind).term.isWitnessed);
+    const isKnown = dialects.every(({ kind }) => {
+      const { term, latest } = workload.ledgerOf(kind);
+      // A theft in two steps may pass if the holder's pod is gone, or misleads.
+      return (
+        term.isWitnessed && latest?.actor.pod?.isOrdinary === true && latest.actor.pod.removedAt === Infinity
+      );
+    });
     const isGuarded =
       rejectsEveryTheft(policy) &&
       spec.timing.leaseMs - toleranceMsOf(policy) >= 3_000 &&

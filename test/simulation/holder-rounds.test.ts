@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest';
+import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { play, type Scenario } from './scenario.ts';
+import type { Workload } from './workload.ts';
+
+/** The number of partly protected locks by the gauge, and the status of the policy's condition `Enforcing`. */
+async function reported({ leader, cluster }: Scenario, { lock }: Workload): Promise<readonly unknown[]> {
+  const { values } = await leader.metrics.registry.getSingleMetric('lockwarden_locks_by_protection')!.get();
+  const conditions = listAt(
+    cluster.api.etcd.get('LockPolicy', lock.namespace, 'policy'),
+    'status',
+    'conditions',
+  );
+  const enforcing = conditions.find((each) => textAt(each, 'type') === 'Enforcing');
+  return [values.find(({ labels }) => labels['state'] === 'Partial')?.value, textAt(enforcing, 'status')];
+}
+
+test('a holder that outlives its pod is only partly protected, until the next one leads', () =>
+  play(async (scenario) => {
+    const workload = await scenario.addWorkload({ policy: { enforcement: 'Deny' } });
+    await scenario.wait(130_000);
+    expect(await reported(scenario, workload)).toEqual([0, 'True']);
+    const leader = workload.leaders[0]!;
+    scenario.cluster.api.etcd.delete(leader.object());
+    await scenario.wait(125_000);
+    expect(await reported(scenario, workload)).toEqual([1, 'False']);
+    leader.kill();
+    await scenario.wait(40_000);
+    expect(await reported(scenario, workload)).toEqual([0, 'True']);
+  }));
+
+test('the replicas together read a healthy holder’s pod about once a minute', () =>
+  play(async (scenario) => {
+    const { lock } = await scenario.addWorkload();
+    await scenario.wait(10_000);
+    const { network } = scenario.cluster;
+    const { onSend } = network;
+    let reads = 0;
+    network.onSend = (peer, request) => {
+      reads += Number(request.path.includes(`/${lock.namespace}/pods`));
+      return onSend(peer, request);
+    };
+    await scenario.wait(195_000);
+    expect(reads).toBe(3);
+  }));
