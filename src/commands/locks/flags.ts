@@ -14,7 +14,7 @@ Examples:
 Findings:
   expired          its lease has expired, and nobody has taken it, although its program is there
   no-election      nobody takes it, and several pods seem to work without it
-  no-candidate     nobody tries to take it, although its last holder’s pod runs, or its candidates are rejected
+  no-candidate     its candidates run but do not try to take it, or they are rejected
   shared-identity  several processes renew it under one identity, so all of them lead
   two-locks        two revisions of its workload hold a lock each, so both lead
   two-workloads    two workloads want it, so one of them does no work
