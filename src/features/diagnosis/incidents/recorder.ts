@@ -2,7 +2,7 @@
  * Finds out why a leader lost its lock while the evidence still exists. When a lock's renewals stop, it measures the API server's latency,
  * checks whether other leaders are late too, and reads the holder's pod. It reports the loss once the cause is clear.
  *
- * INVARIANT: while all renewals are on time, it makes no requests. Otherwise its request rate is bounded, however many locks are lost, and
+ * INVARIANT: while every lock has a leader that renews on time, it makes no requests. Otherwise its request rate is bounded, however many locks are lost, and
  * it pauses while the API server is overloaded.
  */
 import { Backoff } from '../../../runtime/backoff.ts';
@@ -94,6 +94,8 @@ const casesMax = 20_000;
 const casesPerTick = 200;
 /** LIMIT: an outage also ends when its program is removed, so the pods are read again, well before the alert's five minutes are up. */
 const recheckMs = 120_000;
+/** LIMIT: abandoned locks are many and rarely come back, so only the latest are rechecked, and slowly. */
+const [leftoversMax, leftoverRate] = [100, { burst: 1, perSecond: 0.1 }];
 
 export class LockLossInvestigator extends Loop {
   readonly #options: Options;
@@ -101,6 +103,9 @@ export class LockLossInvestigator extends Loop {
   readonly #surroundings: ControlPlaneLatencySampler;
   /** The lost locks that are being investigated, or still have no leader. The longest waiting comes first. */
   readonly #cases = new Set<LockLossInvestigation>();
+  /** Abandoned locks, which become outages if their program comes back and does not take them. The next to be rechecked comes first. */
+  readonly #leftovers = new Set<LockLossInvestigation>();
+  readonly #leftoverLooks = new TokenBucket(leftoverRate);
   readonly #contact: ApiServerAvailability;
   readonly #looks = new TokenBucket(lookRate);
   readonly #backoff = new Backoff({ baseMs: lookEveryMs, capMs: 30_000 });
@@ -134,7 +139,7 @@ export class LockLossInvestigator extends Loop {
   changed({ tracked, leads }: TrackedLockChange): void {
     if (leads === null && tracked.term !== null) return;
     const { vacancy = null, rejections = [], foreignEnd = null } = tracked.trouble ?? {};
-    if (vacancy !== null) this.#cases.delete(vacancy);
+    if (vacancy !== null) this.#remove(vacancy);
     // The note that a non-holder was allowed to release or delete the lock is kept if the watch has not delivered that write yet. The watch
     // may lag behind the admission request.
     const isAhead =
@@ -205,6 +210,9 @@ export class LockLossInvestigator extends Loop {
       else if (isTaken && causes[0] === 'ControlPlaneUnavailable') this.#report(each);
       else if (this.#cases.delete(each)) this.#cases.add(each);
     }
+    const [leftover] = this.#leftovers;
+    if (leftover && leftover.dueMs <= startMs && looksNow > 0 && this.#leftoverLooks.take(at))
+      looks.push(this.#recheck(leftover, signal));
     await Promise.all(looks);
     if (looks.length > 0 && this.#pausedUntil <= at) this.#backoff.reset();
   }
@@ -345,18 +353,30 @@ export class LockLossInvestigator extends Loop {
   }
 
   async #recheck(open: LockLossInvestigation, signal: AbortSignal): Promise<void> {
-    open.dueMs = this.#options.nowMs() + recheckMs;
     open.loss = { ...open.loss, vacantMs: this.#options.nowMs() };
     await this.#addCandidates(open, signal);
-    if (this.#circumstancesOf(open).abandonment === null) return;
-    open.isOutage = false;
-    this.#cases.delete(open);
+    if (this.#remove(open)) this.#follow(open, this.#circumstancesOf(open).abandonment === null);
+  }
+
+  /** Keeps a lock without a leader for its next recheck. */
+  #follow(open: LockLossInvestigation, isOutage: boolean): void {
+    open.isOutage = isOutage;
+    open.dueMs = this.#options.nowMs() + recheckMs;
+    (isOutage ? this.#cases : this.#leftovers).add(open);
+    const [first] = this.#leftovers;
+    if (first && this.#leftovers.size > leftoversMax) this.#leftovers.delete(first);
+  }
+
+  #remove(open: LockLossInvestigation): boolean {
+    return this.#cases.delete(open) || this.#leftovers.delete(open);
   }
 
   async #addCandidates(open: LockLossInvestigation, signal: AbortSignal): Promise<void> {
-    const found = await this.#orNull(this.#lookups.candidatesOf(open.loss, signal));
+    const found =
+      (await this.#orNull(this.#lookups.candidatesOf(open.loss, signal))) ??
+      open.facts.find(({ kind }) => kind === 'candidates');
     const others = open.facts.filter(({ kind }) => kind !== 'candidates' && kind !== 'holds');
-    open.facts = [...others, ...(found === null ? [] : [found]), ...this.#replacementOf(open)];
+    open.facts = [...others, ...(found ? [found] : []), ...this.#replacementOf(open)];
   }
 
   /** Confirms with a direct read that a lock has no leader, because a lagging watch makes healthy leaders look dead. */
@@ -407,9 +427,10 @@ export class LockLossInvestigator extends Loop {
 
     const around = this.#circumstancesOf(open);
     const cause = causesOfLockLoss(around).at(-1) ?? 'Released';
-    open.isOutage = loss.next === null && cause !== 'Released' && around.abandonment === null;
-    if (open.isOutage) open.dueMs = this.#options.nowMs() + recheckMs;
-    else this.#cases.delete(open);
+    const isWanted = around.abandonment === null;
+    open.isOutage = false;
+    this.#cases.delete(open);
+    if (loss.next === null && !(isWanted && cause === 'Released')) this.#follow(open, isWanted);
     if (['Released', 'PodDeleted'].includes(rootCauseOf(around))) this.#options.onOrderlyEnd?.(tracked, loss);
     const lock = { ...tracked.lock, uid: renewed.state.uid };
     this.#options.reporter.lost({ loss, facts: this.#factsOf(open) }, lock, String(renewed.version));

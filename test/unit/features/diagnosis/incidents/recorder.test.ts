@@ -183,6 +183,47 @@ describe('the incident recorder', () => {
     expect([world.recorder.leaderless, world.lines.length]).toEqual([0, 1]);
   });
 
+  describe('with a lock whose workload has lost its last pod', () => {
+    const next = 'app-5c9f7b6d48-ddddd';
+
+    async function abandon(isReleased = false): Promise<World> {
+      const old = 'app-7d4b9c8f6d-bbbbb';
+      const world = await new World().lead(old);
+      world.pod(old, { deleted: 7, ended: { at: 9, exitCode: 0 } });
+      if (isReleased) world.write('orders', '');
+      world.renewing.clear();
+      await world.pass(300);
+      expect(world.recorder.leaderless).toBe(0);
+      return world;
+    }
+
+    it.each([false, true])(
+      'counts it once a pod comes and does not take it (released: %s)',
+      async (isReleased) => {
+        const world = await abandon(isReleased);
+        world.pod(next, {});
+        await world.pass(125);
+        expect(world.recorder.leaderless).toBe(1);
+        await world.lead(next);
+        expect(world.recorder.leaderless).toBe(0);
+      },
+    );
+
+    it('does not count it because the pods cannot be read', async () => {
+      const world = await abandon();
+      world.isOverloaded = true;
+      await world.pass(300);
+      expect(world.recorder.leaderless).toBe(0);
+    });
+
+    it('stops reading pods once it has a leader', async () => {
+      const world = await (await abandon()).lead(next);
+      world.requests.length = 0;
+      await world.pass(300);
+      expect([world.recorder.leaderless, world.requests]).toEqual([0, []]);
+    });
+  });
+
   it('blames its own rejections, and not the candidates, for a lock that stays free', async () => {
     const world = await new World().lead();
     world.write('orders', '');
