@@ -14,6 +14,7 @@ export const listAddOnLocksCommand = `lockwarden locks -n ${addOnNamespace}`;
 const controlPlaneNames: readonly string[] = [
   'kube-scheduler',
   'kube-controller-manager',
+  'leader-election-controller',
   'apiserver-*',
   'kube-apiserver-*',
   'cloud-provider-extraction-migration*',

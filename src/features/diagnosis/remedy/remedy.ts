@@ -190,9 +190,9 @@ function doubtAbout(cause: LockLossCause, around: Circumstances): string | null 
   if (loss.ending === 'blocked')
     return failures.some(({ isAfterRead }) => isAfterRead)
       ? null
-      : 'This helps only if the process was leading.';
+      : 'A longer lease helps only if the process was leading.';
   if (cause !== 'Unknown' || clearestFailure(around) !== null) return null;
-  return 'This helps only if the leader’s requests failed, and not after a freeze.';
+  return 'A longer lease helps only if the leader’s requests failed, and not after a freeze.';
 }
 
 function probeStep({ deployed, around }: RemedyInputs, leaseMs: number): RemedyStep | null {

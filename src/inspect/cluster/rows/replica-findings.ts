@@ -126,7 +126,7 @@ export function candidateRisksOfLeaderlessLock(
       ? '. A newer pod may fail to get the lock, which `lockwarden diagnose` finds in its log'
       : '';
   return findingsOf({
-    'no-candidate': `it was released at ${formatRfc3339Seconds(sinceMs)}, and nobody has stood for it since, although the ${podsRun([...same, ...idle])}${hint}`,
+    'no-candidate': `it was released at ${formatRfc3339Seconds(sinceMs)}, and nobody has taken it since, although the ${podsRun([...same, ...idle])}${hint}`,
   });
 }
 
