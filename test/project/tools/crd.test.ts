@@ -88,13 +88,15 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
     expect(boundless.map(([path]) => path)).toEqual([]);
   });
 
-  it('has defaults only in nested objects', () => {
+  it('has defaults only in nested objects, and for the status', () => {
     const withDefaults = schemas.filter(([, schema]) => schema['default'] !== undefined);
     const candidates = ['.spec.candidates.holder', '.spec.deadHolder.action'];
     const floors = ['.spec.floor.enforcement', '.spec.floor.exemptions'];
-    expect(withDefaults.map(([path]) => path)).toEqual(
-      policyKind.kind === 'LockPolicy' ? candidates : [...candidates, ...floors],
-    );
+    expect(withDefaults.map(([path]) => path)).toEqual([
+      ...candidates,
+      ...(policyKind.kind === 'LockPolicy' ? [] : floors),
+      '.status',
+    ]);
   });
 
   it('uses only existing fields in CEL', () => {
