@@ -3,7 +3,7 @@ import type { Pod } from '../../../kube-client/objects.ts';
 import { possiblePodNamesInIdentity, staticPodName } from '../../../core/holder-pod.ts';
 import type { PodRef } from '../../../core/facts.ts';
 import { isIdentityOfOnePod } from '../../../core/identity.ts';
-import type { LockState } from '../../../core/lock.ts';
+import { testNamespacePrefix, type LockState } from '../../../core/lock.ts';
 import { identityContainsNodeName, identityContainsPodName, workloadOf } from '../../../core/pod-names.ts';
 import {
   mayBeSharedIdentity,
@@ -249,7 +249,9 @@ export class PodIndex {
 /** The only one of `pods` that is in `namespace`, or else the only pod of the list. Undefined if the choice is ambiguous. */
 function nearest(pods: readonly IndexedPod[], namespace: string): IndexedPod | undefined {
   const near = pods.filter((pod) => pod.namespace === namespace);
-  return [near, pods].find(({ length }) => length === 1)?.[0];
+  // The actors of a policy test are often named like real holders.
+  const real = pods.filter((pod) => !pod.namespace.startsWith(testNamespacePrefix));
+  return [near, real].find(({ length }) => length === 1)?.[0];
 }
 
 function running(pod: PodRef | undefined): HolderPod | null {

@@ -21,3 +21,12 @@ it.each([
   pods.reset(running);
   expect(pods.byToken(first, stored(record({ holder }), t0), true).state).toBe(state);
 });
+
+it.each([
+  ['other', 'other'],
+  ['locktest-2b6acc3d90', undefined],
+])('a pod of the holder’s name in the namespace %s is guessed as %s', (namespace, guessed) => {
+  const pods = new PodIndex(null);
+  pods.reset([{ ...first, namespace }]);
+  expect(pods.byIdentity('db-1', 'team')?.namespace).toBe(guessed);
+});
