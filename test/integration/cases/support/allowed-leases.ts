@@ -233,7 +233,7 @@ export function allowedLeases(open: typeof startTestCluster): void {
     it('case 4: a takeover writes an earlier renew time than the one it replaces', async () => {
       const lock = cluster.lock('case-4');
       await lock.allows(() =>
-        clientGo(cluster.a).create(lock, { holder: 'a', durationS: 3, clockMs: 5_000 }),
+        clientGo(cluster.a).create(lock, { holder: 'a', durationS: 3, clockMs: 45_000 }),
       );
       const then = (await lock.record())?.['renewTime'];
       await lock.untilExpired(3);
