@@ -75,7 +75,7 @@ const repeatedBy: Readonly<Partial<Record<FindingCode, (incident: LockLossIncide
 };
 
 /** Removes duplicate problems of a lock, and those that a diagnosed loss of its leader already reports. */
-export function withoutAlreadyReportedProblems(
+export function withoutRepeats(
   problems: readonly LockProblem[],
   { incidents, abandoned }: Pick<LockLossDiagnosis, 'incidents' | 'abandoned'>,
 ): readonly LockProblem[] {

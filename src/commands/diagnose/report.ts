@@ -37,7 +37,7 @@ import type { LockProblem } from '../../inspect/locks/finding-codes.ts';
 import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
 import { ClusterEvidenceReader, type ClusterDiagnosisOptions } from './cluster.ts';
 import { readEvidenceFromLogFiles, type LogFileReadResult } from './files.ts';
-import { readLockProblems, findWorkloadsSharingOneLock, withoutAlreadyReportedProblems } from './findings.ts';
+import { readLockProblems, findWorkloadsSharingOneLock, withoutRepeats } from './findings.ts';
 import { readLockSettingsForRemedies } from './live-locks.ts';
 import { buildSplitBrainWritesReport, type SplitBrainWritesReport } from './work.ts';
 
@@ -130,7 +130,7 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
     sinceMs,
     incidents: incidents.filter(isShown),
     abandoned: abandoned.filter((each) => isShown(each) && isSince(each, fromMs) && mayExist(each, cluster)),
-    findings: withoutAlreadyReportedProblems(
+    findings: withoutRepeats(
       [...findWorkloadsSharingOneLock(evidence, cluster).filter(isShown), ...(present?.problems ?? [])],
       { incidents, abandoned },
     ),

@@ -1,6 +1,5 @@
 /** Prints the output of `lockwarden locks` as a table, JSON, YAML or a list of names. */
 import { describeLock } from '../../core/lock.ts';
-import { releaseCommandLine } from '../../core/message.ts';
 import { addOnNamespace, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
 import { formatAsJsonOrYaml, formatJsonOrYamlStreamItem } from '../../text/print/data.ts';
 import { Table } from '../../text/print/table.ts';
@@ -23,6 +22,7 @@ import { describeUnmatchedPolicy } from '../../inspect/cluster/unmatched-policie
 import type { LockListing } from './lock-listing.ts';
 import type { CommandIo } from '../cli/io.ts';
 import {
+  forcedReleaseAdvice,
   formatLockFindings,
   recommendedPolicyYamlLines,
   formatFindingRemedy,
@@ -188,10 +188,7 @@ export class LocksPrinter {
     // `lockwarden release` is suggested if a holder's pod is gone: candidates must wait until the lease expires, but a person need not.
     const releasable = rows
       .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
-      .map(
-        (row) =>
-          `${nameOf(row)}: only if you know that its process has stopped: ${releaseCommandLine(row, { force: true })}`,
-      );
+      .map((row) => `${nameOf(row)}: ${forcedReleaseAdvice(row)}`);
     const gaps = state === 'Running' ? whyLocksCanBeStolenLines(rows, nameOf) : [];
     const notes = [
       uncertainProtectionNote(listing),

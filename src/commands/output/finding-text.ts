@@ -9,7 +9,7 @@ import {
   type LockFinding,
   type LockProblem,
 } from '../../inspect/locks/finding-codes.ts';
-import { parseLockRef } from '../../core/lock.ts';
+import { parseLockRef, type LockRef } from '../../core/lock.ts';
 import { releaseCommandLine } from '../../core/message.ts';
 import { printable } from '../../text/print/text.ts';
 import type { TextStyler, TerminalTextStyle } from '../../text/print/terminal.ts';
@@ -58,6 +58,10 @@ export function formatLockFindings(
   });
 }
 
+export function forcedReleaseAdvice(lock: LockRef): string {
+  return `only if you know that its process has stopped: ${releaseCommandLine(lock, { force: true })}`;
+}
+
 /** Describes the first few locks with each kind of problem and counts the rest, for reports without a table of locks. */
 export function formatFirstFindingsPerCode(
   problems: readonly LockProblem[],
@@ -70,11 +74,7 @@ export function formatFirstFindingsPerCode(
   const expired = new Set(problems.filter(({ code }) => code === 'expired').map(({ lock }) => lock));
   const releasable = shown
     .filter(({ code, lock }) => code === 'pod-gone' && lock.startsWith('lease/') && !expired.has(lock))
-    .map(({ lock }) =>
-      printable(
-        `${lock}: only if you know that its process has stopped: ${releaseCommandLine(parseLockRef(lock), { force: true })}`,
-      ),
-    );
+    .map(({ lock }) => printable(`${lock}: ${forcedReleaseAdvice(parseLockRef(lock))}`));
   const left = problems.length - shown.length;
   return [
     ...formatLockFindings(named, paint),
