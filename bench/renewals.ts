@@ -11,7 +11,6 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { buildGoProgramIfNotCached } from '../src/commands/start/sandbox/go-program.ts';
 import { formatKubeconfig } from '../src/commands/start/sandbox/kubeconfig.ts';
 import { Namespace } from '../test/unit/kube-client/support/cluster.ts';
 import { ownNamespace } from '../test/integration/support/stand-in.ts';
@@ -25,6 +24,7 @@ import { expiredLocks, shareFacts, takeOver } from './support/renewals/takeovers
 import { metricOf, program, startReplica } from './support/replica.ts';
 import { printRow, writeResult } from './support/result.ts';
 import { median, quantile } from './support/statistics.ts';
+import { buildGoProgramIfNotCached } from '../tools/go-program.ts';
 
 const { values: flags } = parseArgs({
   options: {

@@ -7,7 +7,6 @@ import { readdir, readlink } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { admissionCollectionPathOf } from '../src/webhook/registration/admission-paths.ts';
 import { listAt, textAt } from '../src/core/locks/json.ts';
 import { freePorts, loopbackAddress } from '../src/commands/start/sandbox/free-port.ts';
 import { noOpStandInObjects } from '../src/features/stand-in/policies.ts';
@@ -19,6 +18,7 @@ import { createTestNamespace } from '../test/support/identities.ts';
 import { Churn } from './support/churn.ts';
 import { installCrds, startPlane } from './support/control-plane.ts';
 import { cpuSecondsOf } from './support/processes.ts';
+import { admissionCollectionPathOf } from '../test/support/paths.ts';
 
 const { values } = parseArgs({
   options: { minutes: { type: 'string', default: '10' }, every: { type: 'string', default: '3' } },

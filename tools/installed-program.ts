@@ -1,10 +1,7 @@
 /** Finds a program for tests and tools in `PATH`, or builds a pinned version from its Go module, which takes minutes. */
 import { spawnSync } from 'node:child_process';
-import {
-  buildGoProgramIfNotCached,
-  type GoProgram,
-  type GoBuildOptions,
-} from '../src/commands/start/sandbox/go-program.ts';
+import type { GoProgram, GoBuildOptions } from '../src/commands/start/sandbox/go-program.ts';
+import { buildGoProgramIfNotCached } from './go-program.ts';
 
 /** Resolves to the command to run. @throws LockwardenError `ToolMissing`, `ToolFailed` */
 export async function installedProgram(program: GoProgram, options: GoBuildOptions = {}): Promise<string> {

@@ -10,8 +10,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import type { JsonObject } from '../src/core/locks/json.ts';
-import { buildGoProgramIfNotCached } from '../src/commands/start/sandbox/go-program.ts';
 import { ownVersion } from '../src/runtime/version.ts';
+import { buildGoProgramIfNotCached } from './go-program.ts';
 
 /** The checkout. */
 export const root = fileURLToPath(new URL('..', import.meta.url));

@@ -9,8 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import { freePorts } from '../../src/commands/start/sandbox/free-port.ts';
-import { buildGoProgramIfNotCached } from '../../src/commands/start/sandbox/go-program.ts';
 import { issueServingCertificate } from '../../test/support/serving-certificate.ts';
+import { buildGoProgramIfNotCached } from '../../tools/go-program.ts';
 
 const address = '127.0.0.1';
 

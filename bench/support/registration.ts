@@ -1,11 +1,8 @@
 /** Registers the webhooks that are compared with lockwarden. */
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import {
-  ownWebhookConfigurationApiPath,
-  webhookConfigurationsApiPath,
-} from '../../src/webhook/registration/webhook-configuration.ts';
 import type { Peer } from './peer.ts';
+import { ownWebhookConfigurationApiPath, webhookConfigurationsApiPath } from '../../test/support/paths.ts';
 
 /** lockwarden's own entry for Leases. */
 export const leasesEntryName = 'leases.lockwarden.dev';

@@ -17,7 +17,7 @@ export interface LeafTrustStatus {
   readonly works: boolean;
 }
 
-export interface ServingCertificateChoice extends LeafTrustStatus {
+interface ServingCertificateChoice extends LeafTrustStatus {
   /** The best existing certificate for the replica to serve; null if the replica should serve none. */
   readonly leaf: LeafCertificate | null;
   readonly why: string;

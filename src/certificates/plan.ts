@@ -78,7 +78,7 @@ interface BundleAction {
 
 export type RotationAction = CaSecretWriteAction | BundleAction;
 
-export interface PendingRotationStep {
+interface PendingRotationStep {
   readonly what: string;
   /** When the rotation step becomes due, in Unix milliseconds; null if it waits for a condition and not for a time. */
   readonly atMs: number | null;

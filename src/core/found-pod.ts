@@ -25,7 +25,7 @@ import { serverTimestampResolutionMs } from './time.ts';
  * Whether a pod that was looked up by name is the holder's pod. `not yet`: the pod is a recreated StatefulSet pod, which continues under
  * the same identity with its next renewal.
  */
-export type HolderPodMatch = 'yes' | 'no' | 'not yet';
+type HolderPodMatch = 'yes' | 'no' | 'not yet';
 
 /**
  * Whether a pod can be the lock's holder: the holder identity contains the pod's name, the pod existed when the identity was written, and

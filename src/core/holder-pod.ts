@@ -9,10 +9,10 @@ import { identityContainsPodName, withoutUuids, workloadOf } from './pod-names.t
  * `possible`: the identity begins with a host name, which may also be a node's or a laptop's. The last two are guesses: the pod need not
  * exist.
  */
-export type PodCertainty = 'seen' | 'found' | 'likely' | 'possible';
+type PodCertainty = 'seen' | 'found' | 'likely' | 'possible';
 
 /** The pod behind a holder identity, and how certain that is. `uid` is empty if the pod's name was only guessed. */
-export interface ResolvedHolderPod extends PodRef {
+interface ResolvedHolderPod extends PodRef {
   readonly certainty: PodCertainty;
 }
 

@@ -68,8 +68,7 @@ export interface HolderAcquireAndRenewTimes {
  */
 export type ProcessEndProof = 'PodEnded' | 'ContainerEnded' | 'NeverStarted';
 
-export type ProcessEndVerdict =
-  { readonly proof: ProcessEndProof } | { readonly proof: null; readonly why: string };
+type ProcessEndVerdict = { readonly proof: ProcessEndProof } | { readonly proof: null; readonly why: string };
 
 /**
  * LIMIT: a container's start or end counts as later than the lock's acquire time only with this margin, because container times have whole

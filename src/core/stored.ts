@@ -17,7 +17,7 @@ import {
 import { serverTimestampResolutionMs, type Interval, type MonotonicMs, type ServerMs } from './time.ts';
 
 /** A holder and a renew time, which together identify one renewal. The age of a lease is measured from when this pair was stored. */
-export interface HolderAndRenewTime {
+interface HolderAndRenewTime {
   readonly holder: string | null;
   readonly renewTime: string | null;
 }

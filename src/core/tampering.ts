@@ -30,7 +30,7 @@ const adoptedManager = 'before-first-apply';
  * LIMIT: a backup tool may restore at most this many managedFields entries on a lock. The API server keeps only ten update entries, and few
  * managers use server-side apply. The rest of the overall limit is left for later writers.
  */
-export const restoredManagedFieldsMax = managedFieldsEntriesMax / 2;
+const restoredManagedFieldsMax = managedFieldsEntriesMax / 2;
 
 /**
  * Whether a write harmlessly replaces a lock's managedFields, as backup tools do after creating an object. While the lease may be live,

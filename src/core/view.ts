@@ -8,7 +8,7 @@ import type { LockKind, LockRecord, LockWrite } from './lock.ts';
 import type { LockWriteKind } from './transition.ts';
 
 /** A lock's election record before or after a write, as a policy's CEL expressions see it. */
-export interface LockRecordForCel {
+interface LockRecordForCel {
   readonly held: boolean;
   readonly holder: string;
   readonly leaseDurationSeconds: number;
@@ -43,7 +43,7 @@ export interface LockWriteForCel {
   };
 }
 
-export interface CelVariablesSource {
+interface CelVariablesSource {
   readonly write: LockWrite;
   readonly transition: LockWriteKind;
   readonly before: LockRecord | null;

@@ -1,7 +1,7 @@
 /** A liveness check for leader election that can be registered before the elector exists, like client-go's HealthzAdaptor. */
 
 /** An object with a liveness check, such as an Elector. The check returns an error if it is unhealthy, and otherwise null. */
-export interface HealthCheckable {
+interface HealthCheckable {
   check(toleranceMs: number): Error | null;
 }
 

@@ -22,7 +22,7 @@ import {
 } from './state.ts';
 import { jitterFactor, type StateMachineConfig } from './timing.ts';
 
-export interface NextStateAndEffects {
+interface NextStateAndEffects {
   readonly state: ElectionState;
   readonly effects: readonly StateMachineEffect[];
 }

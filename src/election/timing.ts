@@ -61,7 +61,7 @@ export interface StateMachineConfig {
   readonly releases: boolean;
 }
 
-export interface CandidateSettings {
+interface CandidateSettings {
   readonly identity: string;
   readonly releases: boolean;
 }

@@ -85,7 +85,7 @@ export const defaultRequestTimeoutMs = 10_000;
  */
 export const responseBytesMax = 10 * 1024 * 1024;
 
-export interface Impersonation {
+interface Impersonation {
   readonly user: string;
   readonly uid?: string;
   /**
@@ -107,7 +107,7 @@ export interface KubeConnectionConfig {
   renewCredentials?(sentMs: number): boolean;
 }
 
-export interface KubeClientOptions {
+interface KubeClientOptions {
   readonly userAgent?: string;
   /** The user to impersonate in every request. The kubeconfig's user needs the permission to impersonate. */
   readonly impersonate?: Impersonation;

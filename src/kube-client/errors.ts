@@ -6,7 +6,7 @@ import { stringFieldsOf, asUnchecked } from '../core/locks/json.ts';
  * The ways in which a request to the API server can fail. `gone`: the resource version is too old to watch or list from. `malformed`: the
  * response is not what an API server sends. `too-large`: the response exceeds the caller's size limit.
  */
-export type KubeErrorKind =
+type KubeErrorKind =
   | 'unreachable'
   | 'timeout'
   | 'aborted'

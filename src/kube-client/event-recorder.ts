@@ -19,7 +19,7 @@ import { create, patch } from './requests.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
 
-export interface EventRecorderOptions {
+interface EventRecorderOptions {
   readonly instance: string;
   readonly clock: MonotonicClock;
   /** Returns the time for Event timestamps, in Unix milliseconds. It should be the API server's time, if that is known. */

@@ -6,7 +6,7 @@ import type { ApiVersions } from './objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 import type { ServerTimeSample } from './server-time.ts';
 
-export interface ApiServerAddressAndTime extends ServerTimeSample {
+interface ApiServerAddressAndTime extends ServerTimeSample {
   /** The address that the API server advertises. It may be unreachable, and some providers give all their servers the same. */
   readonly name: string;
 }

@@ -15,7 +15,7 @@ import { isKubeErrorOfKind, isObjectNotFoundError, KubeError } from './errors.ts
 import { retryOnConflict } from './retry-on-conflict.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 
-export interface ObjectReconcilerOptions<T> {
+interface ObjectReconcilerOptions<T> {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly place: ObjectApiLocation<T>;

@@ -3,7 +3,7 @@ import type { KubeClient, KubeRequest } from './client.ts';
 import { KubeError } from './errors.ts';
 
 /** Receives the outcome of a request; `error` is null after a success. A stream counts as a success once it is open. */
-export type RequestOutcomeListener = (request: KubeRequest, error: KubeError | null) => void;
+type RequestOutcomeListener = (request: KubeRequest, error: KubeError | null) => void;
 
 export function withRequestOutcomeListener(client: KubeClient, listener: RequestOutcomeListener): KubeClient {
   const observe = <T>(request: KubeRequest, answer: Promise<T>): Promise<T> => {

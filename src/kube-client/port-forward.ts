@@ -8,7 +8,7 @@ import { RequestDeadline } from './deadline.ts';
 import { KubeError } from './errors.ts';
 import { objectAt } from '../core/locks/json.ts';
 
-export interface PortForwardTarget {
+interface PortForwardTarget {
   readonly namespace: string;
   readonly pod: string;
   readonly port: number;

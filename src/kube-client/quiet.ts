@@ -9,7 +9,7 @@ import { listPages } from './list.ts';
 import { isOlderResourceVersion, type WatchedObject, type WatchedResource } from './resource.ts';
 
 /** A watch's latest resource version, and the number of its objects that pass the client-side filter. */
-export interface WatchProgress {
+interface WatchProgress {
   readonly version: string;
   readonly tracked: number;
 }

@@ -19,7 +19,7 @@ export function serverClockOffsetBounds({ sentAt, receivedAt, dateMs }: ServerTi
   return { min: dateMs - receivedAt, max: dateMs + serverTimestampResolutionMs - sentAt };
 }
 
-export interface ServerTimeSamplerOptions {
+interface ServerTimeSamplerOptions {
   readonly clock: MonotonicClock;
   readonly onSample: (sample: ServerTimeSample) => void;
   readonly sleep: Sleep;

@@ -80,7 +80,7 @@ export function handlerForAnyChange(
   };
 }
 
-export interface WatchOptions {
+interface WatchOptions {
   readonly clock: MonotonicClock;
   readonly logger: Logger;
   readonly sleep: Sleep;
@@ -96,7 +96,7 @@ export interface WatchOptions {
   readonly random?: () => number;
 }
 
-export interface WatchStatus {
+interface WatchStatus {
   readonly phase: 'idle' | 'listing' | 'watching' | 'waiting' | 'stopped';
   /** Whether the watch has delivered its first list completely, like an informer's HasSynced. */
   readonly synced: boolean;

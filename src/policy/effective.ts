@@ -45,7 +45,7 @@ export interface PolicyFieldConflict {
 
 const compoundFields = policyFieldsWithTrait('hasParts');
 
-export interface ReplacedInheritedField {
+interface ReplacedInheritedField {
   readonly field: PolicyFieldWithTrait<'hasParts'>;
   readonly from: Policy;
   readonly by: Policy;

@@ -8,7 +8,7 @@ import { CelCostMeter, celEvaluationStepsMax, type CelStepBudget } from './expre
 import { matchesPattern } from './pattern.ts';
 
 /** A compiled CEL expression of a policy, or the error message in lower case. */
-export type CompiledExpression =
+type CompiledExpression =
   | { readonly ok: true; readonly holds: (view: LockWriteForCel) => boolean | null }
   | { readonly ok: false; readonly why: string };
 

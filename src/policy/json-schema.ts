@@ -1,13 +1,10 @@
-/**
- * Generates JSON Schemas for the policy API in three forms: a plain schema, a structural schema for CRDs, and a strict schema with which
- * editors complete fields and mark unknown ones.
- */
+/** JSON Schemas of the policy API: a plain one, and a strict one with which editors complete fields and mark unknown ones. */
 import { z } from 'zod';
 import type { JsonSchema } from '../text/input/json-schema.ts';
 import { apiVersion, type CustomKindDefinition } from './api.ts';
 
 /** Converts a zod schema of the policy API to JSON Schema, including descriptions, defaults and `x-kubernetes-` keys. */
-function jsonSchemaOf(part: z.ZodType): JsonSchema {
+export function jsonSchemaOf(part: z.ZodType): JsonSchema {
   const schema = z.toJSONSchema(part, { io: 'input', target: 'draft-7', reused: 'inline' });
   // The cast is safe: zod's type covers all of JSON Schema, but the policy API uses only the subset in `JsonSchema`.
   return without(schema as JsonSchema, ['$schema']);
@@ -54,32 +51,6 @@ const metadataSchema: JsonSchema = {
   },
 };
 
-/**
- * The OpenAPI schema for a CRD, which Kubernetes requires to be structural: no `$schema`, no `propertyNames`, nothing that forbids unknown
- * fields (the API server prunes them), and a `format` for integers.
- * SOURCE: https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions/#specifying-a-structural-schema
- */
-export function structuralSchemaOf({ description, spec, status }: CustomKindDefinition): JsonSchema {
-  const structural = (part: z.ZodType): JsonSchema =>
-    rewrite(jsonSchemaOf(part), (schema) => {
-      const stripped = without(schema, ['propertyNames']);
-      return schema.type === 'integer' ? { ...without(stripped, ['maximum']), format: 'int64' } : stripped;
-    });
-  return {
-    description,
-    type: 'object',
-    required: ['spec'],
-    properties: {
-      apiVersion: { description: `\`${apiVersion}\`.`, type: 'string' },
-      kind: { description: 'The kind of policy.', type: 'string' },
-      metadata: { type: 'object' },
-      spec: structural(spec),
-      // Flux and Helm take an object without a status for healthy, before a replica has checked it.
-      status: { ...structural(status), default: { observedGeneration: 0 } },
-    },
-  };
-}
-
 /** The JSON Schema for text editors, which forbids unknown fields and omits the `x-kubernetes-` keywords. */
 export function editorSchemaOf(policyKind: CustomKindDefinition): JsonSchema {
   const closed = rewrite(jsonSchemaOfKind(policyKind), (schema) => {
@@ -90,7 +61,7 @@ export function editorSchemaOf(policyKind: CustomKindDefinition): JsonSchema {
   return { $schema: 'http://json-schema.org/draft-07/schema#', title: policyKind.kind, ...closed };
 }
 
-function rewrite(schema: JsonSchema, change: (schema: JsonSchema) => JsonSchema): JsonSchema {
+export function rewrite(schema: JsonSchema, change: (schema: JsonSchema) => JsonSchema): JsonSchema {
   const { properties, items, additionalProperties } = schema;
   return change({
     ...schema,
@@ -106,6 +77,6 @@ function rewrite(schema: JsonSchema, change: (schema: JsonSchema) => JsonSchema)
   });
 }
 
-function without(schema: JsonSchema, keywords: readonly string[]): JsonSchema {
+export function without(schema: JsonSchema, keywords: readonly string[]): JsonSchema {
   return Object.fromEntries(Object.entries(schema).filter(([keyword]) => !keywords.includes(keyword)));
 }

@@ -9,7 +9,7 @@
  */
 import { isPatternSubsetOf, patternsOverlap } from './pattern.ts';
 
-export interface PatternOverlaps {
+interface PatternOverlaps {
   /** The input name patterns, plus a pattern for each overlap between them. */
   readonly patterns: readonly string[];
   /**

@@ -84,7 +84,7 @@ export interface PolicyValidationError {
   readonly isMisformed?: true;
 }
 
-export type ParsedPolicy =
+type ParsedPolicy =
   | { readonly ok: true; readonly policy: Policy }
   | {
       readonly ok: false;

@@ -15,7 +15,7 @@ import type { Policy } from './policy.ts';
 import { describePolicy } from './policy-ref.ts';
 import type { Labels } from './selector.ts';
 
-export interface PolicyResolutionInput {
+interface PolicyResolutionInput {
   readonly lock: LockRef;
   readonly namespaceLabels: Labels;
   /** The policies from which to compute the lock's settings. Policies that do not cover the lock are ignored. */

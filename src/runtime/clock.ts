@@ -18,7 +18,7 @@ export interface Clock {
 }
 
 /** The operating system's clocks, in milliseconds, from which a monotonic clock is built that keeps counting during a suspend. */
-export interface RawSystemClocks {
+interface RawSystemClocks {
   /** A monotonic clock that stands still while the machine is suspended. */
   runningMs(): number;
   /** The time since the machine booted. This clock is coarse, but keeps counting while the machine is suspended. */

@@ -4,7 +4,7 @@
  */
 
 /** The exit code of a lockwarden command: 0 for success, 1 for a failure, and 2 for wrong usage. */
-export type ExitCode = 0 | 1 | 2;
+type ExitCode = 0 | 1 | 2;
 
 const exitCodes = {
   /** A flag, environment variable or argument cannot be used as given. */
@@ -35,7 +35,7 @@ const exitCodes = {
 } as const satisfies Record<string, ExitCode>;
 
 /** The CamelCase code of an error that is shown to users, such as `UsageInvalid`. The codes are stable across versions. */
-export type ErrorCode = keyof typeof exitCodes;
+type ErrorCode = keyof typeof exitCodes;
 
 /**
  * An expected error, with a one-sentence message for the user: lower case, no full stop, user input in backticks, advice at the end. Any

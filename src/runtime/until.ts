@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LockwardenError } from './errors.ts';
 
-export interface PollOptions {
+interface PollOptions {
   /** A description of the awaited condition, which completes the timeout error `this did not happen within 10 s: `. */
   readonly what: string;
   readonly timeoutMs: number;

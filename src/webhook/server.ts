@@ -37,7 +37,7 @@ import { SuspensionWatch } from './suspension-watch.ts';
 import { WebhookConfigDeletionDetector } from './turn-off-watch.ts';
 import { createWebhookServer } from './webhook-server.ts';
 
-export interface ServerOptions<Features> {
+interface ServerOptions<Features> {
   readonly log: Log;
   readonly clock: Clock;
   readonly addFeatures: (replica: Replica) => Features;

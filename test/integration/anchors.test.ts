@@ -7,13 +7,10 @@ import type { KubeClient } from '../../src/kube-client/client.ts';
 import { isPathNotServedError } from '../../src/kube-client/errors.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { leaseWatchAnchorObjects } from '../../src/webhook/registration/anchors.ts';
-import {
-  admissionCollectionPathOf,
-  admissionObjectPathOf,
-} from '../../src/webhook/registration/admission-paths.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { failureOf, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
+import { admissionObjectPathOf, admissionCollectionPathOf } from '../support/paths.ts';
 
 const patience = { timeout: 30_000, interval: 100 };
 

@@ -11,7 +11,6 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { parseExternalCertificate } from '../../src/certificates/read-external.ts';
 import { firstToExpireInChain } from '../../src/certificates/verify.ts';
-import { buildGoProgramIfNotCached } from '../../src/commands/start/sandbox/go-program.ts';
 import { Random } from '../simulation/random.ts';
 import {
   altNames,
@@ -29,6 +28,7 @@ import {
   type Spec,
 } from '../support/chains.ts';
 import { isTrial } from '../support/effort.ts';
+import { buildGoProgramIfNotCached } from '../../tools/go-program.ts';
 
 interface Case {
   readonly what: string;

@@ -5,7 +5,6 @@ import { parse } from 'yaml';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { requestToken } from '../../src/kube-client/login/identity.ts';
-import { admissionObjectPathOf } from '../../src/webhook/registration/admission-paths.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { labelsOf } from '../../src/kube-client/resource.ts';
 import { defaultEnforcementFromLabels } from '../../src/policy/built-in.ts';
@@ -19,6 +18,7 @@ import { installCrds } from './support/crds.ts';
 import { foreignCrds } from './support/foreign-crds.ts';
 import { Applier, describeObject, objectsOf } from './support/manifests.ts';
 import { bindClusterRole, clientFor, createOwnNamespace } from './support/requests.ts';
+import { admissionObjectPathOf } from '../support/paths.ts';
 
 /** LIMIT: kustomize is built once, which takes two minutes on a busy machine. */
 const buildTimeoutMs = 600_000;

@@ -7,7 +7,6 @@ import type { KubeError } from '../../src/kube-client/errors.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
-import { factsConfigMapLabelSelector } from '../../src/webhook/facts/fact-shard.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime } from '../unit/kube-client/support/cluster.ts';
 import { files, read } from '../project/style/tree.ts';
@@ -99,7 +98,7 @@ async function install(locks: readonly string[]): Promise<void> {
   await untilInCharge(client);
   const facts = {
     path: `/api/v1/namespaces/${account.namespace}/configmaps`,
-    query: { labelSelector: factsConfigMapLabelSelector },
+    query: { labelSelector: 'app.kubernetes.io/managed-by=lockwarden,lockwarden.dev/component=facts' },
   };
   await vi.waitFor(
     async () => {

@@ -8,12 +8,7 @@ import type { KubeClient } from '../../src/kube-client/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { driftedSpecFieldPaths } from '../../src/webhook/registration/webhook-drift.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
-import {
-  admissionCollectionPathOf,
-  kindSlashNameOf,
-  isAdmissionPolicy,
-  admissionObjectPathOf,
-} from '../../src/webhook/registration/admission-paths.ts';
+import { kindSlashNameOf, isAdmissionPolicy } from '../../src/webhook/registration/admission-paths.ts';
 import { standInAdmissionPolicyNames } from '../../src/webhook/replica/names.ts';
 import { noOpStandInObjects } from '../../src/features/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
@@ -31,6 +26,7 @@ import {
   type ServeProcess,
 } from './support/serve-process.ts';
 import { testIo } from '../unit/commands/support/io.ts';
+import { admissionObjectPathOf, admissionCollectionPathOf } from '../support/paths.ts';
 
 const objects = noOpStandInObjects;
 const install = objectsIn(read('manifests/install.yaml'));

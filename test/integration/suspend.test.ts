@@ -2,7 +2,6 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../src/kube-client/client.ts';
-import { ownWebhookConfigurationApiPath } from '../../src/webhook/registration/webhook-configuration.ts';
 import type { ClusterStatus } from '../../src/commands/status/report.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { failureOf, microTime, Namespace } from '../unit/kube-client/support/cluster.ts';
@@ -10,6 +9,7 @@ import { allPermissions, createTestNamespace } from '../support/identities.ts';
 import { createFencedTeam, createWork, podNames, work } from './support/fenced-team.ts';
 import { Installation, patience } from './support/installation.ts';
 import { createPolicy, getObject, mergePatch } from './support/requests.ts';
+import { ownWebhookConfigurationApiPath } from '../support/paths.ts';
 
 vi.setConfig({ testTimeout: 180_000 });
 

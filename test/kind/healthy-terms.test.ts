@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { admissionCollectionPathOf, metadataNameOf } from '../../src/webhook/registration/admission-paths.ts';
+import { metadataNameOf } from '../../src/webhook/registration/admission-paths.ts';
 import { fencePolicyAndBindings } from '../../src/features/fences/objects.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
@@ -14,6 +14,7 @@ import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
 import { isTrial } from '../support/effort.ts';
+import { admissionCollectionPathOf } from '../support/paths.ts';
 
 const terms = Number(process.env['LOCKWARDEN_TERMS'] ?? (isTrial ? 6 : 1));
 const namespace = 'healthy-terms';

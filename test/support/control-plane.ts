@@ -6,9 +6,9 @@ import {
   type ControlPlaneBinaries,
 } from '../../src/commands/start/sandbox/control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
-import { buildGoProgramIfNotCached } from '../../src/commands/start/sandbox/go-program.ts';
 import { showProgress, type ProgressOptions } from '../../src/text/print/progress.ts';
 import { isQuick } from './effort.ts';
+import { buildGoProgramIfNotCached } from '../../tools/go-program.ts';
 
 /** Shared by all integration tests: a control plane, the binaries to start another, and client-go's elector. */
 export interface IntegrationEnvironment {

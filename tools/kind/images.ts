@@ -1,11 +1,11 @@
 /** The images of a kind cluster: lockwarden from this checkout, a second version of it to upgrade to, and election clients. */
 import { copyFile, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { buildGoProgramIfNotCached } from '../../src/commands/start/sandbox/go-program.ts';
 import { pinnedBase } from '../image/dockerfile.ts';
 import { buildArguments, buildProgram, manifest, programFolder } from '../image/program.ts';
 import { root, run, type Engine } from './engine.ts';
 import { stateFolder } from './state.ts';
+import { buildGoProgramIfNotCached } from '../go-program.ts';
 
 export const images = {
   lockwarden: 'localhost/lockwarden:current',

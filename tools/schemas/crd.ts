@@ -1,7 +1,7 @@
 /** The CustomResourceDefinitions of the policy API, generated from api.ts. */
 import { apiGroup, apiVersion, type CustomKindDefinition } from '../../src/policy/api.ts';
-import { structuralSchemaOf } from '../../src/policy/json-schema.ts';
 import { keepOnUninstallAnnotations } from '../../src/policy/retained.ts';
+import { structuralSchemaOf } from './structural.ts';
 
 export interface CustomResourceDefinition {
   readonly apiVersion: string;

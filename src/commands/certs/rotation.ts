@@ -8,7 +8,7 @@ import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import type { InstallationCertsInfo } from './facts.ts';
 import { quotedList, shortFingerprint } from './words.ts';
 
-export interface RotationProgress {
+interface RotationProgress {
   /** One line of output for each completed step of the certificate rotation, even if no poll saw the step happen. */
   readonly done: readonly string[];
   /** The rotation's missing step, as text to print after "waiting for". Null once every replica serves the new certificate. */

@@ -1,7 +1,7 @@
 /** Signal handling for a graceful shutdown. */
 
 /** Promises for the first and the second SIGTERM or SIGINT. The signals themselves do not end the process, so the caller must. */
-export interface ShutdownSignalPromises {
+interface ShutdownSignalPromises {
   readonly first: Promise<NodeJS.Signals>;
   readonly second: Promise<NodeJS.Signals>;
 }

@@ -7,7 +7,7 @@ import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { printable } from '../../text/print/text.ts';
 import type { ProgressPrinter } from '../../text/print/progress.ts';
 
-export interface WaitOptions {
+interface WaitOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly sleep: (ms: number) => Promise<unknown>;
   readonly shown: ProgressPrinter;

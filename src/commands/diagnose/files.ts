@@ -27,7 +27,7 @@ import { countWithNoun } from '../../text/print/words.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
 import { readLogAsEvidence, type LogLineCounts } from '../../inspect/logs/log-evidence.ts';
 
-export interface LogFileDiagnosisOptions {
+interface LogFileDiagnosisOptions {
   readonly logs: readonly string[];
   readonly audit: AuditLogSource;
   readonly ownNamespace: string;

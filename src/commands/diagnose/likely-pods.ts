@@ -30,7 +30,7 @@ export interface PodSummaryForLogSearch {
 }
 
 /** The pods that hold or have lost a diagnosed lock, each as `NAMESPACE/NAME`, and the namespaces of those locks. */
-export interface CurrentAndFormerHolderPods {
+interface CurrentAndFormerHolderPods {
   readonly losers: readonly string[];
   readonly holders: readonly string[];
   readonly lockNamespaces: readonly string[];

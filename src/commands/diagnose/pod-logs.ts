@@ -34,7 +34,7 @@ const beginningBytes = 128 * 1_024;
 /** LIMIT: the timeout for a pod's log. A kubelet is slow to seek in a long log, and one that is down never answers. */
 const logTimeoutMs = 15_000;
 
-export interface PodLogSearchOptions {
+interface PodLogSearchOptions {
   readonly client: KubeClient;
   /** The namespace that is being diagnosed; null means all namespaces. */
   readonly namespace: string | null;

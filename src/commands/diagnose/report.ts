@@ -41,7 +41,7 @@ import { readLockProblems, findWorkloadsSharingOneLock, withoutRepeats } from '.
 import { readLockSettingsForRemedies } from './live-locks.ts';
 import { buildSplitBrainWritesReport, type SplitBrainWritesReport } from './work.ts';
 
-export interface DiagnoseCommandOptions {
+interface DiagnoseCommandOptions {
   /** The kind, namespace and name of the locks to diagnose. A part that is `?` matches everything. */
   readonly scope: PartialLockName;
   readonly logs: readonly string[];

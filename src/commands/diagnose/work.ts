@@ -15,7 +15,7 @@ import type {
 import { countWithNoun } from '../../text/print/words.ts';
 import { unknownRequester } from '../../inspect/locks/seen-write.ts';
 
-export interface SplitBrainReportOptions {
+interface SplitBrainReportOptions {
   readonly scope: PartialLockName;
   readonly isWanted: (lock: string) => boolean;
   readonly ownNamespace: string;

@@ -7,7 +7,7 @@ import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../cli/loc
 import { renderExplanation, type OutputFormat } from './render.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
-export interface ExplainOptions extends LockArgumentOptions {
+interface ExplainOptions extends LockArgumentOptions {
   /** The namespace in which lockwarden is installed. No policy applies to its locks. */
   readonly lockwardenNamespace: string;
   readonly output: OutputFormat;

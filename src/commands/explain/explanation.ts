@@ -82,7 +82,7 @@ interface ExplainedTakeover {
   readonly onlyIf: readonly string[];
 }
 
-export type ExplainedProtectionGap = ProtectionGap & ProtectionGapDescription;
+type ExplainedProtectionGap = ProtectionGap & ProtectionGapDescription;
 
 interface ExplainedLeaseless extends DurationlessLockHolders {
   /** The holders of a never-expiring lock whose pods have ended, each with the evidence and a remedy. */

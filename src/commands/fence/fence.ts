@@ -16,7 +16,7 @@ import { readFencesFromFiles } from './files.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { manifestFormatters } from '../output/object-printers.ts';
 
-export interface FenceOptions extends KubeconfigFlags {
+interface FenceOptions extends KubeconfigFlags {
   /** The files or folders that contain the LockFence objects; `-` is standard input. */
   readonly files: readonly string[];
   readonly output: string;

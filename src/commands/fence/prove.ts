@@ -20,7 +20,7 @@ import { processIo, type CommandIo } from '../cli/io.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 import { readFencesFromFiles } from './files.ts';
 
-export interface FenceProveOptions extends KubeconfigFlags {
+interface FenceProveOptions extends KubeconfigFlags {
   readonly files: readonly string[];
   /** The URLs of the API servers at which the fences are tested. If empty, the kubeconfig's server is used. */
   readonly server: readonly string[];

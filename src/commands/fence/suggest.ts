@@ -10,7 +10,7 @@ import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../cli/loc
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { auditLogSourceWithProgress } from '../output/audit-logs.ts';
 
-export interface FenceSuggestOptions extends LockArgumentOptions {
+interface FenceSuggestOptions extends LockArgumentOptions {
   /** The audit log that shows which resources the lock's holder writes: a file, or `-` for standard input. */
   readonly auditLog?: string;
 }

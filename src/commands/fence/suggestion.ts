@@ -38,7 +38,7 @@ import { CandidatePodWriteCollector, type CurrentElectionState } from './pod-wri
 import { proposeFenceFromRbacRules } from './writable.ts';
 import type { AuditEvent } from '../../inspect/audit-logs/audit-check.ts';
 
-export interface FenceSuggestion {
+interface FenceSuggestion {
   /** The suggested LockFence. Its enforcement is `Warn`, so it rejects nothing until the user changes that. */
   readonly fence: LockFenceObject;
   /** Notes for the user on the resources that the suggested fence narrows, omits or may have missed, with the reasons. */

@@ -10,7 +10,7 @@ import { parseFlagChoice } from '../cli/choice.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
 
-export interface LintOptions {
+interface LintOptions {
   /** The policy files or folders to check; `-` is standard input. */
   readonly files: readonly string[];
   readonly output: string;

@@ -35,7 +35,7 @@ export function fenceAdviceForSplitBrain(findings: readonly { readonly code: str
     : [];
 }
 
-export interface LockNameWithFindings {
+interface LockNameWithFindings {
   readonly name: string;
   readonly findings: readonly LockFinding[];
 }

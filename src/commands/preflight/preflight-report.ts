@@ -11,7 +11,7 @@ import { countWarnings } from '../../inspect/locks/verdicts.ts';
 import { realPoliciesIn } from '../../inspect/cluster/policies.ts';
 
 /** Where `preflight` got its writes. `from` and `to` are the log's first and last write in Unix milliseconds, or null if it has none. */
-export type PreflightDataSource =
+type PreflightDataSource =
   | {
       readonly kind: 'watch';
       readonly server: string;

@@ -26,7 +26,7 @@ import {
   formatReportTimeToSeconds,
 } from '../output/report-text.ts';
 
-export interface PreflightTableLayout {
+interface PreflightTableLayout {
   /** `-o wide`: whether the table has more columns, and also lists the excluded locks. */
   readonly wide: boolean;
   readonly colour: boolean;

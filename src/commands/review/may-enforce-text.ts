@@ -22,7 +22,7 @@ import {
 import { joinParagraphs } from '../output/report-text.ts';
 import { fenceRejectionsNotShownNote } from './list-text.ts';
 
-export interface EnforcementReadinessLayout {
+interface EnforcementReadinessLayout {
   readonly colour: boolean;
   /** The number of terminal columns that the table must fit into. Null for `-o wide`, which prints all columns in full. */
   readonly width: number | null;

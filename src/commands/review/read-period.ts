@@ -19,7 +19,7 @@ import {
 } from '../../inspect/logs/source.ts';
 import { noSummary, readSummary, SummaryOverlap } from '../../inspect/logs/summary.ts';
 
-export interface LogEntryListeners extends LogListeners {
+interface LogEntryListeners extends LogListeners {
   /**
    * Whether to read only the logs, and not the summary ConfigMap. A timeline needs single records, whereas that ConfigMap has only counts.
    */

@@ -17,7 +17,7 @@ import { serveUi } from '../ui/server.ts';
 import { runServeCommand } from '../serve/serve.ts';
 import { abortOnSignal } from '../cli/signals.ts';
 
-export interface StartCommandOptions extends RawServeFlags {
+interface StartCommandOptions extends RawServeFlags {
   readonly once: boolean;
 }
 

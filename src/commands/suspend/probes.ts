@@ -19,7 +19,7 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { readServerTimeMs } from '../../inspect/cluster/installation.ts';
 import { warningIfForbidden, forEachListedObject } from '../../inspect/cluster/read.ts';
 
-export interface TheftDryRun {
+interface TheftDryRun {
   readonly lock: LockRef;
   readonly request: KubeRequest;
   /** Whether lockwarden would reject this dry-run write, or warn about it, when it is not suspended. */

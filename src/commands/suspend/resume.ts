@@ -8,7 +8,7 @@ import { processIo, type CommandIo } from '../cli/io.ts';
 import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
-export interface ResumeOptions extends KubeconfigFlags {
+interface ResumeOptions extends KubeconfigFlags {
   /** The namespace in which lockwarden is installed. */
   readonly namespace: string;
   readonly timeout: string;

@@ -9,7 +9,7 @@ import { countWithNoun } from '../../text/print/words.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
-export interface SuspendOptions extends KubeconfigFlags {
+interface SuspendOptions extends KubeconfigFlags {
   /** The namespace in which lockwarden is installed. */
   readonly namespace: string;
   readonly reason: string;

@@ -63,7 +63,7 @@ export async function storeSuspension(
   }
 }
 
-export interface SuspensionVerificationResult {
+interface SuspensionVerificationResult {
   /** One message for each part of lockwarden that still rejects writes despite the suspension, or that could not be checked. */
   readonly problems: readonly string[];
   /** The number of dry-run thefts that were allowed, as they should be during a suspension. */

@@ -5,7 +5,7 @@ import { hasTestPassed, type ExecutedTestSteps } from './play.ts';
 import type { Suite } from './suite.ts';
 import { defaultTestNamespace, type Test } from './test-case.ts';
 
-export interface TestRun extends ExecutedTestSteps {
+interface TestRun extends ExecutedTestSteps {
   readonly test: Test;
   /** The factor by which the test's times were multiplied in this run: 1 is real time, and 0.5 is twice as fast. */
   readonly scale: number;

@@ -47,7 +47,7 @@ export interface Suite {
 
 type FileFault = YamlErrorAtPosition & { readonly file: string };
 
-export interface SuiteParseResult {
+interface SuiteParseResult {
   /** The runnable test suite; null if the suite's file or one of its policy files has errors. */
   readonly suite: Suite | null;
   readonly faults: readonly FileFault[];

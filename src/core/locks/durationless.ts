@@ -36,7 +36,7 @@ export interface DurationlessLockRecord {
  */
 export type PodTerminationKind = 'deleted' | 'finished' | 'stopped';
 
-export interface HolderWithTerminatedPod {
+interface HolderWithTerminatedPod {
   readonly lock: LockRef;
   readonly identity: string;
   readonly pod: { readonly namespace: string; readonly name: string };

@@ -85,12 +85,6 @@ export function textAt(value: unknown, ...path: readonly string[]): string {
   return asText(valueAtPath(value, path));
 }
 
-/** The timestamp at a path of keys in nested JSON objects, in Unix milliseconds. Null if it is missing or invalid. */
-export function timeAt(value: unknown, ...path: readonly string[]): number | null {
-  const ms = Date.parse(textAt(value, ...path));
-  return Number.isNaN(ms) ? null : ms;
-}
-
 export function listAt(value: unknown, ...path: readonly string[]): readonly unknown[] {
   return asList(valueAtPath(value, path));
 }

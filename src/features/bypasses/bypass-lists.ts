@@ -10,7 +10,7 @@ import { setInLruMap } from '../../runtime/lru.ts';
 import { webhookBypassRetentionMs, type ReplicaWebhookBypassReport } from './bypasses.ts';
 
 /** A stored write that ended a live lease, and may have bypassed the webhook. It is reported unless some replica has allowed it. */
-export interface SuspectedWebhookBypass {
+interface SuspectedWebhookBypass {
   /** An id for the version of the lock that the write stored. Every replica computes the same id. */
   readonly id: string;
   /** The hash under which a replica would have listed this write if it had allowed the write's admission request. */

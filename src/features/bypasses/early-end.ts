@@ -20,7 +20,7 @@ import {
   type WatchEventArrivalTime,
 } from '../history/watched-write.ts';
 
-export interface EarlyLeaseEnd {
+interface EarlyLeaseEnd {
   readonly change: LeaseEndingWriteKind;
   readonly holder: string;
   /** How much longer the holder's lease would have lasted without the write. */
@@ -35,7 +35,7 @@ export interface EarlyLeaseEnd {
 }
 
 /** One watch event, as the state of the lock before and after the write. A null state means that the object does not exist. */
-export interface LockBeforeAndAfterWrite {
+interface LockBeforeAndAfterWrite {
   readonly before: ObservedStoredLock | null;
   readonly after: LockState | null;
   /**

@@ -57,7 +57,7 @@ interface WrittenLock {
   readonly history: LockLeadershipHistory;
 }
 
-export interface FailedLockRequestInAuditLog extends RequestTimingInAuditLog {
+interface FailedLockRequestInAuditLog extends RequestTimingInAuditLog {
   readonly lock: LockRef;
   readonly client: ClientInAuditLog;
   readonly status: number;

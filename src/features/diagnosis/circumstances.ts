@@ -107,7 +107,8 @@ const backOffMs = 300_000;
  * LIMIT: a quiet cluster has a successful request only every few seconds. So the API server counts as working throughout a lease even if
  * the evidence has a hole this long, or comes this long after the lease.
  */
-export const [holeMinMs, afterLeaseMs] = [3_000, 1_500];
+const holeMinMs = 3_000;
+export const afterLeaseMs = 1_500;
 /** LIMIT: a webhook's own error comes up to 30 s after the request, and a new candidate waits for a lease before it writes. */
 const aftermathMs = 45_000;
 /** LIMIT: the facts to look at before and after a given time. The longest common lease is too short for more of one kind. */

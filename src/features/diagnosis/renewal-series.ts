@@ -10,7 +10,7 @@
  */
 
 /** The finding that `count` processes renew one lock under the same identity, each of them once every `periodMs`. */
-export interface InterleavedRenewingProcesses {
+interface InterleavedRenewingProcesses {
   readonly count: number;
   readonly periodMs: number;
 }

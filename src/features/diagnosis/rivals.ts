@@ -15,15 +15,6 @@ export function isLockSharedByDesign(lock: string): boolean {
   return isIstioLock(ref) || isNodeOrApiServerLease(ref);
 }
 
-/** Returns the workload of the lock's last holder, and another workload that still competes for it; null if none does. */
-export function workloadsCompetingForLock(
-  lock: string,
-  candidates: readonly ElectionCandidatePod[],
-): readonly [string, string] | null {
-  const rivals = rivalsOf(lock, candidates);
-  return rivals && [rivals.leader.workload, rivals.other.workload];
-}
-
 /**
  * Returns the sentence for the finding `two-workloads`, which reports that two workloads compete for one lock. The sentence says "seem to"
  * unless a running pod of the second workload is trying to get the lock.

@@ -13,7 +13,7 @@ import type { HolderFenceQuery, HolderFenceChecker } from './fences.ts';
 import type { FenceCheckResult } from './plan.ts';
 
 /** The state of a healthy holder's pod, and whether a fence would stop that pod. Each is null while unknown. */
-export interface HolderPodAndFenceState {
+interface HolderPodAndFenceState {
   readonly report: PodProcessStatus | null;
   readonly fencing: FenceCheckResult | null;
 }
@@ -25,7 +25,7 @@ interface CachedSurvey {
   dueAt: number;
 }
 
-export interface HolderPodAndFenceCacheOptions {
+interface HolderPodAndFenceCacheOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly logger: Logger;

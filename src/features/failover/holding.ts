@@ -25,7 +25,7 @@ export interface CoveredLock {
   declaration: HolderDeclaredDead | null;
 }
 
-export interface HolderRenewalTiming {
+interface HolderRenewalTiming {
   /** The lock as it was stored by its holder's last renewal. */
   readonly renewed: ObservedStoredLock;
   readonly rhythm: RecentRenewalIntervals;

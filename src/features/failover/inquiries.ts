@@ -22,7 +22,7 @@ import type { LateHolderInvestigation } from './holding.ts';
 import type { DeadHolderEvidence, DeadHolderEvidenceKind } from './plan.ts';
 import { renewsRarely } from './rhythm.ts';
 
-export interface DeadHolderEvidenceCollectorOptions {
+interface DeadHolderEvidenceCollectorOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly sleep: Sleep;

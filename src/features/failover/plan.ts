@@ -37,7 +37,7 @@ export const emptyDeadHolderEvidence: DeadHolderEvidence = {
   isInCrowd: false,
 };
 
-export interface EarlyReleasePlanInput extends DeadHolderEvidence {
+interface EarlyReleasePlanInput extends DeadHolderEvidence {
   readonly deadHolder: DeadHolderSettings;
   /** The holder's pod, which lockwarden saw take the lock or has found from the holder's identity; null if unknown. */
   readonly pod: PodRef | null;

@@ -20,7 +20,7 @@ export interface ConsecutiveReadsWithoutRenewal {
 }
 
 /** One read of a lock from etcd that showed no new renewal. Times are on the monotonic clock. */
-export interface LockReadWithoutRenewal {
+interface LockReadWithoutRenewal {
   readonly sentAt: number;
   readonly answeredAt: number;
   /** When the watch last showed a write to any Lease, which proves that etcd accepted writes at that time. */

@@ -21,7 +21,7 @@ import { earlyReleaseStopConfigMapName } from './stop.ts';
  * How the attempt to release a late holder's lock ended. `recorded`: the policy only asks for a log line. `unproven`: the lease expired
  * first. `wrong`: a holder that was declared dead wrote again.
  */
-export type EarlyReleaseOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
+type EarlyReleaseOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
 
 export interface DeadHolderLockReleaserOptions extends EarlyReleaseBlockersOptions {
   readonly sleep: Sleep;

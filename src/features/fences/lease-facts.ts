@@ -30,13 +30,13 @@ export interface FenceLockHolder {
   readonly expiredRenewal?: string | undefined;
 }
 
-export interface UnexpiredLease {
+interface UnexpiredLease {
   readonly name: string;
   readonly identity: string;
 }
 
 /** The evidence for a lease's age: when a watch showed its last renewal, and bounds on the API server's current time. */
-export interface LeaseAgeEvidence {
+interface LeaseAgeEvidence {
   readonly observation: RenewalObservation | null;
   readonly now: Interval | null;
 }

@@ -10,7 +10,7 @@ import { lockFenceKindDefinition, type LockFence } from './api.ts';
 
 const schema = jsonSchemaOfKind(lockFenceKindDefinition);
 
-export type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly ErrorAtFieldPath[] };
+type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly ErrorAtFieldPath[] };
 
 /** Parses the LockFences in a YAML file, also those inside Lists. Other objects are skipped. */
 export function readFences(

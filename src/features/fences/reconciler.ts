@@ -44,14 +44,14 @@ import {
  * Why all fences reject nothing at present. `Suspended`: an administrator has suspended lockwarden, which the API server notices by itself.
  * `TurnedOff`: the webhook configuration was deleted, so lockwarden rewrites all fences to only audit.
  */
-export type FencesDisabledReason = keyof typeof stopMessages;
+type FencesDisabledReason = keyof typeof stopMessages;
 
 const stopMessages = {
   Suspended: 'lockwarden is suspended, so the fence rejects nothing',
   TurnedOff: 'lockwarden’s webhook configuration is deleted, so the fence only audits',
 };
 
-export interface FenceReconcilerOptions {
+interface FenceReconcilerOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   /** The API server's time, in Unix milliseconds; null: not known yet. */

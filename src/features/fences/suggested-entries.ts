@@ -9,7 +9,7 @@ export interface FenceProposal {
   readonly notes: readonly string[];
 }
 
-export interface ResourceToFence {
+interface ResourceToFence {
   readonly apiGroup: string;
   readonly resource: string;
   /** If set, the suggested fence covers the resource only in this namespace. */

@@ -31,7 +31,7 @@ export function lintOverriddenValuesForLock(
  *
  * @param all the ClusterLockPolicies, and the LockPolicies of the policy's namespace. Another version of `policy` in this list is ignored
  */
-export function* lintAgainstOtherPolicies(
+function* lintAgainstOtherPolicies(
   policy: Policy,
   all: readonly Policy[],
   context: LintContext,

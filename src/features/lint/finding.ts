@@ -4,7 +4,7 @@ import { nearestName } from '../../text/input/nearest.ts';
 import type { YamlFieldPath, LineAndColumn } from '../../text/input/yaml.ts';
 
 /** How serious a lint finding is. With an error, the policy does not do what it says. A warning may be intentional. */
-export type Severity = 'error' | 'warning';
+type Severity = 'error' | 'warning';
 
 /** The rules of `lockwarden lint` and their severities. Do not rename a rule: people search for the name in the output. */
 export const lintRules = {

@@ -26,12 +26,12 @@ import { isPolicy, lintDroppedNamespace, readPolicy, type PolicyFromFile } from 
 import { lintMisspeltCandidates } from './subjects.ts';
 
 /** The result of linting policy files: the findings, sorted by file and line, and the number of policies that were checked. */
-export interface LintResult {
+interface LintResult {
   readonly findings: readonly LintFinding[];
   readonly policies: number;
 }
 
-export interface PoliciesLoadedFromFiles {
+interface PoliciesLoadedFromFiles {
   readonly store: PolicyStore;
   /** The loaded policies that have a `namespaceSelector`. Labels are known only for the Namespaces that the files define. */
   readonly byLabels: readonly PolicyRef[];

@@ -20,7 +20,7 @@ import type { LintRemark } from './finding.ts';
 /** The values in which to look for a setting that a rule requires: those of one policy, or a lock's effective settings. */
 type Given = Pick<Policy, 'layer' | 'conditions'> & { readonly kinds: readonly LockKind[] };
 
-export interface SettingRequiredByRule {
+interface SettingRequiredByRule {
   /** Whether the values include the setting that the rule needs. Undefined if they leave that field to other policies. */
   readonly isMet: (given: Given, wanted: Enforcement) => boolean | undefined;
   readonly isMetByDefault?: true;

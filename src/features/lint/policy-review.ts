@@ -25,7 +25,7 @@ import type { PolicyWarnings } from '../../webhook/judge/handler.ts';
 import type { AdmissionRequest } from '../../webhook/judge/review.ts';
 
 /** What a replica knows about the cluster, for warning of mistakes in a policy that is being written. */
-export interface ClusterStateForPolicyWarnings {
+interface ClusterStateForPolicyWarnings {
   readonly store: PolicyStore;
   readonly ownNamespace: string;
   readonly monotonicMs: () => number;

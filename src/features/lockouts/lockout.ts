@@ -48,7 +48,7 @@ export const lockoutSchema = z.object({
 export type Lockout = z.infer<typeof lockoutSchema>;
 
 /** A holder's recent activity, which shows whether it is still working while candidates are rejected. */
-export interface HolderRenewalHistory {
+interface HolderRenewalHistory {
   readonly renewTimes: RecentRenewTimesByHolder;
   /** For how long candidates have been rejected without any write to the lock being stored. */
   readonly unchangedMs: number;

@@ -52,7 +52,7 @@ export interface LockCountPerDeadHolderAction {
   readonly locks: number;
 }
 
-export interface HolderReelectionProblems {
+interface HolderReelectionProblems {
   /** A message for each lock whose current holder would be rejected if it tried to acquire the lock again. */
   readonly refused: readonly string[];
   /**

@@ -10,7 +10,7 @@ import { readApiConnectionLimits, readApiLimits } from './limits.ts';
 import { readApiResourceNames } from './query.ts';
 import { StatusError } from './status-error.ts';
 
-export interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits'> {
+interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits'> {
   readonly connectionMetrics: WebhookMetrics;
 }
 

@@ -7,7 +7,7 @@ import { isQuotedRenewTimeStale } from '../../webhook/registration/stale-view.ts
 import { frozenLeaseViewsMax, type CachedHeartbeatRenewTime } from '../../webhook/heartbeat/frozen-view.ts';
 import { heartbeatLeaseDurationSeconds } from '../../webhook/heartbeat/heartbeat-record.ts';
 
-export interface LeaseCacheProbeRound {
+interface LeaseCacheProbeRound {
   /** When this round of checks for stale Lease caches in API servers began, on the monotonic clock. */
   readonly at: number;
   /** The renewTime of lockwarden's heartbeat Lease before this round. An API server with an earlier time has a stale cache. */

@@ -10,7 +10,7 @@ import { mildestSettingsOf, sortedUnion, type StandInNamespaceCoverage } from '.
 export type EnforcedSettingsForNamePattern = (pattern: string) => Settings | undefined;
 
 /** The lock name patterns in the policies of one namespace, sorted by whether the stand-in must protect their locks. */
-export interface LockNamePatternsByCoverage {
+interface LockNamePatternsByCoverage {
   /** The lock name patterns for which the policies reject early takeovers. */
   readonly guarded: readonly string[];
   /** The settings for each lock name pattern that is protected against early takeovers, and for their intersections. */

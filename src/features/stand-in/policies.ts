@@ -51,7 +51,7 @@ import type { StandInScope } from './scope.ts';
 import { heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
 import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
 
-export interface StandInOptions {
+interface StandInOptions {
   readonly scope: StandInScope;
   readonly ownNamespace: string;
   /** The user name under which lockwarden calls the API server. Only this user may write the heartbeat Lease. */

@@ -34,7 +34,7 @@ import { standInScopeFromPolicies } from './scope-of-policies.ts';
 import { RateLimitedPolicyComputation } from '../../policy/derived.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 
-export interface StandInReconcilerOptions {
+interface StandInReconcilerOptions {
   readonly config: {
     readonly namespace: string;
     readonly standIn: boolean;

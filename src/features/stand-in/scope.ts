@@ -33,7 +33,7 @@ export interface StandInNamespaceCoverage extends StandInSettings {
   readonly overrides?: readonly LockNameSettingsOverride[];
 }
 
-export interface NamespacesWithSameCoverage {
+interface NamespacesWithSameCoverage {
   readonly coverage: StandInNamespaceCoverage;
   readonly namespaces: readonly string[];
 }

@@ -125,7 +125,7 @@ export function isWholePeriodCovered({ seen, gaps }: ReportTimeCoverage): boolea
 type Times = Readonly<Record<'from' | 'to', string>>;
 
 /** The key `coverage` in JSON output: which parts of a report's period records cover. Times are RFC 3339. */
-export interface ReportTimeCoverageJson extends Times {
+interface ReportTimeCoverageJson extends Times {
   readonly complete: boolean;
   readonly seenMs: number;
   readonly seen: readonly Times[];

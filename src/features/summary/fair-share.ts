@@ -3,7 +3,7 @@
  * own rows.
  */
 
-export interface ActivitySummaryRowOwner {
+interface ActivitySummaryRowOwner {
   readonly namespace: string;
   readonly lock: string;
   readonly lastMs: number;

@@ -18,11 +18,11 @@ import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } fr
  * - `unfinished`: the event is from a stage before ResponseComplete, which has its own event.
  * - `conflict`, `refusedByLockwarden`, `refusedByOthers`: the write failed.
  */
-export type AuditEventSkipReason =
+type AuditEventSkipReason =
   'notEvents' | 'other' | 'unfinished' | 'conflict' | 'refusedByLockwarden' | 'refusedByOthers';
 
 /** A write to a lock whose object is not in the audit log, because the audit level is too low or the event was truncated. */
-export interface WriteLoggedWithoutContent {
+interface WriteLoggedWithoutContent {
   readonly shows: 'nothing';
   /** The resource of the write and the audit level at which it was logged, for example `leases at Metadata`. */
   readonly loggedAs: string;
@@ -196,7 +196,7 @@ function lockOf(event: AuditEvent, kind: LockKind, object: JsonObject | null): L
 }
 
 /** Parses an audit timestamp to fractional Unix milliseconds, because two writes may arrive in the same one. Null if it is invalid. */
-export function parseAuditTimestampMs(text: string): MonotonicMs | null {
+function parseAuditTimestampMs(text: string): MonotonicMs | null {
   const ms = millisecondsOf(text);
   if (ms === null) return null;
   const fraction = /\.\d+/.exec(text)?.[0] ?? '0';

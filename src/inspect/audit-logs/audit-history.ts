@@ -25,7 +25,7 @@ import type { AuditEvent } from './audit-check.ts';
 import { extractLockWritesFromAuditEvent, type AuditLoggedLockWrite } from './audit-event.ts';
 import { lockStateAfterWrite, type KnownLockState } from '../locks/seen-write.ts';
 
-export interface LockHistoryFromAuditLog {
+interface LockHistoryFromAuditLog {
   readonly lock: LockRef;
   /** The lock's unique name, in the form `lease/NAMESPACE/NAME`. */
   readonly key: string;
@@ -37,7 +37,7 @@ export interface LockHistoryFromAuditLog {
 }
 
 /** One write from an audit log, together with the history of its lock, which already includes that write. */
-export interface AuditedWriteWithLockHistory {
+interface AuditedWriteWithLockHistory {
   readonly followed: LockHistoryFromAuditLog;
   readonly write: LockWriteEvent;
 }

@@ -39,7 +39,7 @@ export class UnparsedAuditLine {
 /** An audit event to be sorted. If it is parsed, its timestamps must be in the API server's format, so that they sort as strings. */
 export type AuditEventOrUnparsedLine = AuditEvent | UnparsedAuditLine;
 
-export interface SortedAuditEventCallbacks {
+interface SortedAuditEventCallbacks {
   readonly parse: (text: string, lineNumber: number) => readonly AuditEvent[];
   readonly onEvent: (event: AuditEvent) => void;
   readonly onRepeated: () => void;

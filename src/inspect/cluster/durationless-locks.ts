@@ -25,7 +25,7 @@ import { forEachListedObject, type ClientAndNamespaces } from './read.ts';
 import type { BestEffortClusterReader } from './reading.ts';
 
 /** The inputs, besides the lock object, for checking whether the holder of a lock without a lease duration still runs. */
-export interface DurationlessLockInputs {
+interface DurationlessLockInputs {
   /** The pod that lockwarden's replicas saw acquire this Lease, or null. */
   holderPodOf(lock: LockRef): PodRef | null;
   /** The API server's current time, in Unix milliseconds. */

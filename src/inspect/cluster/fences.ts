@@ -28,7 +28,7 @@ import {
 import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
 import type { FetchedLockWithHolder } from './one-lock.ts';
 
-export interface AdmissionPolicies {
+interface AdmissionPolicies {
   readonly policies: readonly AdmissionPolicy[];
   readonly bindings: readonly AdmissionPolicyBinding[];
 }

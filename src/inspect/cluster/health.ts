@@ -89,7 +89,7 @@ export type StandInState =
  * A reason why the protection that a command derives from lockwarden's objects may be wrong, such as a denied read. `Unreported`: no
  * replica has written a status report lately.
  */
-export interface ProtectionUnknownReason {
+interface ProtectionUnknownReason {
   readonly kind: 'Denied' | 'ReadFailed' | 'Unreported' | 'ReplicaFails';
   readonly why: string;
 }

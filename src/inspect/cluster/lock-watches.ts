@@ -22,7 +22,7 @@ export const silentLogger: Logger = { info: () => undefined, warn: () => undefin
 /** LIMIT: a watch counts as up to date this long after it has reconnected, because the API server sends the missed events at once. */
 const catchUpMs = 2_000;
 
-export interface LockWatchEventReceiver {
+interface LockWatchEventReceiver {
   /** The store that receives the listed locks, and samples of the API server's time. */
   readonly locks: LockHistoryStore;
   /** The collector for locks that have no lease duration. Absent if the caller does not need those locks. */

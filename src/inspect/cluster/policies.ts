@@ -167,7 +167,7 @@ export function lacksPermissionToReleaseLocks({ statuses }: LoadedPolicies, name
   return statuses.some(({ releaseDeniedIn }) => releaseDeniedIn.includes(namespace));
 }
 
-export interface ReportedPolicyStatus {
+interface ReportedPolicyStatus {
   readonly policy: string;
   readonly owner: Owner | null;
   readonly createdMs: number | null;

@@ -32,7 +32,7 @@ import {
   type ClusterSnapshot,
 } from './snapshot.ts';
 
-export type SnapshotLockDetails = Pick<ClusterSnapshot, 'lockLimits' | 'context' | 'findings'>;
+type SnapshotLockDetails = Pick<ClusterSnapshot, 'lockLimits' | 'context' | 'findings'>;
 
 /**
  * LIMIT: the ServiceAccounts of at most this many holders are read, because each takes a request. For further locks, any exempt

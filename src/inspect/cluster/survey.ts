@@ -19,7 +19,7 @@ import type { LockRow } from './rows/lock-rows.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
 /** A group of locks that can all be stolen for the same reason. Its text is worded for the first lock of the group. */
-export interface StealableLockGroup extends ProtectionGapDescription {
+interface StealableLockGroup extends ProtectionGapDescription {
   readonly cause: ProtectionGap['cause'];
   readonly locks: readonly string[];
 }

@@ -36,7 +36,7 @@ const findingsEveryMs = 30_000;
 /** LIMIT: after a lease has expired, the search must tell an outage from an abandoned lock before `expired` is reported. */
 const afterExpiryMs = 3_000;
 
-export interface ClusterWatchOptions {
+interface ClusterWatchOptions {
   /** How often to read again the objects that show lockwarden's health. */
   readonly objectsEveryMs: number;
   /** Called for each write to a lock. It must apply the write to the snapshot's lock store, because the watch does not. */

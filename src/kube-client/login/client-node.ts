@@ -27,7 +27,7 @@ import {
 } from './kubeconfig-fields.ts';
 
 /** The selected kubeconfig context with its cluster and user, as written except that file paths are absolute. */
-export interface SelectedKubeconfigContext {
+interface SelectedKubeconfigContext {
   readonly name: string;
   readonly context: ContextEntry;
   readonly cluster: ClusterEntry;

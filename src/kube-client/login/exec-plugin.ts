@@ -20,7 +20,7 @@ export interface ExecPlugin {
 }
 
 /** The status of an ExecCredential: a token, or a certificate and its key as PEM. */
-export interface PluginCredential {
+interface PluginCredential {
   readonly token: string;
   readonly clientCertificateData: string;
   readonly clientKeyData: string;

@@ -6,14 +6,14 @@
 import { stripVTControlCharacters } from 'node:util';
 import { isObject, parseJson, type JsonObject } from '../../core/locks/json.ts';
 
-export interface JsonLogRecord {
+interface JsonLogRecord {
   readonly value: JsonObject;
   /** The nearest timestamp outside the JSON record, as a log shipper or container runtime adds it, in RFC 3339. Empty if there is none. */
   readonly writtenAt: string;
 }
 
 /** The JSON log records in a text, or `torn` if it has only truncated JSON, or `none` if it has no matching record. */
-export type JsonRecordSearchResult = readonly JsonLogRecord[] | 'torn' | 'none';
+type JsonRecordSearchResult = readonly JsonLogRecord[] | 'torn' | 'none';
 
 /**
  * Finds the JSON objects in a text that the predicate `isRecord` accepts, however deeply they are wrapped. `onSkipped` receives the text

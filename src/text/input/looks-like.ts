@@ -3,7 +3,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { usageError } from '../../runtime/errors.ts';
 import type { SourceFile } from './manifests.ts';
 
-export type ExpectedLogKind = 'an audit log of an API server' | 'a log of lockwarden';
+type ExpectedLogKind = 'an audit log of an API server' | 'a log of lockwarden';
 
 interface Format {
   readonly pattern: RegExp;

@@ -7,7 +7,7 @@ export function parseNumberOrNumericText(value: unknown): number | null {
   return typeof number === 'number' && Number.isFinite(number) ? number : null;
 }
 
-export interface NormalizedTimestamp {
+interface NormalizedTimestamp {
   /** The time as in the API server's audit log: RFC 3339 in UTC, with six fractional digits. Such strings sort in time order. */
   readonly text: string;
   /** Whether the original timestamp had no time zone, so that UTC was assumed. */

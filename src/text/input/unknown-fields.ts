@@ -3,7 +3,7 @@ import type { JsonSchema } from './json-schema.ts';
 import { didYouMean } from './nearest.ts';
 import type { YamlFieldPath, ErrorAtFieldPath } from './yaml.ts';
 
-export interface UnknownField {
+interface UnknownField {
   readonly path: YamlFieldPath;
   /** The unused field names that the schema allows beside the unknown field, as candidates for a "did you mean" hint. */
   readonly free: readonly string[];

@@ -86,8 +86,7 @@ const foundMark = 'found:';
  * The result of parsing one lock's line in the ConfigMap that replicas share. `foreign`: a newer lockwarden release wrote the line, which
  * must be left unchanged. `broken`: the line is invalid.
  */
-export type ParsedLockFactsLine =
-  { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
+type ParsedLockFactsLine = { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
 
 /**
  * Keeps those records of a lock's holder pods and last deletion that fit the size limits of its line in the ConfigMap that replicas share.

@@ -31,12 +31,8 @@ const bytesMax = 512 * 1024;
 const unknownLockGraceMs = 60_000;
 
 const namePrefix = 'lockwarden-facts-';
+/** Earlier releases find these ConfigMaps by their labels. */
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'facts' };
-
-/** The label selector by which earlier lockwarden releases find the ConfigMaps that replicas share (`lockwarden-facts-NN`). */
-export const factsConfigMapLabelSelector = Object.entries(labels)
-  .map((each) => each.join('='))
-  .join(',');
 
 /**
  * Describes the watch on the ConfigMaps `lockwarden-facts-NN`. They are recognised by name, because a mutating webhook may replace their

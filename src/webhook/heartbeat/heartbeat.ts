@@ -63,12 +63,12 @@ import { outageLogFields } from './outage-report.ts';
  * The proof, from a dry-run theft, that the API server has called the webhook. Both times are lower bounds on the moment of that call.
  * `serverAt` is by the API server's clock, and may be a second too early.
  */
-export interface ProofThatWebhookWasCalled {
+interface ProofThatWebhookWasCalled {
   readonly serverAt: number;
   readonly sentAt: MonotonicMs;
 }
 
-export interface HeartbeatLeaseRenewerOptions {
+interface HeartbeatLeaseRenewerOptions {
   readonly config: { readonly namespace: string; readonly replicaName: string };
   readonly controls?: { readonly isTurnedOff: boolean };
   readonly memories: LockMemories;

@@ -22,12 +22,12 @@ import type { Readiness } from './readiness.ts';
 import { errorResponse } from '../judge/response.ts';
 
 /** The served certificate: the chain (leaf first) and the leaf's private key, both PEM. */
-export interface ServedCertificate {
+interface ServedCertificate {
   readonly certPem: string;
   readonly keyPem: string;
 }
 
-export interface HttpsOptions {
+interface HttpsOptions {
   readonly handler: RequestListener;
   readonly limits: ConnectionLimits;
   readonly metrics: WebhookMetrics;
@@ -43,7 +43,7 @@ export interface HttpsOptions {
   readonly onUnauthenticated?: (code: string) => void;
 }
 
-export interface ConnectionDrainTimes {
+interface ConnectionDrainTimes {
   /**
    * The minimum time for which a stopping listener keeps accepting connections. Callers go on opening new connections until this replica is
    * removed from the Service's Endpoints.

@@ -1,5 +1,5 @@
 /** The conditions that must all hold before `/readyz` reports the replica as ready for webhook calls. */
-export type ReadinessCondition = 'certificate' | 'caches' | 'webhook' | 'serving';
+type ReadinessCondition = 'certificate' | 'caches' | 'webhook' | 'serving';
 
 /**
  * The checks that `/readyz` lists for information, but that never make the replica unready. Their failures, such as API servers that cannot
@@ -9,13 +9,13 @@ export type ReadinessCondition = 'certificate' | 'caches' | 'webhook' | 'serving
 export type InformationalReadyzCheck = 'election' | 'webhook' | 'canary' | 'watch' | 'suspension';
 
 /** The state of one readiness condition. `/readyz` prints `why` after the condition's name. */
-export interface ReadinessState {
+interface ReadinessState {
   readonly name: ReadinessCondition;
   readonly ready: boolean;
   readonly why: string;
 }
 
-export interface InformationalReadyzResult {
+interface InformationalReadyzResult {
   readonly name: InformationalReadyzCheck;
   readonly fine: boolean;
   readonly why: string;

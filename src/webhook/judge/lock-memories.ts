@@ -51,14 +51,14 @@ export function lockCountThatFitsInHeap(heapBytesMax: number): number {
   return Math.min(locksMax, Math.floor((heapShare * heapBytesMax) / lockBytes));
 }
 
-export interface LockMemoriesOptions {
+interface LockMemoriesOptions {
   readonly locksMax?: number;
   /** Whether a lock is a kubelet's node Lease. Those have a separate watch, which may never be started. */
   readonly isNodeLease?: (lock: LockRef) => boolean;
 }
 
 /** The locks that one watch covers: the kubelets' node Leases, or all other locks of one kind. */
-export type LockWatchGroup = LockKind | 'NodeLease';
+type LockWatchGroup = LockKind | 'NodeLease';
 
 export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   readonly pauses = new ProcessPauseDetector();

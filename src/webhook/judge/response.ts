@@ -16,7 +16,7 @@ export interface AdmissionReviewResponse {
 }
 
 /** The metav1.Status in the response to a rejected admission request, which the API server passes on to the client. */
-export interface ResponseStatus {
+interface ResponseStatus {
   readonly status: 'Failure';
   readonly message: string;
   readonly reason: string;
@@ -27,7 +27,7 @@ export interface ResponseStatus {
  * The optional parts of an admission response. Warnings reach the client (kubectl prints them). Audit annotations go into the audit log
  * under `<webhook name>/<key>`, so their keys must be qualified names without a slash.
  */
-export interface WarningsAndAuditAnnotations {
+interface WarningsAndAuditAnnotations {
   readonly warnings?: readonly string[];
   readonly auditAnnotations?: Readonly<Record<string, string>>;
 }

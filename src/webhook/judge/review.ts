@@ -24,7 +24,7 @@ import {
 } from './bounds.ts';
 
 /** Group and version of a kind or resource; the core group is the empty string. */
-export interface GroupVersion {
+interface GroupVersion {
   readonly group: string;
   readonly version: string;
 }
@@ -43,7 +43,7 @@ export interface AdmissionRequest extends LockAdmissionRequest {
  * The result of parsing an AdmissionReview: its request, or an error. In an error, `status` is the HTTP code (400, 413), `uid` is empty if
  * none was found, and `message` is a sentence for the sender.
  */
-export type ParsedReview =
+type ParsedReview =
   | { readonly ok: true; readonly request: AdmissionRequest }
   | { readonly ok: false; readonly uid: string; readonly status: number; readonly message: string };
 

@@ -31,7 +31,7 @@ const keys = { by: 'lockwarden.dev/by', reason: 'lockwarden.dev/reason', until: 
 /** LIMIT: the longest user name and reason of a suspension, so that both fit into the note of one Event. */
 export const suspensionTextLengthMax = 256;
 
-export const suspensionRoleBindingTypeMeta = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
+const suspensionRoleBindingTypeMeta = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
 
 export function suspensionRoleBindingPlace(namespace: string): ObjectApiLocation<RoleBinding> {
   return { ...roleBindings, namespace, name: suspensionRoleBindingName };

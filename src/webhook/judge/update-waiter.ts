@@ -29,7 +29,7 @@ const waitMs = admissionLookupDeadlineMs - 100;
 const namespaceBytesMax = 4 * 1024 * 1024;
 const reviewBytesMin = namespaceBytesMax / 128;
 
-export interface LockUpdateWaiterDependencies {
+interface LockUpdateWaiterDependencies {
   readonly memories: Pick<LockMemories, 'factsFor' | 'memoryOf' | 'isWatched' | 'follow'>;
   readonly clock: MonotonicClock;
   readonly sleep: Sleep;

@@ -28,7 +28,7 @@ export interface RecordListener {
   changed(namespace: string, atMs: number): void;
 }
 
-export interface AdmissionDecisionReporterOptions {
+interface AdmissionDecisionReporterOptions {
   readonly instance: string;
   readonly clock: MonotonicClock;
   readonly sleep: Sleep;

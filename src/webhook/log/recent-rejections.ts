@@ -25,7 +25,7 @@ export interface RecentRejectionsFilter {
 }
 
 /** One page of the recent violations that lockwarden's HTTP read API lists, newest first. */
-export interface RecentRejectionsPage {
+interface RecentRejectionsPage {
   readonly rejections: readonly RecentRejection[];
   /** The value to pass as the filter's `before` to get the next page of violations; null on the last page. */
   readonly next: number | null;

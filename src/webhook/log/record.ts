@@ -31,7 +31,7 @@ export const holderChangedLogMessage = 'lock changed hands';
 /** The message of the first line that a lockwarden replica logs, which marks the start of its process in a log. */
 export const processStartLogMessage = 'health port listening';
 
-export interface AdmissionRequestMetadata {
+interface AdmissionRequestMetadata {
   readonly reviewUid: string;
   readonly instance: string;
   /** When the replica checked the admission request, in Unix milliseconds. */

@@ -5,7 +5,7 @@ import { lockKinds, type LockWrite } from '../../core/lock.ts';
 import { allViolationReasons } from '../../core/reasons.ts';
 import { initCounterSeriesAtZero, type MetricRegistry } from './registry.ts';
 
-export interface DecisionMetrics {
+interface DecisionMetrics {
   record(write: LockWrite, decision: Decision, tookMs: number): void;
 }
 

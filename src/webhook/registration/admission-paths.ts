@@ -5,7 +5,7 @@ import {
   mutatingAdmissionPolicies,
   mutatingAdmissionPolicyBindings,
 } from '../../kube-client/resources.ts';
-import { collectionPath, objectPath, type ObjectApiLocation } from '../../kube-client/paths.ts';
+import type { ObjectApiLocation } from '../../kube-client/paths.ts';
 import type { AdmissionPolicy, AdmissionPolicyBinding, KubeObject } from '../../kube-client/objects.ts';
 
 /**
@@ -30,16 +30,8 @@ export function admissionObjectPlaceOf(object: AdmissionObject): ObjectApiLocati
   return { name: metadataNameOf(object), ...(isAdmissionPolicy(object) ? policies : bindings) };
 }
 
-export function admissionCollectionPathOf(object: AdmissionObject): string {
-  return collectionPath(admissionObjectPlaceOf(object));
-}
-
 export function metadataNameOf(object: KubeObject): string {
   return object.metadata?.name ?? '';
-}
-
-export function admissionObjectPathOf(object: AdmissionObject): string {
-  return objectPath(admissionObjectPlaceOf(object));
 }
 
 /** The object's name as `kubectl` takes it: `validatingadmissionpolicy/lockwarden-switch`. */

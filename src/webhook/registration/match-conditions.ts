@@ -29,7 +29,7 @@ import {
 } from './lease-cel.ts';
 import { isLockwardenSuspendedCel } from './suspension.ts';
 
-export interface MatchCondition {
+interface MatchCondition {
   readonly name: string;
   readonly expression: string;
 }

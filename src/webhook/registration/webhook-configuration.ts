@@ -1,5 +1,4 @@
 /** Builds the desired ValidatingWebhookConfiguration. */
-import { collectionPath, objectPath } from '../../kube-client/paths.ts';
 import type {
   LabelSelector,
   ResourceRule,
@@ -25,8 +24,6 @@ import { hasSuspensionCheck } from './suspension.ts';
 
 export const ownWebhookConfigurationName = 'lockwarden';
 export const webhookConfigurationPlace = { ...webhookConfigurations, name: ownWebhookConfigurationName };
-export const webhookConfigurationsApiPath = collectionPath(webhookConfigurationPlace);
-export const ownWebhookConfigurationApiPath = objectPath(webhookConfigurationPlace);
 export const canaryLeaseWebhookName = 'canary.lockwarden.dev';
 /**
  * The name of an extra fail-closed webhook, which exists only to make the API server say why a call of lockwarden failed. It is used if the

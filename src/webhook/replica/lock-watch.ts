@@ -35,7 +35,7 @@ const limitAdvice =
   'the quietest locks are forgotten, and checked only with the times in their managedFields: a higher memory limit makes room for more (docs/performance.md)';
 
 /** Receives a watch event about a lock. If `isDeleted` is true, `state` is the lock's last state before the deletion. */
-export type LockEventListener = (
+type LockEventListener = (
   lock: LockRef,
   before: ObservedStoredLock | null,
   state: LockState,

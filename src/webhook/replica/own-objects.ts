@@ -47,7 +47,7 @@ const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
   ),
 ]);
 
-export interface OwnObjectRequest {
+interface OwnObjectRequest {
   readonly task: ReplicaTask;
   /**
    * The object and the kind of request, such as `leases/lockwarden write`. Failures are tracked separately for each, so that a read that

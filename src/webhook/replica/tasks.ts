@@ -60,7 +60,7 @@ export function failedTaskTraitsOf({ task }: ReplicaTaskFailure): TaskTraits {
     : { words: `do its task ${printable(task, 64)}` };
 }
 
-export function failureWeakensProtection(failure: ReplicaTaskFailure): boolean {
+function failureWeakensProtection(failure: ReplicaTaskFailure): boolean {
   const { opens, outdatesSettings = false } = failedTaskTraitsOf(failure);
   return opens !== undefined || outdatesSettings;
 }

@@ -5,11 +5,11 @@ import { createKubeClient, type KubeClient } from '../../../src/kube-client/clie
 import { kubeConfigWithToken } from '../../../src/kube-client/login/identity.ts';
 import { isObject, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { leaseWatchAnchorObjects } from '../../../src/webhook/registration/anchors.ts';
-import { admissionCollectionPathOf } from '../../../src/webhook/registration/admission-paths.ts';
 import type { LockFence } from '../../../src/features/fences/api.ts';
 import { fencePolicyAndBindings } from '../../../src/features/fences/objects.ts';
 import { failureOf, microTime, Namespace } from '../../unit/kube-client/support/cluster.ts';
 import { allPermissions, createTestNamespace, type TestNamespace } from '../../support/identities.ts';
+import { admissionCollectionPathOf } from '../../support/paths.ts';
 
 /** Pods of a Deployment `operator`. */
 export const podNames = ['operator-7d4b9c8f6d-x2x4z', 'operator-7d4b9c8f6d-b5n6m'] as const;

@@ -2,8 +2,8 @@
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { ownWebhookConfigurationApiPath } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { getText } from './https.ts';
+import { ownWebhookConfigurationApiPath } from '../../support/paths.ts';
 
 /** The port of the read API, and its CA as PEM text. */
 export interface ReadApi {

@@ -2,11 +2,7 @@
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { readOwnUsername } from '../../../src/kube-client/own-user.ts';
-import {
-  admissionCollectionPathOf,
-  isAdmissionPolicy,
-  admissionObjectPathOf,
-} from '../../../src/webhook/registration/admission-paths.ts';
+import { isAdmissionPolicy } from '../../../src/webhook/registration/admission-paths.ts';
 import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { standInObjects } from '../../../src/features/stand-in/policies.ts';
 import type { StandInScope } from '../../../src/features/stand-in/scope.ts';
@@ -14,6 +10,7 @@ import { standInScopeFromPolicies } from '../../../src/features/stand-in/scope-o
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { microTime, Namespace } from '../../unit/kube-client/support/cluster.ts';
 import { ownNamespace } from './requests.ts';
+import { admissionObjectPathOf, admissionCollectionPathOf } from '../../support/paths.ts';
 
 export { ownNamespace };
 

@@ -4,12 +4,13 @@ import { z } from 'zod';
 import { clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../../src/policy/api.ts';
 import { buildCrd } from '../../../tools/schemas/crd.ts';
 import type { JsonSchema } from '../../../src/text/input/json-schema.ts';
-import { editorSchemaOf, structuralSchemaOf } from '../../../src/policy/json-schema.ts';
+import { editorSchemaOf } from '../../../src/policy/json-schema.ts';
 import { parsePolicy } from '../../../src/policy/policy.ts';
 import { generated } from '../../../tools/generate.ts';
 import { files, read } from '../style/tree.ts';
 import { cluster, lock, storeWith, team } from '../../unit/policy/policies.ts';
 import { rejections } from '../../unit/policy/rejections.ts';
+import { structuralSchemaOf } from '../../../tools/schemas/structural.ts';
 
 const kinds = [lockPolicyKindDefinition, clusterLockPolicyKindDefinition];
 

@@ -1,7 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { objectPath } from '../../../src/kube-client/paths.ts';
 import { clusterRoleBindingApiLocation } from '../../../src/inspect/cluster/own-namespace.ts';
-import { ownWebhookConfigurationApiPath } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { webhooksForPolicies } from '../../../src/inspect/admission/webhooks.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { deployOptionsOf } from '../../../tools/deploy/flags.ts';
@@ -11,6 +10,7 @@ import { prometheusWarnings } from '../../../tools/deploy/prometheus.ts';
 import { choosePullSecrets } from '../../../tools/deploy/pull-secret.ts';
 import { memoryClient } from '../../unit/kube-client/support/memory-client.ts';
 import { clusterPerTest, type Cluster } from '../../unit/inspect/support/cluster.ts';
+import { ownWebhookConfigurationApiPath } from '../../support/paths.ts';
 
 describe('the flags of `npm run deploy`', () => {
   it('name the repository in a registry, and order the components', () =>

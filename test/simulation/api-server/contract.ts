@@ -6,10 +6,6 @@ import { messageOf } from '../../../src/runtime/errors.ts';
 import { parseJsonLineStream } from '../../../src/kube-client/json-lines.ts';
 import { acceptHeaderFor } from '../../../src/kube-client/resource.ts';
 import {
-  admissionCollectionPathOf,
-  admissionObjectPathOf,
-} from '../../../src/webhook/registration/admission-paths.ts';
-import {
   admissionBinding,
   admissionPolicy,
   leaseParamKind,
@@ -21,6 +17,7 @@ import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../..
 import { formatMicroTime } from '../../../src/core/locks/recorded-time.ts';
 import { withMetadataChanges } from '../../../src/inspect/admission/json.ts';
 import { collectionPath } from './resources.ts';
+import { admissionObjectPathOf, admissionCollectionPathOf } from '../../support/paths.ts';
 
 export interface Subject {
   readonly client: KubeClient;

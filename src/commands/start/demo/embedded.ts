@@ -21,7 +21,7 @@ import { installLockwarden } from './installation.ts';
 import { runLockwardenReplica } from './replica.ts';
 import { demoElectionDurations, DemoScenario } from './scenario.ts';
 
-export interface DemoOptions {
+interface DemoOptions {
   /** Prints one line of the text that explains the demo's steps to the user. */
   readonly print: (line: string) => void;
   /** Shows the progress of downloads, builds and startup. */

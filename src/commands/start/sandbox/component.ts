@@ -11,7 +11,7 @@ export interface ControlPlaneComponent extends Pick<Subprocess, 'kill' | 'pause'
   stop(): Promise<void>;
 }
 
-export interface ControlPlaneComponentOptions {
+interface ControlPlaneComponentOptions {
   readonly name: string;
   readonly command: string;
   readonly args: readonly string[];

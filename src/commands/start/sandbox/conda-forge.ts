@@ -10,7 +10,7 @@ import { runCommand, type CommandOptions } from './run-command.ts';
 
 type Options = Pick<CommandOptions, 'env' | 'signal'>;
 
-export interface CondaInstallRequest {
+interface CondaInstallRequest {
   /**
    * The packages to install, such as `etcd==3.4.16`.
    * Their dependencies are not installed, so the programs must be linked statically.

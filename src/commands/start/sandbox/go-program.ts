@@ -1,12 +1,10 @@
 /** Builds Go programs, such as kube-apiserver and etcd, from modules whose go.mod and go.sum are in this repository. */
-import { createHash } from 'node:crypto';
-import { readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { LockwardenError, messageOf } from '../../../runtime/errors.ts';
-import { cacheFolder, ensureCacheEntry, resetBuildLogFile } from './cache-entry.ts';
+import { resetBuildLogFile } from './cache-entry.ts';
 import { missingGoAdvice, minimumGoVersion } from './pins.ts';
-import { runShowingElapsedTime, type ProgressOptions } from '../../../text/print/progress.ts';
+import type { ProgressOptions } from '../../../text/print/progress.ts';
 import { runCommand, type CommandResult } from './run-command.ts';
 
 export interface GoProgram {
@@ -26,33 +24,8 @@ export interface GoBuildOptions extends ProgressOptions {
   readonly advice?: string;
 }
 
-/** LIMIT: a Go program's cache key has 64 bits of the digest of its sources, which is enough to tell its versions apart. */
-const keyDigits = 16;
-
 /** Environment variables for `go` that turn off cross-compilation, workspaces and cgo, whatever the user has set. */
 const hostSettings = { CGO_ENABLED: '0', GO111MODULE: 'on', GOOS: '', GOARCH: '', GOWORK: 'off' };
-
-/**
- * Returns the path of a Go program's binary in the cache. The program is built once for each version of its sources, so Go is needed only
- * if the binary is not cached.
- *
- * @throws LockwardenError `ToolMissing`, `ToolFailed` or `StorageFailed`.
- */
-export async function buildGoProgramIfNotCached(
-  program: GoProgram,
-  options: GoBuildOptions = {},
-): Promise<string> {
-  const { name } = program;
-  const make = async (folder: string): Promise<string> => {
-    const { version } = await findGo(program.moduleDir, options);
-    await runShowingElapsedTime(`building ${name} with ${version}`, options, () =>
-      goBuild(program, folder, options),
-    );
-    return 'build';
-  };
-  const entry = { name: `${name}-${await sourcesDigest(program)}`, files: [name], make };
-  return join(await ensureCacheEntry(cacheFolder(options.env ?? process.env), entry, options), name);
-}
 
 /**
  * Finds Go in `PATH`, and returns its version and cache folders. `go env` runs inside the module, so that a newer toolchain which Go
@@ -96,16 +69,6 @@ export async function goBuild(
   if (result.exitCode === 0) return;
   const problem = `building \`${packagePath}\` failed (${lastLine(result)}; log in \`${logFile}\`)`;
   throw new LockwardenError('ToolFailed', `${problem}; ${advice}`);
-}
-
-async function sourcesDigest({ moduleDir, packagePath }: GoProgram): Promise<string> {
-  const hash = createHash('sha256').update(`${packagePath}\0`);
-  const files = await readdir(moduleDir, { recursive: true });
-  for (const file of files.filter((name) => /(\.go|go\.mod|go\.sum)$/.test(name)).sort()) {
-    const content = await readFile(join(moduleDir, file));
-    hash.update(`${file}\0`).update(content).update('\0');
-  }
-  return hash.digest('hex').slice(0, keyDigits);
 }
 
 function lastLine({ lastLines, exitCode }: CommandResult): string {

@@ -1,7 +1,7 @@
 import type { CertificateAndKeyPem } from './credentials.ts';
 
 /** The content of a kubeconfig with one cluster, one user and one context, which all get the same `name`. */
-export interface KubeconfigContent {
+interface KubeconfigContent {
   readonly name: string;
   readonly server: string;
   readonly authority: string;

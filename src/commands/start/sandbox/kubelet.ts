@@ -11,13 +11,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { textAt } from '../../../core/locks/json.ts';
 import { loopbackAddress } from './free-port.ts';
 
-export interface LogServingKubelet {
+interface LogServingKubelet {
   readonly port: number;
   close(): void;
 }
 
 /** The location of a pod's log: a file of JSON lines, and the byte offset `start` at which this pod's lines begin. */
-export interface PodLogFile {
+interface PodLogFile {
   readonly file: string;
   readonly start: number;
 }

@@ -14,7 +14,7 @@ export interface InstallationUnderTest {
   readonly isAuditOnly: boolean;
 }
 
-export interface TestFailureContext {
+interface TestFailureContext {
   readonly installation: InstallationUnderTest;
   readonly passesOffline: boolean;
   /** Whether the user could mark the test's lock and namespaces. */

@@ -23,7 +23,7 @@ export interface TimestampedElectionLogLine extends ElectionLogLine {
 }
 
 /** The process that wrote a log. `fromMs` and `toMs` are the start and end of the whole log. */
-export interface ProcessThatWroteLog extends TimePeriod {
+interface ProcessThatWroteLog extends TimePeriod {
   readonly id: string;
   /** The pod in which the process ran. If the name has no namespace, the lock's namespace is assumed. */
   readonly pod: string | null;

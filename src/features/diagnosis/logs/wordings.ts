@@ -40,7 +40,7 @@ export const electionLogLineKinds = [
 
 export type ElectionLogLineKind = (typeof electionLogLineKinds)[number];
 
-export interface ElectionLibraryLogPatterns {
+interface ElectionLibraryLogPatterns {
   readonly name: string;
   /**
    * The pattern of this library's log message for each kind of election event, matched without regard to case. A pattern must not contain a

@@ -3,7 +3,7 @@ import type { Container, Pod } from '../../../kube-client/objects.ts';
 import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { commandLineFlagsOfContainer, envVarsOfContainer } from './settings.ts';
 
-export interface LeaderElectOnOffFlag {
+interface LeaderElectOnOffFlag {
   readonly isOn: boolean;
   /** The flag or environment variable as the pod's spec has it, such as `--leader-elect=false`. */
   readonly text: string;

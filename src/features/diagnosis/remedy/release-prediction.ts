@@ -85,7 +85,7 @@ function overruling(lock: LockRef, policies: PolicyStore, subject: RemedyInputs)
     : (effective.sources.get('deadHolder') ?? null);
 }
 
-export interface ProposedEarlyReleasePolicy {
+interface ProposedEarlyReleasePolicy {
   readonly policy: UnvalidatedPolicy;
   /** The namespace and the name of the lock, or placeholders in capitals if they are unknown. */
   readonly namespace: string;

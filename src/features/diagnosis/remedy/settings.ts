@@ -15,7 +15,7 @@ import {
 import type { LeaderElectionDurations } from './durations.ts';
 import type { KnownProgramElectionSettings, DurationUnit } from './programs.ts';
 
-export interface ContainerFlagOrEnvVar {
+interface ContainerFlagOrEnvVar {
   readonly name: string;
   readonly value: string;
   /**

@@ -26,7 +26,7 @@ export interface HolderPodClues {
   } | null;
 }
 
-export interface LockRefWithRememberedState {
+interface LockRefWithRememberedState {
   readonly lock: LockRef;
   readonly memory: LockMemory;
 }

@@ -82,7 +82,7 @@ export function hasPodRestartedRepeatedly(pod: Pod): boolean {
 }
 
 /** A lock that has been free or expired for longer than a candidate needs to take it. */
-export interface LeaderlessLockInfo {
+interface LeaderlessLockInfo {
   /** The name of the pod that last held the lock. */
   readonly holder: string;
   /** The time of the lock's release or last renewal, since which it has had no leader. */

@@ -7,7 +7,6 @@ import { lockLossWithDefaults, type DiagnosisFact } from '../../../../src/featur
 import { lockLossEventAnnotation } from '../../../../src/features/diagnosis/incident-record.ts';
 import { unknownLockName } from '../../../../src/features/diagnosis/lock-names.ts';
 import { buildDiagnosisReport, type DiagnosisReport } from '../../../../src/commands/diagnose/report.ts';
-import { admissionCollectionPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
 import { suspensionRoleBindingPlace } from '../../../../src/webhook/judge/suspension.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
@@ -18,6 +17,7 @@ import { orders } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { setImpersonation } from '../../inspect/support/impersonation.ts';
 import { a, b, c, d } from './support/scene.ts';
+import { admissionCollectionPathOf } from '../../../support/paths.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => (cluster = started));

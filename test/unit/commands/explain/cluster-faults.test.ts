@@ -1,6 +1,5 @@
 /** `explain` says what does not work, and puts the same version of a policy in force as the replicas. */
 import { expect, it } from 'vitest';
-import { admissionCollectionPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import type { LockExplanation } from '../../../../src/commands/explain/explanation.ts';
 import type { LockFence } from '../../../../src/features/fences/api.ts';
@@ -10,6 +9,7 @@ import { fence, manifestWith } from '../../features/fences/support/fence.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { setImpersonation } from '../../inspect/support/impersonation.ts';
 import { resultOf } from '../support/io.ts';
+import { admissionCollectionPathOf } from '../../../support/paths.ts';
 
 const pod = 'operator-7d4b9c8f6d-x2x4z';
 const metadata = { namespace: 'team', name: 'operator', uid: 'u', resourceVersion: '1' };

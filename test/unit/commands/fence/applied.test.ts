@@ -7,7 +7,6 @@ import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runFenceProveCommand } from '../../../../src/commands/fence/prove.ts';
 import { admissionPolicyRejection } from '../../../../src/inspect/admission/admission-policy.ts';
 import { jsonValueAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { admissionObjectPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import { leaseWatchAnchorObjects } from '../../../../src/webhook/registration/anchors.ts';
 import type { LockFence } from '../../../../src/features/fences/api.ts';
 import {
@@ -19,6 +18,7 @@ import { startCluster, type Cluster } from '../../features/fences/support/cluste
 import { fence, manifestWith } from '../../features/fences/support/fence.ts';
 import { leaseOf, microTimeOf } from '../../features/fences/support/lease.ts';
 import { resultOf, type Result } from '../support/io.ts';
+import { admissionObjectPathOf } from '../../../support/paths.ts';
 
 const [leader, standby] = ['operator-7d4b9c8f6d-x2x4z', 'operator-7d4b9c8f6d-b5n6m'];
 const leases = '/apis/coordination.k8s.io/v1/namespaces/team/leases';

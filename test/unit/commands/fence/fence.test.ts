@@ -1,6 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { admissionCollectionPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import {
   leaseWatchAnchorPolicyName,
   leaseWatchAnchorObjects,
@@ -11,6 +10,7 @@ import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.
 import { fence as operator, manifestWith } from '../../features/fences/support/fence.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { testIo } from '../support/io.ts';
+import { admissionCollectionPathOf } from '../../../support/paths.ts';
 
 const file = (lock: string): string => `apiVersion: v1
 kind: ConfigMap

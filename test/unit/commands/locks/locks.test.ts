@@ -9,12 +9,12 @@ import { unreadDataOfSnapshot } from '../../../../src/inspect/cluster/snapshot.t
 import { WatchedCluster } from '../../../../src/inspect/cluster/watched-cluster.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { ownWebhookConfigurationApiPath } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
 import { patience } from '../../../support/patience.ts';
 import { lease, orders } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf, testIo, type Result, type Surroundings } from '../support/io.ts';
+import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
 
 const deployed = 'web-7d4b9c6f5d-x2b4k';
 const ownNamespace = 'lockwarden-system';

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest';
 import { runLocksCommand, type LocksCommandOptions } from '../../../../src/commands/locks/locks.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { ownWebhookConfigurationApiPath } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf } from '../support/io.ts';
+import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
 
 const api = '/apis/lockwarden.dev/v1alpha1';
 let cluster: Cluster;

@@ -1,11 +1,6 @@
 /** The text of the commands about locks, in every state of lockwarden. A change of wording shows in the snapshot files. */
 import { describe, expect, it, vi } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
-import { admissionObjectPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
-import {
-  ownWebhookConfigurationApiPath,
-  webhookConfigurationsApiPath,
-} from '../../../../src/webhook/registration/webhook-configuration.ts';
 import type { CommandIo } from '../../../../src/commands/cli/io.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runRenderCommand } from '../../../../src/commands/render/render.ts';
@@ -29,6 +24,11 @@ import {
 } from '../../inspect/support/installed.ts';
 import { testIo } from '../support/io.ts';
 import { patience } from '../../../support/patience.ts';
+import {
+  ownWebhookConfigurationApiPath,
+  webhookConfigurationsApiPath,
+  admissionObjectPathOf,
+} from '../../../support/paths.ts';
 
 const leader = 'orders-controller-manager-7d4b9c6f5d-x2b4k';
 const holder = `${leader}_0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e`;

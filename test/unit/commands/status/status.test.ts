@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { textAt } from '../../../../src/core/locks/json.ts';
-import { admissionObjectPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { clusterRoleBindingApiLocation } from '../../../../src/inspect/cluster/own-namespace.ts';
 import { suspensionRoleBindingPlace } from '../../../../src/webhook/judge/suspension.ts';
@@ -25,6 +24,7 @@ import { ManualTime } from '../../kube-client/support/manual-time.ts';
 import { t0 } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf, type Result } from '../support/io.ts';
+import { admissionObjectPathOf } from '../../../support/paths.ts';
 
 const own = '/api/v1/namespaces/lockwarden-system';
 const leases = '/apis/coordination.k8s.io/v1';

@@ -15,11 +15,7 @@ import { clusterStatusOf } from '../../../../src/commands/status/report.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { admissionObjectPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
-import {
-  ownWebhookConfigurationApiPath,
-  desiredWebhookConfiguration,
-} from '../../../../src/webhook/registration/webhook-configuration.ts';
+import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import {
   suspensionRoleBinding,
   suspensionRoleBindingPlace,
@@ -41,6 +37,7 @@ import { lease, t0 } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { found, missing, snapshotWith } from '../../inspect/support/snapshots.ts';
 import { resultOf, testIo } from '../support/io.ts';
+import { ownWebhookConfigurationApiPath, admissionObjectPathOf } from '../../../support/paths.ts';
 
 const namespace = 'lockwarden-system';
 const own = `/api/v1/namespaces/${namespace}`;

@@ -18,10 +18,7 @@ import {
   type LockLoss,
 } from '../../../../src/features/diagnosis/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/features/diagnosis/incident.ts';
-import {
-  describeCompetingWorkloads,
-  workloadsCompetingForLock,
-} from '../../../../src/features/diagnosis/rivals.ts';
+import { describeCompetingWorkloads } from '../../../../src/features/diagnosis/rivals.ts';
 import { startMs } from './support.ts';
 
 const at = (second: number): number => startMs + second * 1_000;
@@ -256,9 +253,7 @@ describe('two workloads', () => {
   ])('are not reported for %s', (...known) => expect(messageOf(...known)).toBeNull());
 
   it('are named with the leader first', () => {
-    expect(
-      workloadsCompetingForLock(orders, candidatesOf([leads(green), waits(blue, 1_000)], [green, blue])),
-    ).toEqual(['Deployment/team/green', 'Deployment/team/blue']);
+    expect(messageOf('', [leads(green), waits(blue, 1_000)], [green, blue])).toMatch(/green.*holds it.*blue/);
   });
 });
 

@@ -1,13 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { listAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import {
-  metadataNameOf,
-  admissionObjectPathOf,
-} from '../../../../src/webhook/registration/admission-paths.ts';
+import { metadataNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import { leaseWatchAnchorObjects } from '../../../../src/webhook/registration/anchors.ts';
 import type { FencedResourceRule, LockFence } from '../../../../src/features/fences/api.ts';
 import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
 import { fence } from './support/fence.ts';
+import { admissionObjectPathOf } from '../../../support/paths.ts';
 
 const fenceOf = (...writes: FencedResourceRule[]): LockFence => ({ ...fence, writes });
 const specOf = (object: JsonObject | undefined): JsonObject => objectAt(object, 'spec');

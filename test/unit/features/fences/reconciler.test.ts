@@ -3,7 +3,6 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { untilAborted } from '../../../../src/runtime/ports.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { admissionObjectPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import type { LockFence } from '../../../../src/features/fences/api.ts';
 import { expiredRenewTimeInFencePolicy } from '../../../../src/features/fences/expressions.ts';
 import { FenceReconciler } from '../../../../src/features/fences/reconciler.ts';
@@ -13,6 +12,7 @@ import { failure } from '../../kube-client/support/fake-api-server.ts';
 import { RecordingLogger } from '../../kube-client/support/recorder.ts';
 import { conditionsOf, startCluster, type Cluster } from './support/cluster.ts';
 import { fence as plain } from './support/fence.ts';
+import { admissionObjectPathOf } from '../../../support/paths.ts';
 
 const fence = { ...plain, writes: [...plain.writes, { resources: ['secrets'], namespaces: ['team'] }] };
 const path = '/apis/lockwarden.dev/v1alpha1/namespaces/team/lockfences/operator';

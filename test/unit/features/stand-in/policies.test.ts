@@ -8,14 +8,11 @@ import {
   objectsValidateNothing,
   standInObjects,
 } from '../../../../src/features/stand-in/policies.ts';
-import {
-  admissionCollectionPathOf,
-  kindSlashNameOf,
-  admissionObjectPathOf,
-} from '../../../../src/webhook/registration/admission-paths.ts';
+import { kindSlashNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { read } from '../../../project/style/tree.ts';
 import { cluster, ownNamespace, storeWith } from '../../policy/policies.ts';
+import { admissionObjectPathOf, admissionCollectionPathOf } from '../../../support/paths.ts';
 
 function objectsOf(spec = {}): readonly JsonObject[] {
   const store = storeWith(cluster('p', spec));

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
-import { ownWebhookConfigurationApiPath } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import {
   clusterRoleBindingApiLocation,
   findOwnNamespace,
@@ -12,6 +11,7 @@ import { PolicyStore } from '../../../../src/policy/store.ts';
 import { failure, kubeconfigText, startFakeApiServer } from '../../kube-client/support/fake-api-server.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';
 import { temporaryFiles } from '../../commands/support/files.ts';
+import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
 
 let cluster: Cluster;
 const { fileOf } = temporaryFiles();

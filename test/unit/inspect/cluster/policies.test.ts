@@ -1,8 +1,5 @@
 import { expect, it } from 'vitest';
-import {
-  ownWebhookConfigurationApiPath,
-  desiredWebhookConfiguration,
-} from '../../../../src/webhook/registration/webhook-configuration.ts';
+import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import {
   changeOfDefaultInSource,
   policyToEdit,
@@ -10,6 +7,7 @@ import {
 } from '../../../../src/inspect/cluster/policies.ts';
 import type { Enforcement } from '../../../../src/core/reasons.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
 
 let cluster: Cluster;
 clusterPerTest((started) => (cluster = started));

@@ -1,6 +1,5 @@
 /** A cluster for commands that read locks. */
 import { afterEach, beforeEach } from 'vitest';
-import { ownWebhookConfigurationApiPath } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import {
   failure,
@@ -11,6 +10,7 @@ import {
 import { lease, orders, t0, type Written } from './leases.ts';
 import { ServedModel } from '../../../simulation/api-server/http.ts';
 import { temporaryFiles } from '../../commands/support/files.ts';
+import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
 
 export type { Stream } from '../../../simulation/api-server/http.ts';
 

@@ -1,6 +1,4 @@
 /** The objects by which commands see that lockwarden runs and enforces. */
-import { admissionObjectPathOf } from '../../../../src/webhook/registration/admission-paths.ts';
-import { ownWebhookConfigurationApiPath } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
@@ -8,6 +6,7 @@ import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { lease, orders } from './leases.ts';
 import type { Cluster } from './cluster.ts';
+import { ownWebhookConfigurationApiPath, admissionObjectPathOf } from '../../../support/paths.ts';
 
 export const ownNamespace = 'lockwarden-system';
 export const own = `/api/v1/namespaces/${ownNamespace}`;

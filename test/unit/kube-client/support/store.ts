@@ -1,12 +1,10 @@
 /** The webhook configuration in the model of an API server, with ways to reject and delay writes to it. */
-import {
-  ownWebhookConfigurationName,
-  ownWebhookConfigurationApiPath,
-} from '../../../../src/webhook/registration/webhook-configuration.ts';
+import { ownWebhookConfigurationName } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { ServedModel } from '../../../simulation/api-server/http.ts';
 import type { Asked, FakeApiServer } from './fake-api-server.ts';
 import { Recorded } from './recorder.ts';
+import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
 
 export class Store {
   /** `POST`, `PUT 5` (of version 5), `DELETE 5`, as they reached the model. */
