@@ -1,4 +1,4 @@
-/** Extracts the webhooks, CAs, replicas and leader from lockwarden's own objects, for `lockwarden certs status`. Pure. */
+/** Extracts the webhooks, CAs, replicas and leader from lockwarden's own objects. Pure. */
 import type { KubeObject, Lease, ObjectMeta, Secret, Webhook } from '../../kube-client/objects.ts';
 import { timestampToUnixMs } from '../../kube-client/unix-ms.ts';
 import { objectAt } from '../../core/locks/json.ts';
@@ -24,41 +24,34 @@ import {
   type ObjectReadResult,
 } from '../../inspect/cluster/installation.ts';
 
-/** One webhook of lockwarden's webhook configuration, with its CA bundle (PEM) and the host name that the API server calls. */
+/** `bundle` is PEM, and `host` is the name that the API server calls. */
 export type WebhookHostAndCaBundle = Readonly<Record<'name' | 'bundle' | 'host', string>>;
 
-/**
- * The certificates, webhooks and replicas of a lockwarden installation, as read from the cluster. A field is null if its object does not
- * exist or the user may not read it.
- */
+/** A field is null if its object does not exist, or the user may not read it. */
 export interface InstallationCertsInfo extends Pick<
   InstallationCertObjects,
   'namespace' | 'namespaceExists' | 'nowMs'
 > {
-  /** One error message for each object of the installation that RBAC did not let the user read. */
+  /** An error message for each object that the user may not read. */
   readonly rejections: readonly string[];
   readonly entries: readonly WebhookHostAndCaBundle[] | null;
-  /**
-   * Where an externally issued serving certificate comes from. Null if lockwarden issues its own; only then can the fields about its own CA
-   * (`authority`, `state`, `phase`) be set.
-   */
+  /** Where an external certificate comes from. Null if lockwarden issues its own; only then can `authority`, `state` and `phase` be set. */
   readonly external: string | null;
   readonly authority: CaSecretReadResult | null;
   readonly state: CaSecretState | null;
   readonly phase: RotationPhase | null;
-  /** The user's latest request to rotate the certificates, whether or not lockwarden's leader has handled it. */
+  /** The latest request for a rotation, handled or not. */
   readonly request: RotationRequest | null;
   readonly secretWrittenAtMs: number | null;
   readonly replicas: readonly ReplicaReport[] | null;
-  /** The status reports of the lockwarden replicas that have reported recently, and so count as alive. */
+  /** The replicas that have reported recently. */
   readonly alive: readonly ReplicaReport[];
   /**
-   * The live replicas that are not shutting down, or all live replicas if every one is. After a rollout, the reports of old pods still
-   * count as recent for up to two minutes.
+   * The live replicas that are not shutting down, or all if every one is. After a rollout, old pods count as alive for up to two minutes.
    */
   readonly staying: readonly ReplicaReport[];
   readonly leader: ReturnType<typeof leaderOf> | null;
-  /** The status report of lockwarden's leading replica, which includes its plan for the next certificate rotation. */
+  /** The leader's report, which has its plan for the next rotation. */
   readonly leading: ReplicaReport | null;
 }
 
@@ -127,12 +120,11 @@ function entryOf(entry: Webhook): WebhookHostAndCaBundle {
 }
 
 /**
- * LIMIT: lockwarden's leading replica still counts as the leader for this long after its lease has expired, because the API server's time
- * has only whole seconds, and a renewal takes a moment to be written.
+ * LIMIT: the leader still counts for this long after its lease has expired, because the API server's time has only whole seconds, and a
+ * renewal takes a moment to be written.
  */
 const lateMs = 2_000;
 
-/** The holder of the Lease by which lockwarden's replicas elect their leader. `leads` is true if it has renewed in time. */
 function leaderOf(lease: Lease | null, nowMs: number) {
   const { holder, renewTime, durationSeconds } = leaseRecordFromSpec(lease?.spec);
   const identity = holder || null;
@@ -150,7 +142,7 @@ function writtenAtMs(secret: Secret | null): number | null {
 
 type Stamp = NonNullable<ObjectMeta['managedFields']>[number];
 
-/** The newest timestamp among an object's managedFields entries that pass a filter. The API server sets these, not the client. */
+/** The newest time among the matching managedFields entries. The API server sets these, not the client. */
 function stampedAtMs(object: KubeObject | null, matches: (entry: Stamp) => boolean): number | null {
   const entries = (object?.metadata?.managedFields ?? []).filter(matches);
   const stamps = entries.flatMap((entry) => timestampToUnixMs(entry.time) ?? []);

@@ -1,4 +1,4 @@
-/** Finds problems with lockwarden's webhook certificates, and describes each in a sentence with advice. Pure. */
+/** Finds problems with the webhook's certificates, and describes each with advice. Pure. */
 import { caBundleOfSecretState, type CaSecretState } from '../../certificates/authority-state.ts';
 import { authoritiesMissingFrom, replicasNotServingLeaf, splitBundle } from '../../certificates/bundle.ts';
 import { commonNameOf } from '../../certificates/certificate.ts';
@@ -19,8 +19,8 @@ import { formatRfc3339Seconds, joinAsEnglishList } from '../../text/print/words.
  */
 const catchUpMs = 60_000;
 /**
- * LIMIT: a step of a certificate rotation is reported as overdue once it is this late. lockwarden's leading replica retries within five
- * seconds, so such a step is failing repeatedly.
+ * LIMIT: a step of a rotation is overdue once it is this late. The leader retries within five seconds, so such a step is failing
+ * repeatedly.
  */
 const overdueMs = 60_000;
 /**
@@ -29,15 +29,14 @@ const overdueMs = 60_000;
  */
 const confirmMs = 5 * 60_000;
 /**
- * LIMIT: an externally issued certificate is reported as about to expire in its last week, as in the Prometheus alert, or in the last
- * quarter of its lifetime if that is shorter. Issuers renew when a third is left, or earlier.
+ * LIMIT: an external certificate is about to expire in its last week, as in the Prometheus alert, or in the last quarter of its lifetime if
+ * that is shorter. Issuers renew when a third is left, or earlier.
  */
 const [nearEndMs, nearEndShare] = [7 * 86_400_000, 1 / 4];
 
 /**
- * The state of lockwarden as `certs status` reports it.
- * - `NotStarted`: no replica has ever written a status report.
- * - `Standalone`: no replica has, but a process outside the cluster has registered itself as the webhook.
+ * - `NotStarted`: no replica has ever reported.
+ * - `Standalone`: no replica has, but a process outside the cluster has registered as the webhook.
  * - `Down`: no replica has reported lately.
  * - `Unread`: the user may not read all of lockwarden's objects.
  */
@@ -78,7 +77,7 @@ export function* certificateProblemsIn(facts: InstallationCertsInfo): Generator<
   } else if (state === 'NotStarted') {
     yield `no replica of lockwarden has ever run in the namespace \`${namespace}\`, or its objects there were deleted; ${standaloneHint}`;
   } else {
-    // While all replicas are down, the missing leader is only a consequence, and is not reported as a separate problem.
+    // While all replicas are down, the missing leader is only a consequence.
     const checks = [
       aboutTrust,
       aboutAuthority,
@@ -99,8 +98,7 @@ function* aboutTrust({ entries, external, state, nowMs }: InstallationCertsInfo)
     external === null
       ? 'the leader mends this within seconds; when it does not, its log says why'
       : `put the authority of the certificate into \`ca.crt\` of ${external}`;
-  // The webhook's CA bundle need not contain the CA that is prepared for the next rotation, because lockwarden's leading replica may not
-  // have added it yet.
+  // The bundle need not contain the next CA, because the leader may not have added it yet.
   const inUse = state === null ? '' : caBundleOfSecretState({ ...state, next: null }, nowMs);
   for (const { name, bundle } of grouped(entries)) {
     const missing = authoritiesMissingFrom(bundle, inUse).map(commonNameOf);
@@ -127,7 +125,6 @@ function* aboutAuthority(facts: InstallationCertsInfo): Generator<string> {
   yield* aboutLeaf(facts, state);
 }
 
-/** Yields the reasons why API servers would reject the serving certificate in lockwarden's Secret. */
 function* aboutLeaf({ entries, nowMs }: InstallationCertsInfo, { leaf }: CaSecretState): Generator<string> {
   if (leaf === null) return;
   const problems = new Map<string, string[]>();
@@ -173,10 +170,7 @@ function* aboutOwn(replica: ReplicaReport, facts: InstallationCertsInfo): Genera
   if (why !== null) yield why;
 }
 
-/**
- * Yields the problems of a replica that serves an externally issued certificate. The messages never advise a restart, because the last good
- * certificate exists only in the replica's memory.
- */
+/** Never advises a restart, because the last good certificate exists only in the replica's memory. */
 function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string> {
   const { brought: source = '', servesLeaf, leafNotAfterMs, endsWith, hesitates, failures = [] } = replica;
   const failure = failures.find(({ task }) => task === 'CertificateSource' || task === 'Certificates');

@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden certs`. */
 import { Argument } from 'commander';
 import type { CliCommand } from '../cli/command.ts';
 

@@ -1,4 +1,4 @@
-/** Reads the state of lockwarden's webhook certificates from a cluster, for `lockwarden certs status`. */
+/** Reads the state of the webhook's certificates from a cluster. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { readInstallationCertObjects } from '../../inspect/cluster/installation.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
@@ -11,8 +11,7 @@ export async function readCertsStatus(client: KubeClient, namespace: string): Pr
 }
 
 /**
- * The namespace in which lockwarden is installed, if the certificate status is empty because the user named another namespace; otherwise
- * null.
+ * lockwarden's real namespace, if the status is empty because the user named another one.
  *
  * @throws KubeError
  */

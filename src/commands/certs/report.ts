@@ -7,14 +7,11 @@ import type { ReplicaReport } from '../../webhook/replica/presence.ts';
 import type { InstallationCertsInfo, WebhookHostAndCaBundle } from './facts.ts';
 import { certificateProblemsIn, certsInstallationStateOf, type CertsInstallationState } from './findings.ts';
 
-/**
- * The role of a CA in lockwarden's certificate rotation. `other`: a webhook's CA bundle contains the CA, but lockwarden's Secret does not.
- */
+/** `other`: the CA is in a webhook's bundle, but not in the Secret. */
 type Role = 'current' | 'next' | 'retired' | 'other';
 
 /**
- * The JSON output of `lockwarden certs status`. A field is null if its object is missing or could not be read; if that matters, `findings`
- * explains it. Times are by the API server's clock.
+ * A field is null if its object is missing or could not be read; if that matters, `findings` says so. Times are by the API server's clock.
  */
 export interface CertsStatus {
   readonly namespace: string;
@@ -22,16 +19,13 @@ export interface CertsStatus {
   readonly state: CertsInstallationState;
   readonly ok: boolean;
   readonly findings: readonly string[];
-  /** Where the serving certificate comes from: `own` if lockwarden issues it, or else the location of the externally issued certificate. */
+  /** `own` if lockwarden issues the certificate, or else the location of the external one. */
   readonly source: string;
   readonly leader: ReturnType<typeof leaderOf> | null;
   readonly rotation: ReturnType<typeof rotationOf>;
   readonly authorities: ReturnType<typeof authoritiesOf> | null;
   readonly leaf: ReturnType<typeof leafOf> | null;
-  /**
-   * When the serving certificate in lockwarden's Secret expires. With externally issued certificates, the earliest expiry in the chains
-   * that the replicas serve.
-   */
+  /** When the leaf in the Secret expires. With external certificates, the earliest expiry in the chains that the replicas serve. */
   readonly notAfter: string | null;
   readonly entries: readonly ReturnType<typeof entryOf>[] | null;
   readonly replicas: readonly ReturnType<typeof replicaOf>[] | null;

@@ -1,4 +1,4 @@
-/** `lockwarden certs rotate`: asks the leading replica for a new serving certificate or a new CA, and can wait for the result. */
+/** `lockwarden certs rotate`: asks the leader for a new serving certificate or CA, and can wait for the result. */
 import { randomUUID } from 'node:crypto';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import {
@@ -27,18 +27,15 @@ import { ownNamespaceOf } from '../cli/own-namespace.ts';
 interface CertsRotateOptions extends CertsOptions {
   readonly what: RotationRequest['what'];
   readonly wait: boolean;
-  /** `--timeout`: the longest time that `--wait` waits for the rotation, such as `5m`. */
   readonly timeout: string;
 }
 
-/** LIMIT: replica names and progress messages are cut to this length, because each is printed as one line. */
+/** LIMIT: replica names and progress messages are cut, because each is printed as one line. */
 const lineMax = 400;
 
 /**
- * Requests a certificate rotation and, with `--wait`, follows its progress.
- *
  * @throws LockwardenError `RotationFailed` if there is nothing to rotate, or the rotation is not confirmed in time
- * @throws KubeError if an API request fails
+ * @throws KubeError
  */
 export async function runCertsRotateCommand(
   options: CertsRotateOptions,
@@ -85,7 +82,6 @@ function requireAuthority(
   if (secret.kind === 'missing') throw noAuthority(namespace);
 }
 
-/** Throws unless the user may read every object that `--wait` needs in order to follow a certificate rotation. */
 function requireReadAccess({ secret, configuration, replicas, lease }: InstallationCertObjects): void {
   for (const each of [secret, configuration, replicas, lease]) {
     if (each.kind === 'unread')
@@ -117,7 +113,7 @@ function describeRotator({ leader }: InstallationCertsInfo): string {
   return leader === null ? 'the leader will issue it' : 'there is no leader; the next one will issue it';
 }
 
-/** Prints each completed step of a certificate rotation. Resolves to null when it is done, or at the timeout to the pending step. */
+/** Prints each completed step. Resolves to null when done, or at the timeout to the pending step. */
 function follow(
   request: RotationRequest,
   read: () => Promise<InstallationCertObjects>,

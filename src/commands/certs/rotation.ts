@@ -1,4 +1,4 @@
-/** Tracks a certificate rotation that the user has requested, across polls, so that a later rotation is not mistaken for it. */
+/** Tracks a requested rotation across polls, so that a later rotation is not mistaken for it. */
 import type { CaSecretState } from '../../certificates/authority-state.ts';
 import { replicasNotServingLeaf, bundleContainsAllCas } from '../../certificates/bundle.ts';
 import { commonNameOf, type Certificate } from '../../certificates/certificate.ts';
@@ -9,9 +9,9 @@ import type { InstallationCertsInfo } from './facts.ts';
 import { quotedList, shortFingerprint } from './words.ts';
 
 interface RotationProgress {
-  /** One line of output for each completed step of the certificate rotation, even if no poll saw the step happen. */
+  /** A line for each completed step, even if no poll saw it happen. */
   readonly done: readonly string[];
-  /** The rotation's missing step, as text to print after "waiting for". Null once every replica serves the new certificate. */
+  /** The text to print after "waiting for". Null once every replica serves the new certificate. */
   readonly waitsFor: string | null;
 }
 
@@ -24,11 +24,7 @@ export class RotationTracker {
     this.#request = request;
   }
 
-  /**
-   * Returns the progress of the rotation that the user has requested.
-   *
-   * @throws LockwardenError if another rotation request has replaced the user's before lockwarden's leading replica handled it
-   */
+  /** @throws LockwardenError if another request has replaced this one before the leader handled it */
   update(facts: InstallationCertsInfo): RotationProgress {
     const { state, request, leader, leading } = facts;
     const { what, token } = this.#request;
@@ -88,7 +84,6 @@ function pendingReplicas({ alive }: InstallationCertsInfo, { leaf }: CaSecretSta
   return names.length === 0 ? null : `${quotedList(names)} to serve the new leaf`;
 }
 
-/** The progress of a rotation whose next step needs lockwarden's leader. If no replica leads, it waits for a leader instead. */
 function waitForLeader(
   { leader }: InstallationCertsInfo,
   done: readonly string[],

@@ -1,7 +1,4 @@
-/**
- * `lockwarden certs status`: shows the CAs that the API server trusts, each replica's certificate, and the next step of their rotation. It
- * changes nothing in the cluster.
- */
+/** `lockwarden certs status`: shows the trusted CAs, each replica's certificate, and the next step of their rotation. Read-only. */
 import { findOtherInstallNamespace, readCertsStatus } from './read-status.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
@@ -12,7 +9,7 @@ import { processIo, type CommandIo } from '../cli/io.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface CertsOptions extends KubeconfigFlags {
-  /** The namespace in which lockwarden is installed. */
+  /** lockwarden's own namespace. */
   readonly namespace: string;
 }
 
@@ -20,7 +17,6 @@ interface CertsStatusOptions extends CertsOptions {
   readonly output: 'table' | DataFormat;
 }
 
-/** Prints the status of lockwarden's certificates. Resolves to the exit code: 1 if a problem was found, else 0. */
 export async function runCertsStatusCommand(
   options: CertsStatusOptions,
   io: CommandIo = processIo(),

@@ -1,4 +1,4 @@
-/** Formats the report of `lockwarden certs status` as tables, without any I/O. */
+/** Formats the report of `lockwarden certs status` as tables. */
 import { rotationPhases } from '../../certificates/plan.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { emptyCell } from '../../text/print/cells.ts';
@@ -10,7 +10,7 @@ import { capitalised, countWithNoun } from '../../text/print/words.ts';
 import { wrapText } from '../cli/wrap.ts';
 import { shortFingerprint } from './words.ts';
 
-/** LIMIT: table cells are cut to this length, because the subject of an externally issued certificate can be very long. */
+/** LIMIT: cells are cut, because the subject of an external certificate can be very long. */
 const textMax = 400;
 
 export function renderCertsStatusTables(status: CertsStatus, colour: boolean, width = Infinity): string {
@@ -18,7 +18,7 @@ export function renderCertsStatusTables(status: CertsStatus, colour: boolean, wi
   const paint = createTextStyler(colour);
   const [verdict, next] = firstAndLastLine(status);
   const table = tablesIn(width);
-  // If objects could not be read, only the first problem is shown, because all Forbidden errors have the same cause.
+  // All Forbidden errors have the same cause, so the first is enough.
   const shownFindings = state === 'Unread' ? findings.slice(0, 1) : findings;
   const head = [
     paint(ok ? 'green' : 'red', verdict),
@@ -50,7 +50,6 @@ export function renderCertsStatusTables(status: CertsStatus, colour: boolean, wi
   return blocks.filter((block) => block !== '').join('\n');
 }
 
-/** Returns the report's first line, which sums up the certificates' state, and its last line, which says what to do next. */
 function firstAndLastLine({ state, ok, namespace, findings }: CertsStatus): readonly [string, string] {
   const pods = `Look at its pods: kubectl -n ${shown(namespace)} get pods`;
   switch (state) {

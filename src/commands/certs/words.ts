@@ -1,4 +1,3 @@
-/** Formats certificate fingerprints and lists of names for display. */
 import { joinAsEnglishList } from '../../text/print/words.ts';
 
 /** LIMIT: 64 bits of a fingerprint tell a cluster's certificates apart, and leave room for the table's other columns. */
