@@ -1,9 +1,9 @@
-/** Parsers for command-line flags whose value must come from a fixed list of words. */
+/** Parsers for flags whose value comes from a fixed list. */
 import { usageError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import { joinAsEnglishList } from '../../text/print/words.ts';
 
-/** Returns a flag's value if it is one of the allowed `choices`. @throws LockwardenError that lists the allowed values */
+/** @throws LockwardenError that lists the choices */
 export function parseFlagChoice<T extends string>(flag: string, text: string, choices: readonly T[]): T {
   const found = choices.find((each) => each === text);
   if (found !== undefined) return found;
@@ -12,7 +12,7 @@ export function parseFlagChoice<T extends string>(flag: string, text: string, ch
 }
 
 /**
- * Parses a flag's comma-separated list of choices. The word `any` in that list is replaced by the choices in the parameter `all`.
+ * Parses a comma-separated list, in which the word `any` stands for `all`.
  * @throws LockwardenError that lists the choices
  */
 export function parseFlagChoiceList<T extends string>(

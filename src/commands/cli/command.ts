@@ -22,17 +22,15 @@ export const lockArgumentHelp = `${lockArgumentFormsText}, also KIND/NAMESPACE/N
 /** `-o text` and `-o table` both select a command's default output, so that nobody has to remember which word it uses. */
 const usualOutputs = ['text', 'table'];
 
-/** Tells from a command's flags and arguments whether this run will contact a cluster. */
 type ReadsCluster = (given: Readonly<Record<string, unknown>>) => boolean;
 
 export class CliCommand extends Command {
-  /** The process exit code that the subcommand returned when it ran. */
   exitCode = 0;
-  /** The full name of the subcommand that the user has run, such as `lockwarden certs status`. */
+  /** The subcommand that was run, such as `lockwarden certs status`. */
   running = 'lockwarden';
   /**
-   * Describes this command's flag for lockwarden's namespace: commander's name for the flag's value, and a function that tells whether the
-   * default may be looked up in the cluster. Null if the command has no such flag, or never contacts a cluster.
+   * Commander's key for the flag that names lockwarden's namespace, and whether its default may be looked up in the cluster. Null if the
+   * command has no such flag, or never contacts a cluster.
    */
   #ownNamespace: { readonly key: string; readonly readsCluster: ReadsCluster } | null = null;
   #argumentHint: string | null = null;
@@ -59,8 +57,8 @@ export class CliCommand extends Command {
   }
 
   /**
-   * Sets the function that runs this command and resolves to its exit code. Its module is loaded lazily, so that help and usage errors need
-   * not wait for the Kubernetes client to load.
+   * The command's function resolves to its exit code. It is loaded lazily, so that help and usage errors need not wait for the Kubernetes
+   * client to load.
    */
   runs(load: () => Promise<(options: never) => Promise<number>>): this {
     return this.action(async () => {
@@ -104,7 +102,7 @@ export class CliCommand extends Command {
     );
   }
 
-  /** Adds `-f FILE` as another way to pass a file argument, because people know that flag from kubectl. */
+  /** Accepts `-f FILE` for a file argument, because people know that flag from kubectl. */
   filenameFlag(): this {
     return this.option(
       '-f, --filename <path>',
@@ -121,7 +119,7 @@ export class CliCommand extends Command {
     return { ...parsed, operands: [...parsed.operands, ...filename] };
   }
 
-  /** Rewrites `-o=json` to `-o json`, as kubectl reads it. The commander library would take `=json` as the value. */
+  /** Rewrites `-o=json` to `-o json`, as kubectl reads it. Commander would take `=json` as the value. */
   #withoutEqualsSigns(args: readonly string[]): string[] {
     const takesValue = (name = ''): boolean =>
       this.options.some(({ short, long, required }) => required && [short, long].includes(name));
@@ -134,14 +132,14 @@ export class CliCommand extends Command {
     });
   }
 
-  /** Adds the flags `--kubeconfig` and `--context`. `when` is put before their help texts, for example "with --cluster: ". */
+  /** `when` is put before the help texts, for example "with --cluster: ". */
   clusterFlags(when = ''): this {
     return this.addOption(envFlag('--kubeconfig <file>', `${when}kubeconfig of the cluster`)).addOption(
       envFlag('--context <name>', `${when}context of the kubeconfig`),
     );
   }
 
-  /** Adds `-n` as the flag for lockwarden's own namespace, for commands about lockwarden itself, such as `status`. */
+  /** For commands about lockwarden itself, such as `status`. */
   ownNamespaceFlag(readsCluster: ReadsCluster = () => true): this {
     return this.#namespaceOption(
       envFlag('-n, --namespace <name>', 'lockwarden’s own namespace'),
@@ -149,16 +147,13 @@ export class CliCommand extends Command {
     );
   }
 
-  /** Adds the flag for lockwarden's own namespace to commands whose `-n` is the namespace of a lock. */
+  /** For commands whose `-n` is the namespace of a lock. */
   lockwardenNamespaceFlag(when = '', readsCluster: ReadsCluster = () => true): this {
     const option = new Option('--lockwarden-namespace <name>', `${when}lockwarden’s own namespace`);
     return this.#namespaceOption(option.env('LOCKWARDEN_NAMESPACE'), readsCluster);
   }
 
-  /**
-   * Adds the flag for the namespace in which lockwarden is installed. Call `clusterFlags` first, because the default namespace is looked up
-   * in the cluster only for commands that already have `--kubeconfig`.
-   */
+  /** Call `clusterFlags` first: the default is looked up in the cluster only if the command has `--kubeconfig`. */
   #namespaceOption(option: Option, readsCluster: ReadsCluster): this {
     if (!this.options.some(({ long }) => long === '--kubeconfig'))
       return this.addOption(option.default(defaultLockwardenNamespace));
@@ -173,7 +168,6 @@ export class CliCommand extends Command {
     return this.getOptionValueSource(key) === 'default' && readsCluster(this.given());
   }
 
-  /** Adds the flag `-o`. The first of the output formats is the default. */
   outputFlag(...formats: readonly [string, ...string[]]): this {
     const option = new Option('-o, --output <format>', 'output format').choices(formats).default(formats[0]);
     const parse = (text: string): string => {
@@ -198,7 +192,7 @@ function withoutOppositeHint(message: string): string {
   );
 }
 
-/** Creates a flag that an environment variable can set too: for example, `LOCKWARDEN_HEALTH_PORT` sets `--health-port`. */
+/** A flag that a variable can set too: `LOCKWARDEN_HEALTH_PORT` sets `--health-port`. */
 export function envFlag(flags: string, description: string): Option {
   const option = new Option(flags, description);
   return option.env(`LOCKWARDEN_${option.name().toUpperCase().replaceAll('-', '_')}`);
@@ -209,24 +203,23 @@ export function withSuggestedValues(option: Option, words: readonly string[]): O
   return option.choices(words).argParser((text: string) => text);
 }
 
-/** Creates a boolean flag, which users give alone to mean true, or with the value `true` or `false`. */
+/** Given alone, the flag means true. */
 export function booleanFlag(name: string, description: string): Option {
   return envFlag(`${name} [boolean]`, description).preset('true').argParser(booleanOf);
 }
 
-/** Parses a boolean flag's value. For a plain on/off flag, commander would take even `false` in its environment variable as true. */
+/** For a plain on/off flag, commander would take even `false` in its variable as true. */
 function booleanOf(value: string): boolean {
   if (value === 'true') return true;
   if (value === 'false') return false;
   throw new InvalidArgumentError('Give true or false.');
 }
 
-/** Collects the values of a repeated flag. A variadic flag of commander would also consume the positional argument after it. */
+/** A variadic flag of commander would also consume the positional argument after it. */
 export function collectRepeatedFlag(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value];
 }
 
-/** Creates `--fail-on`, which makes a command exit with code 3 if it finds a listed problem. The help suggests `words` as values. */
 export function failOnFlag(what: string, words: readonly string[]): Option {
   const description = 'exit with 3 if one of these is found; separate several by commas';
   // A repeated `--fail-on` adds to the earlier values. If it replaced them, a check in CI could pass by mistake.

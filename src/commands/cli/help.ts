@@ -6,16 +6,16 @@ import { wrapText } from './wrap.ts';
 const helpWidthMax = 100;
 
 export class TerminalWidthHelp extends Help {
-  /** Commander does not wrap the descriptions of flags at all if fewer columns than this are left for them, so the value is low. */
+  /** Low, because commander does not wrap descriptions at all if fewer columns are left for them. */
   override minWidthToWrap = 10;
 
-  /** Commander passes a width only if the output is a terminal, so other output gets the help text at its maximum width. */
+  /** Commander passes a width only if the output is a terminal. */
   override prepareContext({ helpWidth = helpWidthMax }: { helpWidth?: number }): void {
     this.helpWidth = Math.min(helpWidth, helpWidthMax);
   }
 }
 
-/** Wraps the paragraphs of a help text. Paragraphs with indented lines are examples or lists, and stay as they are. */
+/** Paragraphs with indented lines are examples or lists, and stay as they are. */
 export function wrapHelpParagraphs(text: string): string {
   return text
     .split('\n\n')

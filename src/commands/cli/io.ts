@@ -1,4 +1,4 @@
-/** The standard streams, environment variables and clock that a command uses, as an interface that tests can replace. */
+/** The streams, variables and clock of a command, which tests can replace. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock, type Clock } from '../../runtime/clock.ts';
 import type { TextOutputStream } from '../../text/print/terminal.ts';

@@ -16,7 +16,7 @@ export function moveCommandBeforeFlags(
   return [command, ...words.slice(0, end), ...words.slice(end + 1)];
 }
 
-/** Counts the words of a flag before the subcommand: 2 for `-n team`, 1 for `--context=prod`, 0 if the flag is not allowed there. */
+/** 2 for `-n team`, 1 for `--context=prod`, 0 if the flag is not allowed before the subcommand. */
 export function wordCountOfLeadingFlag(word = ''): number {
   if (allNamespacesFlags.includes(word)) return 1;
   const parts = leadingFlag.exec(word)?.groups;

@@ -1,8 +1,8 @@
-/** The flags that `lockwarden review` and `lockwarden ui` share, mainly for reading rejections from the replicas' HTTP API. */
+/** The flags that `review` and `ui` share, mainly for the replicas' read API. */
 import { Option } from 'commander';
 import type { CliCommand } from './command.ts';
 
-/** Creates a `-A` flag without effect for commands that show all namespaces anyway, because kubectl users tend to type it. */
+/** Has no effect. It is for commands that show all namespaces anyway, because kubectl users tend to type it. */
 export function allNamespacesFlag(): Option {
   return new Option('-A, --all-namespaces', 'all namespaces, which is the default').conflicts('namespace');
 }

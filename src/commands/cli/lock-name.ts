@@ -8,7 +8,7 @@ import { usageError, type LockwardenError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 
-/** Maps each resource name that kubectl accepts (singular, plural or short, such as `cm`) to the kind of lock. */
+/** By each name that kubectl accepts: singular, plural or short, such as `cm`. */
 const kinds: ReadonlyMap<string, LockKind> = new Map(
   lockKinds.flatMap((kind) => {
     const { resource, aliases } = lockKindApiInfo[kind];
@@ -17,13 +17,13 @@ const kinds: ReadonlyMap<string, LockKind> = new Map(
 );
 
 export interface LockArgumentOptions extends KubeconfigFlags {
-  /** The lock argument: `lease/NAME`, `lease/NAMESPACE/NAME`, or only the kind if the name follows as a second argument. */
+  /** `lease/NAME`, `lease/NAMESPACE/NAME`, or only the kind if `name` follows. */
   readonly lock: string;
   readonly name?: string;
   readonly namespace?: string;
 }
 
-/** A lock as the user has named it on the command line. The parts that were not given are null. */
+/** The parts that were not given are null. */
 export interface ParsedLockArgument {
   readonly kind: LockKind | null;
   readonly namespace: string | null;
@@ -43,9 +43,8 @@ export function parseLockAndLoadKubeconfig(options: LockArgumentOptions): {
 }
 
 /**
- * Parses a lock argument of the form `KIND/NAMESPACE/NAME`, `KIND/NAME in NAMESPACE`, `KIND/NAME` or `NAME`.
+ * Parses `KIND/NAMESPACE/NAME`, `KIND/NAME in NAMESPACE`, `KIND/NAME` or `NAME`. `flagged` is the value of -n.
  *
- * @param flagged the value of the flag -n
  * @throws LockwardenError if the argument is malformed, or names another namespace than -n
  */
 export function parseLockArgument(text: string, flagged: string | undefined): ParsedLockArgument {

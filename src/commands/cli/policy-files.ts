@@ -7,14 +7,14 @@ import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
 import { textAt } from '../../core/locks/json.ts';
 
 /**
- * Recognises a lockwarden policy in a file's text by its `apiVersion` or its `kind`. Either is enough, because the other may be misspelled.
- * A deeply indented `kind` does not match, because the policies' CustomResourceDefinition has one too.
+ * Either `apiVersion` or `kind` is enough, because the other may be misspelled. A deeply indented `kind` does not match, because the
+ * policies' CustomResourceDefinition has one too.
  */
 const policyPattern =
   /\bapiVersion["']?\s*:\s*["']?lockwarden\.dev\/|(?:^(?:- | {2})?|["'])kind["']?\s*:\s*["']?(?:Cluster)?LockPolicy\b/m;
 
 /**
- * Reads the policy files at the given paths, each file once. A folder is searched for policy files, and `-` is standard input.
+ * Reads each file once. A folder is searched for policy files, and `-` is standard input.
  *
  * @throws LockwardenError `UsageInvalid` for a file that cannot be read
  */
@@ -24,7 +24,7 @@ export async function readPolicyFilesAndFolders(
 ): Promise<SourceFile[]> {
   const files: SourceFile[] = [];
   for (const path of paths) {
-    // An error of `stat` is ignored here, because reading the file then fails with a better message.
+    // If `stat` fails, reading the file fails too, with a better message.
     const stats = path === '-' ? null : await stat(path).catch(() => null);
     if (stats?.isDirectory() === true) files.push(...(await filesIn(path, stdin)));
     else files.push({ name: path === '-' ? '<standard input>' : path, text: await readText(path, stdin) });
@@ -35,8 +35,8 @@ export async function readPolicyFilesAndFolders(
 const kindPattern = /^(?:Namespace|(?:Cluster)?Lock(?:Policy|Fence))$/i;
 
 /**
- * Whether a file in a policy folder contains policies, fences or Namespaces. The folder may hold unrelated files, so a file with syntax
- * errors counts only if its text plainly names one of those kinds.
+ * Whether a file contains policies, fences or Namespaces. A folder may hold unrelated files, so one with syntax errors counts only if it
+ * plainly names such a kind.
  */
 function isOfInterest(file: SourceFile): boolean {
   if (policyPattern.test(file.text)) return true;
@@ -46,7 +46,7 @@ function isOfInterest(file: SourceFile): boolean {
   return read.manifests.some(({ value }) => kindPattern.test(textAt(value, 'kind')));
 }
 
-/** Reads the files below a folder that contain policies, fences or Namespaces. Policy tests are left to `lockwarden test`. */
+/** Policy tests are left to `lockwarden test`. */
 async function filesIn(folder: string, stdin: StandardInput): Promise<readonly SourceFile[]> {
   const exclude = (name: string): boolean => name === 'node_modules';
   const files: SourceFile[] = [];

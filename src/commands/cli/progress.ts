@@ -1,4 +1,3 @@
-/** Shows a progress line on the terminal while a long command runs. */
 import { showProgress, type ProgressStream } from '../../text/print/progress.ts';
 
 /** The progress line of a long command. It is shown only on a terminal, so that redirected output has only the report. */

@@ -9,7 +9,7 @@ import { printable } from '../../text/print/text.ts';
 import { processIo, type CommandIo } from './io.ts';
 import { ownNamespaceOf } from './own-namespace.ts';
 
-/** The flags that choose where `lockwarden review` reads rejections: log files, pod logs, or the replicas' HTTP API. */
+/** Where rejections are read from: log files, pod logs, or the read API. */
 export interface ReviewCommandSourceFlags extends Omit<LogSourceOptions, 'sinceMs'> {
   readonly since?: string;
 }
@@ -34,7 +34,7 @@ async function* readStdin(signal: AbortSignal): AsyncGenerator<Buffer, void, voi
 /** LIMIT: `--since` is capped, because no log is kept for longer, and the value must fit `sinceSeconds` of a pod log request. */
 const sinceMsMax = 366 * 24 * 3_600_000;
 
-/** Parses the duration of `--since` into milliseconds. Null if the flag was not given. */
+/** In milliseconds. Null if the flag was not given. */
 export function parseSince(text: string | undefined): number | null {
   if (text === undefined) return null;
   const ms = parseDurationFlagMs(text);
@@ -42,7 +42,7 @@ export function parseSince(text: string | undefined): number | null {
   throw usageError(`--since does not take \`${text}\`: give a duration such as 30m, 12h or 7d`);
 }
 
-/** Validates the flags that choose which logs to read. @throws LockwardenError for an invalid namespace or `--since` */
+/** @throws LockwardenError for an invalid namespace or `--since` */
 export function logSourcesFromFlags({ since, ...options }: ReviewCommandSourceFlags): LogSourceOptions {
   const namespace = options.namespace === undefined ? undefined : parseNamespace(options.namespace);
   const lockwardenNamespace = parseNamespace(options.lockwardenNamespace);
@@ -57,7 +57,7 @@ export async function locateLogSources(flags: ReviewCommandSourceFlags): Promise
   return { ...sources, lockwardenNamespace: await ownNamespaceOf(flags, flags.lockwardenNamespace) };
 }
 
-/** Warnings about incomplete logs go to standard error, so that users see them with every output format. */
+/** Caveats go to standard error, so that users see them with every output format. */
 export function logReaderIoPrintingCaveats(io: ReviewCommandIo): LogReaderIo {
   return { ...io, onCaveat: (sentence) => io.stderr.write(`lockwarden: ${printable(sentence)}\n`) };
 }

@@ -1,12 +1,12 @@
 /** Signal handling for a graceful shutdown. */
 
-/** Promises for the first and the second SIGTERM or SIGINT. The signals themselves do not end the process, so the caller must. */
+/** The first and the second SIGTERM or SIGINT. The signals do not end the process, so the caller must. */
 interface ShutdownSignalPromises {
   readonly first: Promise<NodeJS.Signals>;
   readonly second: Promise<NodeJS.Signals>;
 }
 
-/** LIMIT: if npm started the command, the parent process is checked for its exit this often, so that both seem to end together. */
+/** LIMIT: under npm, the parent is checked for its exit this often, so that both seem to end together. */
 const parentCheckMs = 500;
 
 export function listenForShutdownSignals(): ShutdownSignalPromises {
@@ -22,7 +22,7 @@ export function listenForShutdownSignals(): ShutdownSignalPromises {
   return { first: first.promise, second: second.promise };
 }
 
-/** Calls `listener` when the parent exits, if npm started the command. A signal to npm ends only the shell that runs the command. */
+/** A signal to npm ends only the shell that runs the command. */
 function onNpmExit(listener: () => void): void {
   if (process.env['npm_lifecycle_event'] === undefined) return;
   const parent = process.ppid;
@@ -33,7 +33,7 @@ function onNpmExit(listener: () => void): void {
   }, parentCheckMs).unref();
 }
 
-/** Aborts at the first SIGTERM or SIGINT, for a graceful shutdown. A second such signal exits the process at once. */
+/** Aborts at the first SIGTERM or SIGINT. A second one exits the process at once. */
 export function abortOnSignal(): AbortSignal {
   const { first, second } = listenForShutdownSignals();
   const interrupt = new AbortController();

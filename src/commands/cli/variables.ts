@@ -2,7 +2,6 @@
 import type { Command } from 'commander';
 import { LockwardenError } from '../../runtime/errors.ts';
 
-/** Replaces the flags in a usage error with the environment variables that set them. Other errors are returned unchanged. */
 export function replaceFlagsWithEnvVariablesInError(error: unknown, command: Command): unknown {
   if (!(error instanceof LockwardenError) || !['UsageInvalid', 'ListenFailed'].includes(error.code))
     return error;
@@ -15,12 +14,12 @@ export function replaceFlagsWithEnvVariablesInError(error: unknown, command: Com
     const isQuoted = error.message.includes(`\`${String(command.getOptionValue(key))}\``);
     if (key === 'lockwardenNamespace' && isQuoted) variables.set('--namespace', option.envVar);
   }
-  // Flag names in backticks are not replaced, because such text is the user's input or a suggested command.
+  // Text in backticks stays, because it is the user's input or a suggested command.
   const message = error.message.replaceAll(/`[^`]*`|[\w-]+/g, (word) => variables.get(word) ?? word);
   return new LockwardenError(error.code, message, { cause: error });
 }
 
-/** Makes commander's error about an invalid environment variable name only the variable, and not a flag that the user never typed. */
+/** Commander's error would name a flag that the user never typed. */
 export function rewordInvalidEnvVariableError(message: string): string {
   return message.replace(
     /^error: option '[^']*' value '([^']*)' from env '(\w+)' is invalid/,

@@ -14,14 +14,13 @@ interface WaitOptions {
   readonly timeoutMs: number;
 }
 
-/** LIMIT: `--wait` polls at this interval. Each awaited step takes a second or more, and a poll costs a dozen small API requests. */
+/** LIMIT: each awaited step takes a second or more, and a poll costs a dozen small requests. */
 const pollMs = 500;
-/** LIMIT: the description of what `--wait` is waiting for is cut to this length, because it is printed as one line. */
+/** LIMIT: the description of what is pending is cut, because it is printed as one line. */
 const lineMax = 400;
 
 /**
- * Polls `check` until it resolves to null, which means that the wait is over. Until then, `check` resolves to a description of what is
- * still pending.
+ * Polls `check`, which describes what is still pending, until it resolves to null.
  *
  * @returns null on success, or the last description at the timeout
  */
@@ -45,13 +44,13 @@ export async function waitUntil(
   }
 }
 
-/** Keeps `--wait` going through a brief API outage. Unauthorized and Forbidden errors are rethrown, because waiting cannot fix them. */
+/** Keeps waiting through a brief API outage. Waiting cannot fix Unauthorized or Forbidden. */
 function unreachable(error: unknown): { readonly missing: string; readonly waitMs: number } {
   if (!(error instanceof KubeError) || ['unauthorized', 'forbidden'].includes(error.kind)) throw error;
   return { missing: `the API server (${error.message})`, waitMs: Math.max(pollMs, error.retryAfterMs) };
 }
 
-/** @throws LockwardenError if the value of `--timeout` is not a duration */
+/** @throws LockwardenError if the text is not a duration */
 export function parseTimeoutFlagMs(text: string): number {
   const ms = parseDurationFlagMs(text);
   if (ms !== null) return ms;

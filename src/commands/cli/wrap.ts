@@ -1,4 +1,4 @@
-/** Wraps a text at its spaces. A word or a command in backticks is never split, so that users can copy it. */
+/** A word or a command in backticks is never split, so that users can copy it. */
 export function wrapText(text: string, width: number): readonly string[] {
   const lines: string[] = [];
   let [line, word] = ['', ''];
