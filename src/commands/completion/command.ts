@@ -12,7 +12,7 @@ export function addCompletionCommands(program: CliCommand): void {
     .addHelpText('after', completionExamples)
     .action((shell: keyof typeof completionScripts) => void process.stdout.write(completionScripts[shell]));
 
-  // The hidden `complete` command accepts even unknown flags, because nobody would see a usage error during shell completion.
+  // It accepts unknown flags, because nobody would see a usage error during completion.
   program
     .command('complete', { hidden: true })
     .description('Print the completions of the last word.')

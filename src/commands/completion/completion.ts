@@ -5,16 +5,16 @@ import { allNamespacesFlags, wordCountOfLeadingFlag } from '../cli/leading-flags
 
 interface Completions {
   readonly candidates: readonly (readonly [value: string, description?: string])[];
-  /** Whether the shell should offer file names if there is no other completion for the word. */
+  /** Whether the shell should offer file names if there is no candidate. */
   readonly isFile?: boolean;
 }
 
-/** Commander's help generator lists the commands and flags to complete, including the automatically added `--help` and `help`. */
+/** Also lists the automatically added `--help` and `help`. */
 const help = new Help();
 
 /**
- * Returns the shell completions for the last word of a command line, which may be empty. The result is in cobra's format: one line per
- * candidate, then a directive (0, or 4 for no file completion). Values for `--flag=` come without that prefix, which the shell scripts add.
+ * Completes the last word, which may be empty. The result has cobra's format: one line per candidate, then a directive (0, or 4 for no file
+ * completion). Values for `--flag=` come without that prefix, which the shell scripts add.
  */
 export function completeCommandLine(program: Command, words: readonly string[]): string {
   const line = new CommandLine(program);
@@ -27,14 +27,14 @@ export function completeCommandLine(program: Command, words: readonly string[]):
 }
 
 /**
- * Parses an unfinished command line for shell completion the way commander will, but skips the words that commander would reject.
- * LIMIT: this parser knows no command aliases and no hidden flags. A test checks that lockwarden has none.
+ * Parses an unfinished command line as commander will, but skips the words that it would reject.
+ * LIMIT: it knows no command aliases and no hidden flags. A test checks that lockwarden has none.
  */
 class CommandLine {
   #command: Command;
   #argumentCount = 0;
   readonly #usedOptions = new Set<Option>();
-  /** The flag whose value is expected as the next word, or null. An optional value cannot start with `-`. */
+  /** The flag whose value is the next word. An optional value cannot start with `-`. */
   #pending: Option | null = null;
   #isAfterDoubleDash = false;
   #isAfterHelp = false;
@@ -76,7 +76,7 @@ class CommandLine {
     }
   }
 
-  /** Records a flag that is already typed: `--output`, `--output=json`, `-o`, `-ojson`, or combined short flags such as `-Aw`. */
+  /** Takes `--output`, `--output=json`, `-o`, `-ojson`, or combined short flags such as `-Aw`. */
   #addFlag(word: string): void {
     const isLong = word.startsWith('--');
     const flag = isLong ? word.replace(/=.*/s, '') : word.slice(0, 2);
@@ -113,12 +113,12 @@ class CommandLine {
   }
 }
 
-/** Returns a copy of a flag with several values in which the value is optional, because a new flag may follow after the first value. */
+/** After the first value of a variadic flag, further ones are optional: a new flag may follow. */
 function moreValuesOf({ flags }: Option): Option {
   return new Option(flags.replace('<', '[').replace('>', ']'));
 }
 
-/** Returns a commander option for a flag that is typed before its subcommand, such as `-n` in `lockwarden -n team locks`. */
+/** For a flag before its subcommand, such as `-n` in `lockwarden -n team locks`. */
 function leadingOption(flag: string): Option {
   if (allNamespacesFlags.includes(flag)) return new Option(flag);
   return new Option(`${flag} <${flag === '--kubeconfig' ? 'file' : 'name'}>`);
@@ -132,7 +132,7 @@ function valuesOf({ argChoices, flags }: Option): Completions {
   return valuesFor(argChoices, /[<[]([^>\].]+)/.exec(flags)?.[1]);
 }
 
-/** Returns the completions for a flag's or argument's value. `placeholder` is its name in the help: `file` in `--kubeconfig <file>`. */
+/** `placeholder` is the value's name in the help: `file` in `--kubeconfig <file>`. */
 function valuesFor(choices: readonly string[] | undefined, placeholder = ''): Completions {
   const values = choices ?? (placeholder === 'boolean' ? ['true', 'false'] : []);
   const isFile = values.length === 0 && /^(?:file|path|folder)s?$/.test(placeholder);
