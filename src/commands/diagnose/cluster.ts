@@ -66,7 +66,7 @@ import { dropElectionsOfOtherClusters } from '../../features/diagnosis/other-clu
 
 export interface ClusterDiagnosisOptions extends ClientAndNamespaces {
   readonly isWanted: (lock: string) => boolean;
-  /** Whether the user has named a single lock to diagnose. */
+  /** Whether the user has named a single lock. */
   readonly isNamed: boolean;
   readonly sinceAgoMs: number;
 }
@@ -82,22 +82,22 @@ const movedMs = 5_000;
 export class ClusterEvidenceReader {
   readonly caveats: string[] = [];
   readonly logs: PodLogSearch;
-  /** The periods in which lockwarden's logs and stored records would show every loss of a leader. Null until they are read. */
+  /** When lockwarden's logs and stored records would show every loss. Null until they are read. */
   coverage: ReportTimeCoverage | null = null;
-  /** The API server's time when the locks were listed, in Unix milliseconds. */
+  /** The API server's time when the locks were listed. */
   nowMs = 0;
-  /** The identity of the present holder of each lock that is being diagnosed; null for a free lock. */
+  /** The present holder of each diagnosed lock; null for a free one. */
   readonly holders = new Map<string, string | null>();
   readonly leasesMs = new Map<string, number | null>();
   /** The outages that a lock's present state shows without any log, such as a broken leader annotation. */
   readonly stuck: LockLossIncident[] = [];
-  /** All loaded locks, with what lockwarden's replicas have recorded about them. This may be more than the diagnosed locks. */
+  /** All loaded locks, not only the diagnosed ones, with what the replicas have recorded. */
   readonly locks: LockHistoryStore;
-  /** All pods of each namespace that has a diagnosed lock or one of its candidates, keyed by `NAMESPACE/NAME`. */
+  /** All pods of each namespace that has a diagnosed lock or a candidate, by `NAMESPACE/NAME`. */
   readonly pods: ReadonlyMap<string, Pod>;
   readonly reading: BestEffortClusterReader;
   readonly loader: LockLoader;
-  /** The pod of each diagnosed lock's present holder, as `NAMESPACE/NAME`; null if the lock is free or the pod is not known. */
+  /** The holder's pod of each diagnosed lock, as `NAMESPACE/NAME`; null if it is free or the pod is not known. */
   readonly presentPods = new Map<string, string | null>();
   /** The locks in other namespaces that pods of the diagnosed namespace hold, or have held. */
   readonly #elsewhere = new Set<string>();
@@ -108,7 +108,7 @@ export class ClusterEvidenceReader {
   readonly #workloads = new Map<Pod, WorkloadObject | null>();
   readonly #question: ClusterDiagnosisOptions;
   readonly #evidence: DiagnosisEvidence;
-  /** Whether any pod of lockwarden exists. Null if the user may not list them. */
+  /** Null if the user may not list lockwarden's pods. */
   #hasReplicas: boolean | null = null;
 
   constructor(
@@ -167,18 +167,17 @@ export class ClusterEvidenceReader {
     return this.loader.unlisted;
   }
 
-  /** Whether the pods of a namespace have been listed, even if the list was empty. */
   hasListed(namespace: string): boolean {
     return this.#namespaces.hasListed(namespace);
   }
 
-  /** Whether a lock is part of the diagnosis: the user asked about it, or pods of the diagnosed namespace use it in another namespace. */
+  /** Whether the user asked about the lock, or pods of the diagnosed namespace use it in another one. */
   covers(lock: string): boolean {
     if (isMarkedAsTest(lock.split('/')[1] ?? '', this.#ownLabels)) return false;
     return this.#question.isWanted(lock) || this.#elsewhere.has(lock);
   }
 
-  /** The pod that lost the lock, with its workload. If that pod is gone, the pod of the present holder is returned instead. */
+  /** The pod that lost the lock or, if that is gone, the present holder's. */
   candidateOf(loss: LockLoss): CandidatePodWithWorkload | null {
     const pod = this.#podOf(loss);
     return pod === undefined ? null : { pod, workload: this.#workloads.get(pod) ?? null };
@@ -237,15 +236,14 @@ export class ClusterEvidenceReader {
     this.leasesMs.set(describeLock(lock), record?.leaseDurationMs ?? null);
     addEvidenceFromLockObject(this.#evidence, lock, last.state, this.nowMs);
     const broken = incidentForUnparsableLockRecord(lock, last, this.nowMs);
-    // Do not report a broken ConfigMap or Endpoints lock if the Lease of the same name was renewed later: the program has migrated to the
-    // Lease, and left the old lock behind.
+    // If the Lease of the same name was renewed later, the program has migrated to it, and the broken lock is only left behind.
     const renewedMs = this.locks.get({ ...lock, kind: 'Lease' })?.record?.renewTime?.at ?? 0;
     if (broken !== null && renewedMs <= Date.parse(broken.time) + movedMs) this.stuck.push(broken);
   }
 
   async #readFacts(): Promise<void> {
-    // The replicas' records say which pod acquired which lock. Warn that they are unreadable only if a diagnosed Lease has no duration,
-    // which is rare. For most other locks, the holder's identity already names the pod.
+    // The shared facts say which pod acquired which lock. Warn that they are unreadable only if a diagnosed Lease has no duration, which is
+    // rare. For most other locks, the identity names the pod.
     const isNeeded = [...this.locks.all()].some(
       ({ lock, record }) =>
         lock.kind === 'Lease' &&
@@ -280,13 +278,13 @@ export class ClusterEvidenceReader {
     return this.#evidence.lockouts?.some((each) => each.lock === lock) === true;
   }
 
-  /** When the lock's present holder last renewed it; null if the lock has no holder. */
+  /** Null if the lock has no holder. */
   renewedMsOf(lock: string): number | null {
     const { last, record } = this.locks.get(parseLockRef(lock)) ?? {};
     return last == null || record?.holder == null ? null : serverTimeOfLastRenewal(last.state);
   }
 
-  /** Reads the losses of leaders that lockwarden's replicas have stored in a ConfigMap, which outlives their logs. */
+  /** The losses that the replicas have stored in a ConfigMap outlive their logs. */
   async #readSummary(): Promise<void> {
     const { ownNamespace, sinceAgoMs } = this.#question;
     const { observed, coverage, isFound, caveats } = await readStoredLockLosses(this.#question, {
@@ -303,8 +301,8 @@ export class ClusterEvidenceReader {
   }
 
   /**
-   * Finds the pods of `holders`, and adds a lock of another namespace to the diagnosis if its holder runs in the diagnosed one. Then reads
-   * the pods and Events of the namespaces involved.
+   * Also includes a lock of another namespace if its holder runs in the diagnosed one, and reads the pods and Events of the namespaces
+   * involved.
    */
   async #findPods(holders: readonly HolderPodClues[]): Promise<void> {
     const { namespace, ownNamespace } = this.#question;
@@ -337,10 +335,7 @@ export class ClusterEvidenceReader {
       this.presentPods.set(lock, pods.ofHolder({ lock, holder, atMs: renewals.get(lock) ?? this.nowMs }));
   }
 
-  /**
-   * Whether a lock of another namespace matches the user's query apart from its namespace, so that it should be diagnosed if a pod of the
-   * diagnosed namespace uses it.
-   */
+  /** Whether a lock matches the query in all but its namespace. It is then diagnosed if a pod of the diagnosed namespace uses it. */
   #mayInclude(lock: LockRef): boolean {
     const { namespace, ownNamespace, isWanted } = this.#question;
     if (!this.#looksElsewhere || this.covers(describeLock(lock)) || !mayBeElectionLock(lock, ownNamespace))

@@ -31,8 +31,6 @@ export interface DiagnoseOptions extends KubeconfigFlags {
 }
 
 /**
- * Prints why leaders lost their locks, based on a cluster or on log files.
- *
  * @throws LockwardenError if none of the given files can be used
  * @throws KubeError if no kind of lock can be listed
  */
@@ -84,7 +82,7 @@ function scopeOf({
   return { ...named, kind: named.kind?.toLowerCase() ?? unknownLockName.kind };
 }
 
-/** Builds the object that `lockwarden diagnose` prints as JSON or YAML. docs/diagnose.md describes its keys. */
+/** docs/diagnose.md describes these keys. */
 function dataOf({
   sinceMs,
   incidents,

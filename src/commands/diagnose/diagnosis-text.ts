@@ -1,4 +1,4 @@
-/** Formats the report of `lockwarden diagnose`, which says why leaders lost their locks, as text. It does no I/O. */
+/** Formats the report of `lockwarden diagnose` as text. */
 import type { LockLossIncident, OtherFailures } from '../../features/diagnosis/incident.ts';
 import { describePartlyNamedLock } from '../../features/diagnosis/lock-names.ts';
 import type { WaitingCandidate } from '../../features/diagnosis/waiting.ts';
@@ -20,14 +20,14 @@ import {
 } from '../output/incident-text.ts';
 import { concurrentPodWritesParagraphs, concurrentPodWritesHeadline } from './work-text.ts';
 
-/** LIMIT: each list in the diagnosis shows at most this many lines, which is enough to see a pattern. `-o json` has all. */
+/** LIMIT: this many lines of a list are enough to see a pattern. `-o json` has all. */
 const linesMax = 10;
 
-/** The lock name and the namespace that the user has asked `lockwarden diagnose` about. Null means all. */
+/** Null means all. */
 interface Asked {
   readonly name: string | null;
   readonly namespace: string | null;
-  /** `-o wide`: whether the report also lists the logs that were read, and the steps to fix every lock instead of only one. */
+  /** Also list the logs that were read, and the steps for every lock instead of only one. */
   readonly isWide?: boolean;
 }
 
@@ -40,7 +40,7 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
   const stepped = isWide ? remedied : remedied.slice(-1);
   const hasTwoLeaders = work?.concurrent.some(({ isTwoLeaders }) => isTwoLeaders) === true;
   const ofWork = concurrentPodWritesParagraphs(work, colour);
-  // Incidents in which two pods led under one holder identity come first, because the long advice for other incidents would bury them.
+  // Shared identities come first, because the long advice for other incidents would bury them.
   const { shared = [], lost = [] } = Object.groupBy(incidents, ({ cause }) =>
     cause === 'SharedIdentity' ? 'shared' : 'lost',
   );
@@ -50,8 +50,7 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
     ...(hasTwoLeaders ? [...ofWork, ...ofIncidents] : [...ofIncidents, ...ofWork]),
     formatFirstFindingsPerCode(findings, createTextStyler(colour)).join('\n'),
     listOf(
-      // If some logs could not be read, they might show a candidate that fails to take a seemingly abandoned lock. The heading then does
-      // not promise that such locks may be deleted.
+      // An unread log might show a candidate that fails to take a seemingly abandoned lock, so the heading then promises less.
       caveats.length === 0
         ? 'Abandoned locks, which are no outage and may be deleted:'
         : 'Abandoned locks, which may be deleted unless a pod fails to take them:',
@@ -70,7 +69,7 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
     ),
     [
       isWide ? listOf('Read:', sources.map(sourceText), Infinity) : '',
-      // If no lost leader was found, the report says which period it covers, because the result means little without that.
+      // That no lost leader was found means little without the period that is covered.
       ...(coverage === null || (isAnswered && !isWide) ? [] : seenLines(coverage)),
     ].join('\n'),
     listOf('Not known:', caveats, Infinity),
@@ -82,17 +81,14 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
     .join('\n\n')}\n`;
 }
 
-/**
- * Whether this incident, two pods with one holder identity, is already shown in the report's section on pods that wrote to the API at the
- * same time. That section also names the renewals of both pods, so the incident is not printed twice.
- */
+/** The section on pods that worked at once names the renewals of both, so their shared identity is not printed again. */
 function isShownAsWork({ cause, lock, pod }: LockLossIncident, { work }: DiagnosisReport): boolean {
   return (work?.concurrent ?? []).some(
     (each) => each.cause === cause && each.locks.includes(lock) && each.pods.includes(pod ?? ''),
   );
 }
 
-/** Picks for each lock the loss of leadership whose advice is printed: the latest of those that suggest the longest `RenewDeadline`. */
+/** For each lock, the loss whose advice is printed: the latest of those that suggest the longest `RenewDeadline`. */
 function lastRemedies(incidents: readonly LockLossIncident[]): readonly LockLossIncident[] {
   const rank = ({ remedy }: LockLossIncident): number => remedy?.durations?.renewDeadlineMs ?? 0;
   const ranked = incidents.filter(({ remedy }) => remedy !== null).sort((a, b) => rank(a) - rank(b));
@@ -111,10 +107,7 @@ function hasFault(incidents: readonly LockLossIncident[]): boolean {
   return incidents.some(({ cause }) => cause !== 'Released');
 }
 
-/**
- * Adds the number of locks with current problems to the report's first line. If no leader was lost, that number comes first, so that nobody
- * stops reading at "No incident".
- */
+/** If no leader was lost, the number of problems comes first, so that nobody stops reading at "No incident". */
 function withProblems(line: string, findings: DiagnosisReport['findings'], isAnswered: boolean): string {
   const { size } = new Set(findings.map(({ lock }) => lock));
   if (size === 0) return line;
@@ -149,7 +142,7 @@ function firstLine(
   return `${describeLockLossCounts(incidents)}${scope}${isPartly ? ', as far as that time was seen' : doubt}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
 }
 
-/** Says which period the diagnosis covers. Without lockwarden, a cluster keeps only scattered records, so incidents may be missing. */
+/** Without lockwarden, a cluster keeps only scattered records, so incidents may be missing. */
 function seenLines(coverage: ReportTimeCoverage): readonly string[] {
   const { seen, fromMs, toMs } = coverage;
   return seen.length > 0 || fromMs >= toMs

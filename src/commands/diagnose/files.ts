@@ -41,9 +41,9 @@ export interface LogFileReadResult {
   readonly seen: TimePeriod[];
   readonly writers: ConsecutiveLockWritesByClient[];
   readonly caveats: string[];
-  /** The periods in which the audit log shows two pods of one workload writing at once. Null if no audit log was given. */
+  /** Null if no audit log was given. */
   overlaps: ConcurrentPodWritesDetector | null;
-  /** Whether a lock is part of the diagnosis: the user asked about it, or pods of the diagnosed namespace use it in another namespace. */
+  /** Whether the user asked about the lock, or pods of the diagnosed namespace use it in another one. */
   readonly covers: (lock: string) => boolean;
   /** Warnings that the audit log has none of the requested locks. They are dropped if other evidence confirms the lock's name. */
   readonly doubts: string[];
@@ -192,10 +192,7 @@ async function readAudit(
   reading.caveats.push(...caveats.filter((each) => each !== false));
 }
 
-/**
- * The ConfigMaps and Endpoints objects that an audit event writes without including their content. Without the leader annotation, it is
- * unknown whether such an object is a lock.
- */
+/** The ConfigMaps and Endpoints that an event writes without showing their content. They may or may not be locks. */
 function hiddenRecordsIn(event: AuditEvent): readonly string[] {
   const writes = extractLockWritesFromAuditEvent(event);
   if (typeof writes === 'string') return [];
@@ -206,10 +203,7 @@ function hiddenRecordsIn(event: AuditEvent): readonly string[] {
   );
 }
 
-/**
- * Two periods of length zero, at the start and the end of an incomplete audit log. They tell the report which time the log spans, without
- * counting any of that time as covered.
- */
+/** Tells the report which time an incomplete audit log spans, without counting any of it as covered. */
 function emptyPeriodsAround({ fromMs, toMs }: TimePeriod): readonly TimePeriod[] {
   return [fromMs, toMs].map((atMs) => ({ fromMs: atMs, toMs: atMs }));
 }

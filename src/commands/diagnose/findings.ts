@@ -14,7 +14,7 @@ import { readEvidenceForLockFindings } from '../../inspect/cluster/rows/read-fin
 import { problemsOfAllLocks } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { ClusterEvidenceReader } from './cluster.ts';
 
-/** Finds the problems of the diagnosed locks in the evidence that `cluster` has read, as of the moment at which it listed them. */
+/** The problems as of the moment at which `cluster` listed the locks. */
 export async function readLockProblems(
   evidence: DiagnosisEvidence,
   cluster: ClusterEvidenceReader,
@@ -46,7 +46,7 @@ export async function readLockProblems(
   };
 }
 
-/** Finds the locks that two workloads compete for. The logs of waiting candidates show cases that `locks` cannot see. */
+/** The logs of waiting candidates show cases that `locks` cannot see. */
 export function findWorkloadsSharingOneLock(
   evidence: DiagnosisEvidence,
   cluster: ClusterEvidenceReader | null,
@@ -64,7 +64,7 @@ export function findWorkloadsSharingOneLock(
 
 const isVacancy = ({ ongoing, abandoned }: LockLossIncident): boolean => ongoing || abandoned !== undefined;
 
-/** For each kind of lock problem, whether a diagnosed loss of the leader already reports the same thing, with its cause. */
+/** Whether an incident already reports the same thing as a finding, with its cause. */
 const repeatedBy: Readonly<Partial<Record<FindingCode, (incident: LockLossIncident) => boolean>>> = {
   expired: isVacancy,
   'no-candidate': isVacancy,
@@ -74,7 +74,6 @@ const repeatedBy: Readonly<Partial<Record<FindingCode, (incident: LockLossIncide
   unreadable: ({ cause }) => cause === 'BrokenRecord',
 };
 
-/** Removes duplicate problems of a lock, and those that a diagnosed loss of its leader already reports. */
 export function withoutRepeats(
   problems: readonly LockProblem[],
   { incidents, abandoned }: Pick<LockLossDiagnosis, 'incidents' | 'abandoned'>,

@@ -1,4 +1,3 @@
-/** The arguments and flags of `lockwarden diagnose`. */
 import { existsSync } from 'node:fs';
 import { Option } from 'commander';
 import { collectRepeatedFlag, type CliCommand } from '../cli/command.ts';
@@ -31,8 +30,8 @@ export function addDiagnoseCommand(program: CliCommand): void {
 }
 
 /**
- * `--log` takes several files, so in `--log a.log lease/orders` the parser mistakes the lock for a second file. This function moves such a
- * word to the lock argument if no file of that name exists.
+ * In `--log a.log lease/orders`, commander mistakes the lock for a second file. Such a word becomes the lock argument if no file has that
+ * name.
  */
 export function separateLockNameFromLogFiles(options: DiagnoseOptions): DiagnoseOptions {
   const isLock = (word: string, index: number): boolean =>

@@ -1,12 +1,7 @@
-/** Limits the number of requests that `lockwarden diagnose` runs at once. */
-
 /** LIMIT: this many requests run at once, because a kubelet takes up to a second to serve one log. */
 const readsAtOnce = 16;
 
-/**
- * Calls `work` for each item, a few at a time. After the first error it starts no further item, and rejects with that error once the
- * running calls have ended.
- */
+/** After the first error it starts no further item, and rejects once the running calls have ended. */
 export async function forEachConcurrently<Item>(
   items: readonly Item[],
   work: (item: Item) => Promise<unknown>,

@@ -11,13 +11,13 @@ import { parseOptionalTimestampMs, namespacedPodName } from '../../features/diag
 export interface ContainerRun {
   readonly container: string;
   readonly isPrevious: boolean;
-  /** When this run of the container started. Null if the run has ended. */
+  /** Null if the run has ended. */
   readonly runsSinceMs: number | null;
 }
 
 /** The few fields of a pod that decide whether its log is searched. Whole Pods of a large cluster would be too much to keep. */
 export interface PodSummaryForLogSearch {
-  /** The pod's `NAMESPACE/NAME`. */
+  /** `NAMESPACE/NAME`. */
   readonly key: string;
   readonly namespace: string;
   readonly workload: string;
@@ -29,7 +29,7 @@ export interface PodSummaryForLogSearch {
   readonly hasOwnAccount: boolean;
 }
 
-/** The pods that hold or have lost a diagnosed lock, each as `NAMESPACE/NAME`, and the namespaces of those locks. */
+/** Pods are given as `NAMESPACE/NAME`. */
 interface CurrentAndFormerHolderPods {
   readonly losers: readonly string[];
   readonly holders: readonly string[];
@@ -44,7 +44,7 @@ export interface LikelyCandidatePod extends PodSummaryForLogSearch {
   readonly isOfElection: boolean;
 }
 
-/** Matches flags and environment variables about leader election, but not `selector`, which contains `elect` too. */
+/** Does not match `selector`, which contains `elect` too. */
 const electionWord = /leader|(?<!s)elect/i;
 const controllerWord =
   /operator|controller|manager|provisioner|scheduler|autoscaler|ingress|injector|\bcsi\b/;
@@ -70,7 +70,7 @@ export function summarizePodForLogSearch(pod: Pod): PodSummaryForLogSearch {
   };
 }
 
-/** The workload of a pod, guessed from the pod's name, because the pod that lost a lock may be gone. */
+/** Guessed from the name, because the pod that lost a lock may be gone. */
 function workloadOfPod(key: string): string {
   return workloadKeyFromPodName(key) ?? key;
 }
@@ -94,8 +94,7 @@ function runsOf(pod: Pod): readonly ContainerRun[] {
 const podsOfElection = 3;
 
 /**
- * Sorts the pods that have a log, with the likeliest candidates of an election first. Pods of one workload mostly log the same, so one pod
- * of each workload comes before a second pod of any.
+ * Pods of one workload mostly log the same, so one pod of each workload comes before a second pod of any. Pods without a log are dropped.
  */
 export function likelyCandidatesFirst(
   pods: readonly PodSummaryForLogSearch[],
@@ -110,10 +109,7 @@ export function likelyCandidatesFirst(
     new Set(known.losers.map(workloadOfPod)),
     new Set(known.holders.map(workloadOfPod)),
   ];
-  /**
-   * The signs that a pod's log is worth reading, strongest first; each outweighs all later ones together. An election flag or a
-   * controller-like name counts only if the pod's workload holds no lock.
-   */
+  /** Strongest first; each sign outweighs all later ones together. */
   const signsOf = (pod: PodSummaryForLogSearch): readonly boolean[] => [
     losers.has(pod.key),
     losing.has(pod.workload),

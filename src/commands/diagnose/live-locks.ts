@@ -58,8 +58,8 @@ function holderPodIn(cluster: ClusterEvidenceReader, loss: LockLoss): CurrentLoc
 }
 
 /**
- * Reads whether lockwarden may release dead holders' locks early in a namespace: the policies, a suspension, and lockwarden's permissions.
- * Null if the policies cannot be read; the diagnosis is still useful then, but its advice does not promise an early release.
+ * Reads whether lockwarden may release dead holders' locks early in a namespace. Null if the policies cannot be read; the advice then
+ * promises no early release.
  *
  * @throws KubeError
  */

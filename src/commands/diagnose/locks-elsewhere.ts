@@ -14,7 +14,7 @@ import {
 } from '../../inspect/cluster/read.ts';
 import type { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
 
-/** Adds the Leases outside the diagnosed namespace to `locks`. If they cannot all be listed, tries those of `kube-system`. */
+/** If they cannot all be listed, tries those of `kube-system`. */
 export async function listLeasesInOtherNamespaces(
   reading: BestEffortClusterReader,
   locks: LockHistoryStore,
@@ -30,7 +30,7 @@ export async function listLeasesInOtherNamespaces(
     await nullOnKubeError(forEachListedObject(client, { ...leases, namespace: addOnNamespace }, add));
 }
 
-/** The holders whose pods run in the diagnosed namespace. All pods are listed only if a holder resembles a pod there. */
+/** All pods are listed only if a holder resembles a pod of the diagnosed namespace. */
 export async function holdersWithPodsInNamespace(
   scope: ClientAndNamespaces,
   holders: readonly HolderPodClues[],

@@ -1,4 +1,4 @@
-/** Reads the pods and Events of namespaces as evidence for `lockwarden diagnose`. Each namespace is read at most once. */
+/** Reads the pods and Events of namespaces as evidence, each at most once. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { listPages } from '../../kube-client/list.ts';
 import type { Pod } from '../../kube-client/objects.ts';
@@ -18,7 +18,7 @@ import { summarizePodForLogSearch, type PodSummaryForLogSearch } from './likely-
 const listMaxMs = 15_000;
 
 export class NamespacePodAndEventReader {
-  /** The pods that have been read so far, keyed by `NAMESPACE/NAME`. */
+  /** By `NAMESPACE/NAME`. */
   readonly pods = new Map<string, Pod>();
   readonly #client: KubeClient;
   readonly #evidence: DiagnosisEvidence;
@@ -31,7 +31,7 @@ export class NamespacePodAndEventReader {
     this.#evidence = evidence;
   }
 
-  /** Adds the status of a namespace's pods to the evidence, unless that was already done. @throws KubeError */
+  /** @throws KubeError */
   async readPods(namespace: string, nowMs: number): Promise<void> {
     const resource = { ...pods, namespace };
     if (!this.#isFirst(resource)) return;
@@ -48,10 +48,7 @@ export class NamespacePodAndEventReader {
     return this.#staying.has(namespace);
   }
 
-  /**
-   * Summarises the pods whose logs may be searched: those read so far, and with `isAll` the unfinished pods of all other namespaces.
-   * `caveats` says why some pods may be missing.
-   */
+  /** The pods read so far and, with `isAll`, the unfinished pods of all other namespaces. */
   async sketchPods(
     isAll: boolean,
   ): Promise<{ sketches: readonly PodSummaryForLogSearch[]; caveats: readonly string[] }> {
@@ -71,8 +68,8 @@ export class NamespacePodAndEventReader {
   }
 
   /**
-   * Reads the Events of a namespace, or of all if `scope` is null. Call this after `readPods`, because an Event counts as evidence of a
-   * pod's deletion only if that pod is known to be gone.
+   * A null `scope` means all namespaces. Call this after `readPods`, because an Event proves a pod's deletion only if that pod is known to
+   * be gone.
    *
    * @throws KubeError
    */

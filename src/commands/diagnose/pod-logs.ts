@@ -36,7 +36,7 @@ const logTimeoutMs = 15_000;
 
 interface PodLogSearchOptions {
   readonly client: KubeClient;
-  /** The namespace that is being diagnosed; null means all namespaces. */
+  /** Null means all. */
   readonly namespace: string | null;
   readonly sinceAgoMs: number;
 }
@@ -50,13 +50,13 @@ interface LogRequest {
 
 export class PodLogSearch {
   readonly sources: LogLineCounts[] = [];
-  /** The namespaces in which some pod's log mentions a leader election. */
+  /** Those in which some pod's log mentions an election. */
   readonly electingNamespaces = new Set<string>();
   readonly #question: PodLogSearchOptions;
   readonly #evidence: DiagnosisEvidence;
   readonly #replicas = new Set<string>();
   readonly #unread: string[] = [];
-  /** For each namespace in which the user may not read logs, the API server's error message. */
+  /** The error message for each namespace in which the user may not read logs. */
   readonly #denied = new Map<string, string>();
   readonly #pods = { all: 0, chosen: 0, tried: 0 };
   #isOutOfTime = false;
@@ -88,7 +88,7 @@ export class PodLogSearch {
     ].filter((each) => each !== false);
   }
 
-  /** Reads the logs of lockwarden's own replicas for the whole diagnosed period. @throws KubeError if RBAC denies that */
+  /** @throws KubeError if RBAC denies reading logs */
   async readReplicas(replicas: readonly PodSummaryForLogSearch[], nowMs: number): Promise<void> {
     for (const { key } of replicas) this.#replicas.add(key);
     await forEachConcurrently(replicas, (pod) =>
@@ -96,7 +96,7 @@ export class PodLogSearch {
     );
   }
 
-  /** Searches the logs of `pods`, which has the likeliest candidates first, until the budget of pods or time is used up. */
+  /** Searches `pods` in their order, until the budget is used up. */
   async search(pods: readonly LikelyCandidatePod[], nowMs: number, budget = usualBudget): Promise<void> {
     const others = pods.filter(({ key }) => !this.#replicas.has(key));
     const chosen = others.slice(0, budget.pods);
@@ -130,13 +130,12 @@ export class PodLogSearch {
     const linesMax = isOfElection || namespace !== null ? candidateLinesMax : searchedLinesMax;
     const { lines, election } = await this.#readEnd(request, { tailLines: String(linesMax) });
     const { runsSinceMs } = request.run;
-    // Do not read the beginning of a possible holder's log. It would show the pod as waiting, although the pod may have acquired the lock
-    // in the unread middle of the log.
+    // The beginning of a possible holder's log would show it as waiting, although it may have acquired the lock in the unread middle.
     if (election > 0 || mayHold || runsSinceMs === null) return;
     if (lines >= linesMax || runsSinceMs < request.nowMs - sinceAgoMs) await this.#readBeginning(request);
   }
 
-  /** Reads the end of a container's log. It sets no `limitBytes`, because the kubelet would cut off the newest lines. */
+  /** Sets no `limitBytes`, because the kubelet would cut off the newest lines. */
   async #readEnd(request: LogRequest, flags: Readonly<Record<string, string>>): Promise<LogStatistics> {
     const sinceSeconds = String(Math.ceil(this.#question.sinceAgoMs / 1_000));
     const counts = await this.#read(this.#evidence, request, { ...flags, sinceSeconds });
@@ -144,10 +143,7 @@ export class PodLogSearch {
     return counts;
   }
 
-  /**
-   * Reads the start of a pod's log, because a standby logs which lock it waits for only when it starts. All other lines from the start are
-   * discarded as too old.
-   */
+  /** A standby logs which lock it waits for only when it starts. All other lines from the start are too old. */
   async #readBeginning(request: LogRequest): Promise<void> {
     const old = emptyDiagnosisEvidence();
     const counts = await this.#read(old, request, { limitBytes: String(beginningBytes) });

@@ -1,4 +1,4 @@
-/** Builds the report of `lockwarden diagnose`, which says why leaders lost their locks, from log files, a cluster or both. */
+/** Builds the report of `lockwarden diagnose` from log files, a cluster or both. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { ConsecutiveLockWritesByClient } from '../../features/diagnosis/audited-locks.ts';
 import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
@@ -42,14 +42,14 @@ import { readLockSettingsForRemedies } from './live-locks.ts';
 import { buildSplitBrainWritesReport, type SplitBrainWritesReport } from './work.ts';
 
 interface DiagnoseCommandOptions {
-  /** The kind, namespace and name of the locks to diagnose. A part that is `?` matches everything. */
+  /** A part that is `?` matches everything. */
   readonly scope: PartialLockName;
   readonly logs: readonly string[];
   readonly audit: AuditLogSource;
-  /** The cluster to read evidence from. Null if only the given log files are read. */
+  /** Null if only files are read. */
   readonly cluster: { readonly client: KubeClient; readonly namespace: string | null } | null;
   readonly ownNamespace: string;
-  /** How far back the diagnosis looks. Null selects the default: one day for a cluster, or the whole of the log files. */
+  /** Null selects the default: one day for a cluster, or the whole of the files. */
   readonly sinceAgoMs: number | null;
   readonly clock: Clock;
   readonly progress?: AuditLogSource['progress'];
@@ -57,19 +57,19 @@ interface DiagnoseCommandOptions {
 
 export interface DiagnosisReport extends LockLossDiagnosis {
   readonly sinceMs: number | null;
-  /** The present problems of the locks, other than those that a diagnosed loss of a leader already reports. */
+  /** The present problems of the locks, except those that an incident already reports. */
   readonly findings: readonly LockProblem[];
   readonly sources: readonly LogLineCounts[];
   readonly waiting: readonly WaitingCandidate[];
   readonly writers: readonly ConsecutiveLockWritesByClient[];
-  /** The report on whether two pods of one workload were writing at once (a split brain). Null if no audit log was given. */
+  /** Null if no audit log was given. */
   readonly work: SplitBrainWritesReport | null;
-  /** The parts of the diagnosed period that the logs and other sources cover. Null if no source has timestamps. */
+  /** Null if no source has timestamps. */
   readonly coverage: ReportTimeCoverage | null;
   readonly caveats: readonly string[];
   /**
-   * Whether the cluster has any of the locks that the user asked about. `unknown`: none was found, but a kind of lock could not be listed.
-   * Null: no cluster was read.
+   * Whether the cluster has a lock that the user asked about. `unknown`: none was found, but a kind of lock could not be listed. Null: no
+   * cluster was read.
    */
   readonly hasLock: 'yes' | 'no' | 'unknown' | null;
 }
@@ -78,8 +78,8 @@ export interface DiagnosisReport extends LockLossDiagnosis {
 const usualSinceMs = 86_400_000;
 
 /**
- * Whether a lock matches the user's query. If the user named one lock, evidence that does not name its lock counts only if log files were
- * given: those were chosen for that lock, whereas any pod of a cluster may have some other election.
+ * If the user named one lock, evidence that names none counts only if log files were given: those were chosen for that lock, whereas any
+ * pod of a cluster may have some other election.
  */
 function isAskedAbout(lock: string, { scope, logs }: DiagnoseCommandOptions): boolean {
   return (
@@ -120,8 +120,7 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
   const hasLock = cluster && hasLockIn(cluster, scope);
   const notFound = isLockNameIncomplete(scope.name) ? noLock : noSuchLock;
   const doubts = [...files.doubts, ...(hasLock === 'no' ? [notFound] : [])];
-  // Drop the warnings that no such lock was found if pods were writing at once, or failed to acquire the lock: that shows that the name and
-  // the namespace are right.
+  // Pods that wrote at once, or failed to acquire the lock, show that the name and the namespace are right.
   const isBlocked =
     lockouts.some(isShown) || (cluster?.losses() ?? []).some(({ ending }) => ending === 'blocked');
   const absent = (work?.concurrent.length ?? 0) > 0 || isBlocked ? [] : doubts;
@@ -187,14 +186,14 @@ async function readClusterInto(
   return cluster;
 }
 
-/** Combines the periods that log files and the cluster's records cover. Without `period`, the result spans all of them. */
+/** Without `period`, the result spans all covered periods. */
 function coverageWith(
   ofFiles: readonly TimePeriod[],
   ofCluster: ReportTimeCoverage | null,
   period: TimePeriod | null,
 ): ReportTimeCoverage | null {
   const seen = [...ofFiles, ...(ofCluster?.seen ?? [])];
-  // For each period that neither the cluster's records nor a log file covers, keep the known reason why the cluster's records are missing.
+  // Where no log file fills a gap, keep the known reason why the cluster's records are missing.
   const unseen = (ofCluster?.gaps ?? []).flatMap((gap) =>
     gap.cause === 'NoRecord' ? [] : subtractPeriods([gap], ofFiles).map((part) => ({ ...gap, ...part })),
   );
@@ -203,10 +202,9 @@ function coverageWith(
 }
 
 /**
- * Builds a warning that the log files show lost leaders of locks that the user did not ask about.
+ * Warns that the files show incidents of locks that the user did not ask about (`hidden`).
  *
- * @param inFiles the locks that lost a leader according to the log files; null if the files are the only source
- * @param hidden the losses of leaders that the report omits, because the user did not ask about their locks
+ * @param inFiles the locks that lost a leader according to the files; null if they are the only source
  */
 function otherLocksIn(
   inFiles: readonly string[] | null,
@@ -274,7 +272,7 @@ const noLock =
 const noSuchLock =
   'there is no such lock in the cluster now; check its name and namespace if you expected one, or ask again in a minute if it was just deleted';
 
-/** Whether an abandoned lock may still exist. Records of a lost leader outlive the lock, but a deleted lock needs no cleanup. */
+/** Records of a lost leader outlive the lock, but a deleted lock needs no cleanup. */
 function mayExist({ lock }: LockLossIncident, cluster: ClusterEvidenceReader | null): boolean {
   return cluster === null || cluster.holders.has(lock) || cluster.unlistedKinds.length > 0;
 }
@@ -291,8 +289,8 @@ function hasLockIn(
 }
 
 /**
- * Whether a loss of a leader falls into the diagnosed period. An older loss counts only if the lock is still leaderless although its
- * program runs, because most old expired locks belong to programs that are gone.
+ * An older loss counts only if the lock is still leaderless although its program runs, because most old expired locks belong to programs
+ * that are gone.
  */
 function isSince(
   { time, ledAgain, ongoing, cause, failedUntil }: LockLossIncident,

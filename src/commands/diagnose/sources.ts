@@ -1,4 +1,3 @@
-/** Decides from the flags of `lockwarden diagnose` whether the command reads a cluster or only log files. */
 import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 
 interface Sources extends KubeconfigFlags {

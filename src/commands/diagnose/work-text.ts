@@ -1,4 +1,4 @@
-/** Formats the part of `lockwarden diagnose` that says whether the API writes of two pods show that both led at once. It does no I/O. */
+/** Formats the part of `lockwarden diagnose` that says whether two pods led at once. */
 import type { ConcurrentPodWritesReport } from '../../features/diagnosis/work/concurrent-work.ts';
 import type { SplitBrainWritesReport } from './work.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
@@ -8,7 +8,7 @@ import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../te
 /** LIMIT: this many cases of pods that worked at once, and of resource types, are enough to see a pattern. `-o json` has all. */
 const [paragraphsMax, resourcesMax] = [10, 5];
 
-/** Returns the headline that counts the cases in which two candidate pods worked at once. Empty if there were none. */
+/** Empty if there are no cases. */
 export function concurrentPodWritesHeadline(
   cases: readonly ConcurrentPodWritesReport[],
   scope: string,
@@ -26,7 +26,7 @@ export function concurrentPodWritesHeadline(
   return cases.length === 0 ? '' : `Two pods worked at once${scope}: ${joinAsEnglishList(parts)}.`;
 }
 
-/** Describes each case of two pods working at once, certain split brains first. Without any, says which writes were compared. */
+/** Certain split brains come first. Without any case, says which writes were compared. */
 export function concurrentPodWritesParagraphs(
   work: SplitBrainWritesReport | null,
   colour: boolean,

@@ -1,7 +1,4 @@
-/**
- * Reports from an audit log whether two pods of one workload were writing at once (a split brain), for the diagnosed locks and period. It
- * also says what the audit log lacks for that answer.
- */
+/** Reports from an audit log whether two pods of one workload were writing at once, and what the log lacks for that answer. */
 import { serviceAccountOf } from '../../core/identity.ts';
 import { isLockNameIncomplete, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
 import {
@@ -24,7 +21,7 @@ interface SplitBrainReportOptions {
 
 export interface SplitBrainWritesReport {
   readonly concurrent: readonly ConcurrentPodWritesReport[];
-  /** The number of writes that were checked for a split brain: all writes by the pods in question, except those to locks. */
+  /** How many writes were compared: all by the pods in question, except those to locks. */
   readonly writes: number;
   readonly resources: readonly string[];
   readonly caveats: readonly string[];
@@ -66,10 +63,7 @@ export function buildSplitBrainWritesReport(
   };
 }
 
-/**
- * Whether a user in the audit log belongs to the diagnosed locks or namespace. lockwarden's own ServiceAccount never does, because its
- * replicas all write its ConfigMaps by design.
- */
+/** lockwarden's own ServiceAccount never is, because its replicas all write its ConfigMaps by design. */
 function isAskedAbout(
   { user, locks }: UserWritesInAuditLog,
   { scope, isWanted, ownNamespace }: SplitBrainReportOptions,

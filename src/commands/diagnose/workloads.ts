@@ -1,4 +1,3 @@
-/** Reads the workload that owns a pod. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { Deployment, Pod } from '../../kube-client/objects.ts';
 import { get } from '../../kube-client/requests.ts';
