@@ -1,6 +1,6 @@
 /**
- * Finds, for `lockwarden explain`, the parts of one lock's configuration that do not work as intended: fences with weaknesses, policies
- * that are not in force, and a policy that would reject the present holder.
+ * Finds the parts of one lock's configuration that do not work as intended: weak fences, policies that are not in force, and a policy that
+ * would reject the present holder.
  */
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
@@ -33,7 +33,7 @@ import {
 import type { FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
 import { realPoliciesIn } from '../../inspect/cluster/policies.ts';
 
-/** The problems in a lock's policies, each as a clause of a sentence. `holding` is null if nobody holds the lock. Pure. */
+/** Each problem is a clause of a sentence. `holding` is null if nobody holds the lock. */
 export function policyProblemsOfLock(
   store: PolicyStore,
   lock: LockRef,
@@ -57,10 +57,7 @@ interface FencedLock extends Pick<FetchedLockWithHolder, 'memory' | 'now'> {
 const unsafeRelease =
   'if the program impersonates, `ReleaseSilent` lets two leaders write at once: it releases the lock of a leader that may still run (use `Release`, which needs a proof of death)';
 
-/**
- * Describes the weaknesses and errors of a lock's fences. The caller passes null as `fenced` if the lock has no installed fence. @throws
- * KubeError
- */
+/** `fenced` is null if the lock has no installed fence. @throws KubeError */
 export async function readFenceProblemsOfLock(
   client: KubeClient,
   lock: LockRef,
@@ -75,10 +72,7 @@ export async function readFenceProblemsOfLock(
 /** LIMIT: at most this many policies or fences that are not in force are listed, because a namespace may have any number. */
 const policiesMax = 5;
 
-/**
- * Describes the policies that are not in force and may be meant for this lock. A policy that has never had a valid spec is always included,
- * because nobody knows which locks it was meant for.
- */
+/** Lists those that may be meant for this lock. One that has never had a valid spec always may. */
 function policiesNotInForce(store: PolicyStore, lock: LockRef): readonly string[] {
   const labels = store.labelsOf(lock.namespace);
   const faults = realPoliciesIn(store)
@@ -103,12 +97,12 @@ function policyWarnings(store: PolicyStore, effective: EffectivePolicy): readonl
     );
 }
 
-/** Describes the lock's LockFences that have no ValidatingAdmissionPolicy, and so escape the check of installed fences. */
+/** LockFences without a ValidatingAdmissionPolicy escape the check of installed fences. */
 async function unwrittenFences(client: KubeClient, { namespace, name }: LockRef): Promise<readonly string[]> {
   const fences = await listWithoutPaging(client, { ...lockFenceResource, namespace })
     .catch(nullOnErrorKind('not-found'))
     .catch(nullOnErrorKind('forbidden'));
-  // Read the field `lock` defensively, because the spec of an invalid LockFence may have any shape.
+  // The spec of an invalid LockFence may have any shape.
   return (fences ?? [])
     .filter(({ spec }) => textAt(spec, 'lock') === name)
     .flatMap(({ metadata, status }) =>

@@ -8,7 +8,7 @@ import { renderExplanation, type OutputFormat } from './render.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 interface ExplainOptions extends LockArgumentOptions {
-  /** The namespace in which lockwarden is installed. No policy applies to its locks. */
+  /** No policy applies to the locks in it. */
   readonly lockwardenNamespace: string;
   readonly output: OutputFormat;
 }

@@ -1,7 +1,4 @@
-/**
- * Builds the report of `lockwarden explain`: the settings of one lock, the policies that they come from, and whether a takeover would be
- * rejected now. Pure.
- */
+/** Builds the report of `lockwarden explain` about one lock. Pure. */
 import { decide } from '../../core/decide.ts';
 import { emptyDecisionFacts } from '../../core/facts.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type Requester } from '../../core/lock.ts';
@@ -61,49 +58,48 @@ export interface SettingValueWithSource {
   readonly from: string;
 }
 
-/** One of lockwarden's rules, how it is enforced for this lock, and the policy or default that says so. */
 export interface RuleEnforcementWithSource {
   readonly reason: ViolationReason;
-  /** The rule's actual enforcement. It is milder than configured if the rule lacks the setting in `needs`. */
+  /** Milder than configured if the rule lacks the setting in `needs`. */
   readonly enforcement: Enforcement;
   readonly from: string;
-  /** The name of a missing setting without which the rule does nothing, or less than it could. */
+  /** A missing setting without which the rule does nothing, or less than it could. */
   readonly needs?: string;
 }
 
 /**
- * The predicted result of a takeover now, by a candidate that meets the policy's requirements. The outcome `Free` means that the lock
- * has no holder, and the write gets no warning or rejection.
+ * The result of a takeover now, by a candidate that meets the policy's requirements. `Free`: the lock has no holder, and the write gets no
+ * warning or rejection.
  */
 interface ExplainedTakeover {
   readonly outcome: 'Allow' | 'Warn' | 'Deny' | 'Free';
   readonly messages: readonly string[];
-  /** The requirements that policies set for a candidate, such as its ServiceAccount. A takeover must meet all of them. */
+  /** What policies require of a candidate, such as its ServiceAccount. It must meet all. */
   readonly onlyIf: readonly string[];
 }
 
 type ExplainedProtectionGap = ProtectionGap & ProtectionGapDescription;
 
 interface ExplainedLeaseless extends DurationlessLockHolders {
-  /** The holders of a never-expiring lock whose pods have ended, each with the evidence and a remedy. */
+  /** The holders whose pods have ended. */
   readonly abandoned: readonly { readonly evidence: string; readonly remedy: string }[];
 }
 
-/** The report of `lockwarden explain`. For an excluded lock, `guarded` is false, and there are no policies, values or rules. */
+/** For an excluded lock, `guarded` is false, and there are no policies, values or rules. */
 export interface LockExplanation {
   readonly lock: string;
   readonly exists: boolean;
   /** Whether the object exists, and is a Lease or has a leader annotation. lockwarden checks no other objects. */
   readonly hasRecord: boolean;
-  /** The program and the holders of a lock that has no lease duration and never expires. Null for an ordinary lock. */
+  /** Null unless the lock has no lease duration, and so never expires. */
   readonly leaseless: ExplainedLeaseless | null;
   readonly holder: string | null;
   readonly pod: HolderPod | null;
   /** Whether the lock's program takes over unexpired locks by design, as Apache Camel does. */
   readonly isTakenByDesign: boolean;
-  /** The YAML of the policy that the lock's program needs if it takes over unexpired locks by design; otherwise null. */
+  /** As YAML. Null unless the program needs a policy for taking over unexpired locks by design. */
   readonly neededPolicy: string | null;
-  /** Why the lock's leader election record cannot be parsed. Null if it can. */
+  /** Why the election record cannot be parsed. */
   readonly unreadable: string | null;
   readonly guarded: boolean;
   /** Whether lockwarden is installed and turned on. Null if that could not be read. */
@@ -114,33 +110,33 @@ export interface LockExplanation {
   readonly values: readonly SettingValueWithSource[];
   readonly rules: readonly RuleEnforcementWithSource[];
   readonly conflicts: readonly string[];
-  /** Whether a takeover would be allowed, warned about or rejected now. Null if the lock is excluded, or that is not known. */
+  /** Null if the lock is excluded, or the result is not known. */
   readonly takeover: ExplainedTakeover | null;
-  /** How well the lock is protected against theft now. `Unknown` if an object that this depends on could not be read. */
+  /** `Unknown` if an object that this depends on could not be read. */
   readonly protection: ProtectionState | 'Unknown';
-  /** Describes a failing task of a lockwarden replica. Set only if there is one, and the lock's protection is `Unknown`. */
+  /** A failing task of a replica. Set only if `protection` is `Unknown`. */
   readonly failure?: string;
-  /** The worst problem of the cluster that weakens the protection of all locks, as `lockwarden status` reports it. */
+  /** The worst problem that weakens the protection of all locks, as `lockwarden status` reports it. */
   readonly cause: Pick<ClusterProblem, 'answer' | 'headline' | 'why' | 'remedy'> | null;
-  /** The lock's problems as `lockwarden locks` reports them, except those that need a costly search of the cluster. */
+  /** As `lockwarden locks` reports them, except those that need a costly search of the cluster. */
   readonly findings: readonly LockFinding[];
-  /** The ways to steal the lock that would not be rejected now, grouped by the reason. */
+  /** The thefts that would not be rejected now, grouped by the reason. */
   readonly gaps: readonly ExplainedProtectionGap[];
-  /** For a fully protected lock, a caveat about writers that could still take it, such as exempt users; otherwise null. */
+  /** For a fully protected lock, the writers that could still take it, such as exempt users. */
   readonly exception: string | null;
   readonly holderProcess: HolderProcessState;
-  /** How the lock would pass to a new leader if its holder died now. Null if nobody holds the lock, or that is not known. */
+  /** Null if nobody holds the lock, or the outcome is not known. */
   readonly ifHolderDies: FailoverForecast | null;
   readonly releaseCommand: string;
-  /** The lock's protection while lockwarden's webhook is down, such as the stand-in. `Unknown` if that could not be read. */
+  /** What protects the lock while the webhook is down. `Unknown` if that could not be read. */
   readonly whileDown: ProtectionWhileWebhookIsDown['by'] | 'Unknown';
-  /** Why a takeover before the lease expires would pass while lockwarden is down. Null if it would be rejected. */
+  /** Why a theft would pass while lockwarden is down. Null if it would be rejected. */
   readonly gapWhileDown: ExplainedProtectionGap | null;
-  /** The fences that reject writes by this lock's former leaders. Null if the user may not read fences. */
+  /** Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
-  /** Problems of the lock's configuration, such as fences with weaknesses, or policies that are not in force. */
+  /** Problems of the configuration, such as weak fences, or policies that are not in force. */
   readonly faults: readonly string[];
-  /** One message about all data that the command could not read, or null. The field `limits` lists each failed read. */
+  /** One message about all that could not be read. `limits` lists each failed read. */
   readonly limit: string | null;
   readonly limits: readonly string[];
 }
@@ -160,14 +156,14 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
   readonly now: Interval;
   readonly object: unknown;
   readonly leaseless: DurationlessLock | null;
-  /** The Kubernetes user that the lock's holder writes as; null if it is not known. */
+  /** The user that the holder writes as; null if it is not known. */
   readonly account: Requester | null;
-  /** The settings that apply to the lock after all its policies are merged. Null if the lock is excluded. */
+  /** Null if the lock is excluded. */
   readonly effective: EffectivePolicy | null;
   readonly isJudgeKnown: boolean;
   readonly cause: ClusterProblem | null;
   readonly limits: readonly UnreadData[];
-  /** How well the lock is protected against theft. Absent if lockwarden's state could not be read. */
+  /** Absent if lockwarden's state could not be read. */
   readonly protection?: Protection;
   readonly failure?: string;
   readonly gapWhileDown?: ProtectionGap | null;
@@ -176,8 +172,8 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
 }
 
 /**
- * The warning that `explain` shows if lockwarden knows the holder's pod only by its name, and not from the ServiceAccount token that
- * acquired the lock. SOURCE: the rule that lets another client act as such a holder is `requesterMayBeRealHolder` in src/core/found-pod.ts.
+ * For a holder's pod that is known only by its name, and not from the token that acquired the lock. SOURCE: the rule that lets another
+ * client act as such a holder is `requesterMayBeRealHolder` in src/core/found-pod.ts.
  */
 const ofFoundPod =
   'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';
@@ -263,7 +259,7 @@ function valuesOf({
   sources,
 }: EffectivePolicy): SettingValueWithSource[] {
   const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
-  // `profile` and `enforcement` are omitted here, because the report shows them in its list of rules.
+  // The list of rules shows `profile` and `enforcement`.
   const values: Record<Exclude<SingleValuedPolicyField, 'profile' | 'enforcement'> | 'conditions', string> = {
     tolerance: formatMsAsSeconds(settings.toleranceMs),
     leaseDuration: describeDurationBounds(leaseDurationMs),
@@ -296,9 +292,7 @@ function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly RuleEn
   });
 }
 
-/**
- * Describes the settings of this lock's policies that have little or no effect, such as a rule that needs another setting that is unset.
- */
+/** The settings that have little or no effect, such as a rule that needs another setting. */
 function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef): readonly string[] {
   const { settings, sources } = effective;
   const rules = (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
@@ -320,8 +314,8 @@ function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef):
 }
 
 /**
- * Simulates a takeover of the lock, as a replica would check it that has watched no renewals. The simulation uses only the lock object, the
- * remembered holder of a deleted lock, and whether the holder's process runs.
+ * Checks a takeover as a replica would that has watched no renewals: only by the lock object, the remembered holder of a deleted lock, and
+ * whether the holder's process runs.
  */
 function takeoverOf(subject: ExplanationInputs, configured: Settings): ExplainedTakeover {
   const {
@@ -369,10 +363,7 @@ function processForTakeover({
   return isLeftHeld && holderProcess === 'ended' ? 'unknown' : holderProcess;
 }
 
-/**
- * Settings that turn off the policy's requirements for candidates during a simulated takeover. The next candidate is unknown, so the report
- * lists the requirements instead of evaluating them.
- */
+/** The next candidate is unknown, so the report lists the requirements instead of evaluating them. */
 const noRequirements: Pick<Settings, 'candidates' | 'conditions' | 'leaseDurationMs'> = {
   candidates: { usernames: null, holder: 'Any', holderCondition: null },
   conditions: [],

@@ -1,4 +1,4 @@
-/** Reads the data for the report of `lockwarden explain` about one lock from a cluster. */
+/** Reads the data for `lockwarden explain` from a cluster. */
 import { KubeError } from '../../kube-client/errors.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';

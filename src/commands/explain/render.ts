@@ -1,4 +1,4 @@
-/** Formats the report of `lockwarden explain` about one lock as text with tables, or as JSON or YAML. */
+/** Formats the report of `lockwarden explain`. */
 import { parseLockRef } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { quoteUntrustedText, releaseCommandLine as commandFor } from '../../core/message.ts';
@@ -97,7 +97,7 @@ export function renderExplanation(
   ].join('\n');
 }
 
-/** Returns the short report for an object without an election record or a lease duration. Null for an ordinary lock. */
+/** The short report for an object without an election record or a lease duration. Null for an ordinary lock. */
 function withoutLeaseLines(explanation: LockExplanation): readonly string[] | null {
   const { lock, exists, hasRecord, leaseless, protection } = explanation;
   if (leaseless === null && (hasRecord || !exists)) return null;
@@ -107,7 +107,7 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
       `It reads Leases, and the annotation ${leaderAnnotation}. Any other lock in this object is not protected either, and no setting changes that.`,
       'To see the locks that it knows: lockwarden locks -A',
     ];
-  // If an admission policy blocks writes to this object while lockwarden is down, the full report is needed: it names that policy.
+  // Only the full report names the policy that blocks writes while lockwarden is down.
   if (protection === 'FailingClosed') return null;
   const holders = leaseless.holders.map(({ identity, role, pod }) => {
     const inPod = pod === null || pod.name === identity ? '' : `, in the pod ${pod.name}`;
@@ -122,7 +122,7 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
   ];
 }
 
-/** Says what would happen if the lock's holder died. Empty if the holder is gone already, or the lock has no lease that can expire. */
+/** Empty if the holder is gone already, or the lock has no lease that can expire. */
 function outlookSentences({
   ifHolderDies,
   holderProcess,
@@ -134,7 +134,7 @@ function outlookSentences({
   return ifHolderDies === null || isMoot ? [] : [describeFailoverForecast(ifHolderDies)];
 }
 
-/** The problems that `lockwarden explain` does not list, because other sentences of its report already describe them. */
+/** Other sentences of the report already describe these. */
 const toldFindings: readonly FindingCode[] = ['needs-policy', 'untimed', 'unreadable'];
 
 function findingSentences({ findings, leaseless }: LockExplanation): readonly string[] {
@@ -163,8 +163,8 @@ function policyLines({ neededPolicy }: LockExplanation): readonly string[] {
 }
 
 /**
- * LIMIT: if more rules than this have the same enforcement from the same source, `lockwarden explain` names the first and counts the rest.
- * A profile or a default enforcement changes most rules, which would fill the screen.
+ * LIMIT: if more rules than this have the same enforcement and source, the first is named and the rest counted. A profile or a default
+ * enforcement changes most rules, which would fill the screen.
  */
 const namedRulesMax = 3;
 
@@ -188,7 +188,7 @@ function allSettings({ values, rules }: LockExplanation, width: number): readonl
     : [new Table(valueColumns, { textMax: Infinity }).print(values), ruleTable(rules, width)];
 }
 
-/** Formats the table of a lock's rules. If one policy or default sets them all, it is named above the table instead of in a column. */
+/** If all rules have one source, it is named above the table instead of in a column. */
 function ruleTable(rules: readonly RuleEnforcementWithSource[], width: number): string {
   const [source, ...others] = new Set(rules.map(({ from }) => from));
   const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
@@ -206,8 +206,8 @@ function verdictSentence({ lock, protection, exists, failure, cause }: LockExpla
     return `The protection of ${lock} is not known${failure === undefined ? '' : `: ${failure}`}.${known}`;
   }
   const [, meaning] = protectionStates[protection];
-  // The report goes on to list how this lock can be stolen. That list omits cluster-wide problems, such as writes that bypassed the webhook
-  // or an API server that may not call it, so this sentence mentions them.
+  // The list of gaps omits cluster-wide problems, such as writes that bypassed the webhook or an API server that may not call it, so this
+  // sentence mentions them.
   const but = protection === 'Enforcing' && cause !== null ? ` But ${printable(cause.why)}.` : '';
   const verdict = verdicts[protection];
   const wouldBe = verdict === 'not protected' ? 'not be protected' : `be ${verdict}`;
@@ -225,7 +225,7 @@ const verdicts: Readonly<Record<ProtectionState, string>> = {
   Nothing: 'not protected',
 };
 
-/** Says what protects the lock while lockwarden is down, and why that is not enough, unless the report has already said why. */
+/** Leaves out why the protection is not enough if the report has already said so. */
 function outageSentences({ whileDown, gapWhileDown: gap, gaps }: LockExplanation): readonly string[] {
   if (whileDown === 'Unknown') return [];
   const isReported = gaps.some(

@@ -1,4 +1,4 @@
-/** Picks from a snapshot of the cluster the data that `lockwarden explain` needs about one lock. Pure. */
+/** Picks from a snapshot of the cluster what `lockwarden explain` needs about one lock. Pure. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import {
