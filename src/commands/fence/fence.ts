@@ -1,4 +1,7 @@
-/** `lockwarden fence`: turns LockFence manifests into the ValidatingAdmissionPolicies that reject a former leader's writes. */
+/**
+ * `lockwarden fence`: turns LockFence manifests into ValidatingAdmissionPolicies. The anchor is a no-op admission policy that keeps API
+ * servers watching Leases, and must never be deleted.
+ */
 import { fstatSync } from 'node:fs';
 import { KubeError } from '../../kube-client/errors.ts';
 import {
@@ -17,22 +20,19 @@ import { processIo, type CommandIo } from '../cli/io.ts';
 import { manifestFormatters } from '../output/object-printers.ts';
 
 interface FenceOptions extends KubeconfigFlags {
-  /** The files or folders that contain the LockFence objects; `-` is standard input. */
+  /** Files or folders; `-` is standard input. */
   readonly files: readonly string[];
   readonly output: string;
 }
 
-/** LIMIT: `lockwarden fence` waits only this long for the cluster, because the command also works without one. */
+/** LIMIT: the wait for the cluster is short, because the command also works without one. */
 const timeoutMs = 3_000;
 
 const withoutClock =
   'once its lock has expired, a fence that is applied by hand still rejects deletions, scaling, evictions and the removal of finalizers, until a pod takes the lock or you run `lockwarden release`. With components/fences, a replica ends that within 30 s';
 const keepAnchor = `the output includes ${fenceCommandAnchorPolicyName}. Keep it when you delete the fence, or API servers may stop watching Leases until they restart`;
 
-/**
- * Prints the admission policies and bindings that enforce the fences in the given files.
- * @throws LockwardenError `UsageInvalid` if a fence is invalid, or if there is none
- */
+/** @throws LockwardenError `UsageInvalid` if a fence is invalid, or if there is none */
 export async function runFenceCommand(
   options: FenceOptions,
   io: CommandIo = processIo(),
@@ -40,9 +40,8 @@ export async function runFenceCommand(
 ): Promise<number> {
   const print = manifestFormatters[parseFlagChoice('--output', options.output, ['yaml', 'json'])];
   const fences = await readFencesFromFiles(options.files, io.stdin);
-  // The anchor is a no-op admission policy that keeps API servers watching Leases, and must never be deleted. Piped output omits it if the
-  // cluster already has one, because the pipe may end in `kubectl delete`. Output to a file always includes it, because the file may be
-  // applied to any cluster.
+  // Piped output omits the anchor if the cluster has one, because the pipe may end in `kubectl delete`. A file always includes it, because
+  // it may be applied to any cluster.
   const anchored = isPiped ? await serverWithAnchor(options) : null;
   const anchor = anchored === null ? leaseWatchAnchorObjects('Validating', fenceCommandAnchorPolicyName) : [];
   const aboutAnchor =
@@ -52,16 +51,13 @@ export async function runFenceCommand(
   return 0;
 }
 
-/** A socket counts as a pipe, because programs that start lockwarden often connect its output to a socket. */
+/** A socket counts too, because programs that start lockwarden often connect its output to one. */
 function isPipe(stream: object): boolean {
   const stats = 'fd' in stream && typeof stream.fd === 'number' ? fstatSync(stream.fd) : null;
   return stats !== null && (stats.isFIFO() || stats.isSocket());
 }
 
-/**
- * Returns the API server's URL if the cluster already has an anchor: the no-op admission policy that keeps API servers watching Leases.
- * Null if it has none, or cannot be asked.
- */
+/** The API server's URL. Null if the cluster has no anchor, or cannot be asked. */
 async function serverWithAnchor(flags: KubeconfigFlags): Promise<string | null> {
   try {
     return await withKubeClient(kubeconfigOf(flags), async (client) => {
@@ -71,7 +67,7 @@ async function serverWithAnchor(flags: KubeconfigFlags): Promise<string | null> 
         : null;
     });
   } catch (error) {
-    // An unreachable cluster is an error only if the user has named it with `--kubeconfig` or `--context`.
+    // An unreachable cluster is an error only if the user has named it.
     const isNamed = (flags.kubeconfig ?? flags.context) !== undefined;
     if (!isNamed && (error instanceof KubeError || error instanceof LockwardenError)) return null;
     throw error;

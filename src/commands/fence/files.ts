@@ -1,4 +1,4 @@
-/** Reads and validates the LockFence manifests in the files that are given to `lockwarden fence`. */
+/** Reads and validates LockFence manifests. */
 import { usageError } from '../../runtime/errors.ts';
 import { lockFenceKindDefinition, type LockFence } from '../../features/fences/api.ts';
 import { readFences } from '../../features/fences/parse.ts';
@@ -10,7 +10,7 @@ import { printable } from '../../text/print/text.ts';
 import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
 
 /**
- * Reads the LockFence objects in files and folders, in order, and skips objects of other kinds.
+ * Skips objects of other kinds.
  *
  * @throws LockwardenError `UsageInvalid` with the file and line of the first error, or if there is no fence
  */
@@ -45,7 +45,7 @@ const ownKinds = [
   'LockTest',
 ];
 
-/** Throws for an unknown `kind` of lockwarden's API group. Skipping a misspelled LockFence would let a former leader's writes pass. */
+/** Skipping a misspelled LockFence would let a former leader's writes pass. */
 function rejectUnknownKinds(file: SourceFile): void {
   const read = readManifests(file);
   for (const { value, placeOf } of 'manifests' in read ? read.manifests : []) {

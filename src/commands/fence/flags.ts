@@ -1,4 +1,3 @@
-/** The arguments, flags and help of `lockwarden fence` and its subcommands. */
 import { collectRepeatedFlag, type CliCommand } from '../cli/command.ts';
 
 export function addFenceCommands(program: CliCommand): void {

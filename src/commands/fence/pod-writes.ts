@@ -1,6 +1,6 @@
 /**
- * Collects from an audit log what the candidates of a lock have tried to write, and whether each was the holder, a former holder or a
- * standby at that time.
+ * Collects from an audit log what the candidates of a lock have tried to write, and in which role: as the holder, a former holder or a
+ * standby.
  */
 import { describeLock } from '../../core/lock.ts';
 import { identityContainsPodName } from '../../core/pod-names.ts';
@@ -16,16 +16,16 @@ import type { PodBoundToToken } from '../../features/history/event.ts';
 import { leaseExpiryToleranceMs } from '../../features/history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 
-/** The present state of the leader election for which a fence is to be suggested. Times are Unix milliseconds. */
+/** Times are Unix milliseconds. */
 export interface CurrentElectionState {
   readonly namespace: string;
   readonly lock: string;
   readonly workload: string;
-  /** The name of the pod that holds the lock now. */
+  /** The name of the holder's pod. */
   readonly pod: string;
-  /** When the present holder acquired the lock; NaN if the Lease has no acquire time. */
+  /** When the holder acquired the lock; NaN if the Lease has no acquire time. */
   readonly sinceMs: number;
-  /** For each pod name, the time of the latest restart of any of the pod's containers. */
+  /** The latest restart of any container, by pod name. */
   readonly restartsMs: ReadonlyMap<string, number>;
 }
 
@@ -34,31 +34,24 @@ interface LockWrite {
   readonly atMs: number;
 }
 
-/**
- * A group of writes by one pod with the same resource and outcome. The pod's role (holder, former holder or standby) is null for writes
- * made before the audit log showed any holder.
- */
+/** One pod's writes with the same resource and outcome. `role` is null before the audit log shows any holder. */
 interface Seen extends Omit<CandidatePodWrite, 'role'> {
   readonly role: CandidatePodWrite['role'] | null;
   readonly firstMs: number;
   readonly lastMs: number;
 }
 
-/**
- * LIMIT: at most this many groups of writes from the audit log are kept. That is about 30 MiB, and enough for a thousand pods that each
- * write a hundred resources.
- */
+/** LIMIT: this many groups of writes take about 30 MiB, and are enough for a thousand pods that each write a hundred resources. */
 const keptMax = 100_000;
 
-/** Groups the audited writes of a lock's candidates by pod, by resource, and by whether the pod held the lock. */
 export class CandidatePodWriteCollector {
   readonly #election: CurrentElectionState;
   readonly #lock: string;
   readonly #candidates: RegExp;
   readonly #seen = new Map<string, Seen>();
-  /** Each pod's latest successful write to the lock, keyed by the pod's id. */
+  /** The latest successful write to the lock, by pod id. */
   readonly #renewals = new Map<string, LockWrite>();
-  /** When each pod first read the lock, keyed by the pod's name. */
+  /** By pod name. */
   readonly #firstReadsMs = new Map<string, number>();
   #firstLockWrite: LockWrite | null = null;
   events = 0;
@@ -75,14 +68,13 @@ export class CandidatePodWriteCollector {
     this.events += 1;
     if (pod === null) return;
     this.eventsOfPods += 1;
-    // Skip the requests that a fence would never reject: those of the ServiceAccount's other pods, such as a Job's, and those that
-    // impersonate another user.
+    // A fence never rejects the ServiceAccount's other pods, such as a Job's, or requests that impersonate another user.
     if (!this.#candidates.test(pod.name) || request.impersonated !== null) return;
     if (request.lock === this.#lock) this.#addForLock(pod, request, role);
     else if (request.isWrite && mayBeLeaderOnlyWrite(request.target)) this.#addWrite(pod, request, role);
   }
 
-  /** Whether the audit log has any write to the lock. Without those writes, a former holder cannot be told from a standby. */
+  /** Without writes to the lock in the audit log, a former holder cannot be told from a standby. */
   get showsHolders(): boolean {
     return this.#firstLockWrite !== null;
   }
@@ -117,8 +109,8 @@ export class CandidatePodWriteCollector {
   }
 
   /**
-   * Whether a pod was the holder, a former holder or a standby when it made a write. A write just before the pod acquired the lock counts
-   * as a standby's, whereas `PodElectionRole` allows a tolerance: a pod may write at its start, and win the lock only a moment later.
+   * A write just before the pod acquired the lock counts as a standby's, whereas `PodElectionRole` allows a tolerance: a pod may write at
+   * its start, and win the lock only a moment later.
    */
   #roleOf(
     pod: PodBoundToToken,
@@ -130,12 +122,12 @@ export class CandidatePodWriteCollector {
     if (renewal === undefined || (renewal.atMs < restartMs && restartMs <= arrivedMs)) return 'standby';
     const term = own.find(({ lock, seenMs }) => lock === this.#lock && seenMs === renewal.term.seenMs);
     if (term !== undefined && arrivedMs <= term.endedMs) return 'holder';
-    // A former holder's write to an object that is named after its own pod counts as a standby's write, so that the fence will still let it
-    // remove its leader label.
+    // A former holder's write to an object named after its own pod counts as a standby's, so that the fence still lets it remove its leader
+    // label.
     return identityContainsPodName(target.name, pod.name) ? 'standby' : 'former holder';
   }
 
-  /** Whether a pod was the holder or a standby before the audit log's first write to the lock. Null if that cannot be told. */
+  /** The role before the audit log's first write to the lock. Null if that cannot be told. */
   #roleAtStartOfLog({ pod, firstMs, lastMs }: Seen): CandidatePodWrite['role'] | null {
     const { pod: holder, sinceMs } = this.#election;
     const first = this.#firstLockWrite;

@@ -58,22 +58,18 @@ export interface FenceDryRunWrite extends FenceDryRunOutcome {
 export interface FenceVerificationOptions {
   readonly admin: KubeClient;
   readonly servers: readonly string[];
-  /** Returns a kubeconfig that connects to one particular API server. */
   readonly configFor: (server: string) => KubeConfig;
-  /** lockwarden's namespace, where its replicas record which pod holds each lock. */
+  /** Where the replicas record which pod holds each lock. */
   readonly ownNamespace: string;
   readonly clock: Clock;
   readonly sleep: (ms: number) => Promise<unknown>;
 }
 
-/** The findings about a fence before any dry run is sent, such as the weaknesses that the cluster's objects show. */
+/** What is known about a fence before any dry run. */
 interface Survey {
   readonly gaps: readonly FenceProtectionGap[];
   readonly notes: readonly string[];
-  /**
-   * Whether the fence under test is installed in the cluster as given, so that every API server must reject or warn about the writes of
-   * non-holders.
-   */
+  /** Whether the fence is installed as given, so that every API server must reject or warn about the writes of non-holders. */
   readonly mustAnswer: boolean;
   readonly mayImpersonate: boolean | null;
 }
@@ -85,8 +81,8 @@ interface Plan extends Survey {
 }
 
 /**
- * LIMIT: how long to wait before testing again an API server that seems to be behind. An API server learns of a new admission policy within
- * about a second, and of a Lease's change within milliseconds.
+ * LIMIT: the pause before an API server that seems to be behind is tested again. It learns of a new admission policy within about a second,
+ * and of a Lease's change within milliseconds.
  */
 const catchUpMs = 2_000;
 
@@ -106,7 +102,7 @@ export async function verifyFenceWithDryRuns(
   return proofOf(fence, plan, all, { servers: scope.servers, staleServers });
 }
 
-/** Tests a fence at one API server. A server that seems to use an outdated Lease gets time to catch up, and a second test. */
+/** A server that seems to use an outdated Lease gets time to catch up, and a second test. */
 async function tryServer(
   fence: LockFence,
   plan: Plan,
@@ -127,7 +123,7 @@ async function tryServer(
   return { trials, isStale: after.holder === lease.holder && seemsStale(trials, after) };
 }
 
-/** The weaknesses that make a fence allow every write, so that passing dry runs are no sign of an outdated API server. */
+/** These make a fence allow every write, so passing dry runs are no sign of an outdated API server. */
 const openingGaps: readonly FenceProtectionGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
 
 async function tryAll(
@@ -146,7 +142,7 @@ async function tryAll(
 /** LIMIT: how often a dry run is tried if its object disappears, which it would have to do within milliseconds each time. */
 const attemptsMax = 3;
 
-/** Sends the same dry-run write to one fenced resource as each candidate pod. The result is empty if no write could be tried. */
+/** Sends the same dry run as each candidate. Empty if no write could be tried. */
 async function tryTarget(
   fence: LockFence,
   { lease, pods }: Plan,
@@ -169,8 +165,8 @@ async function tryTarget(
 }
 
 /**
- * Drops the dry runs that RBAC denied, unless there are no others. Such a denial is no fault of the fence: a controller may be allowed to
- * create a resource but not to patch it.
+ * Drops the dry runs that RBAC denied, unless there are no others. That is no fault of the fence: a controller may be allowed to create a
+ * resource but not to patch it.
  */
 function withoutForbidden(trials: readonly FenceDryRunWrite[]): readonly FenceDryRunWrite[] {
   const allowed = trials.filter(({ result }) => result !== 'forbidden');
@@ -179,17 +175,15 @@ function withoutForbidden(trials: readonly FenceDryRunWrite[]): readonly FenceDr
 
 export interface FenceVerificationResult {
   readonly fence: LockFence;
-  /** Whether the dry runs showed that the fence rejects the other candidates' writes, and lets the holder write. */
   readonly isProven: boolean;
-  /** Whether every resource that the fence covers was tested with a dry run. */
+  /** Whether every resource of the fence was tested. */
   readonly isComplete: boolean;
-  /** Whether the fenced ServiceAccount may evade the fence by impersonation, which no dry run tests. Null if not known. */
+  /** Whether the ServiceAccount may evade the fence by impersonation, which no dry run tests. Null if not known. */
   readonly mayImpersonate: boolean | null;
   readonly trials: readonly FenceDryRunWrite[];
-  /** Sentences for the user about the fence's weaknesses, and about the resources that could not be tested. */
   readonly notes: readonly string[];
   readonly gaps: readonly FenceProtectionGap[];
-  /** The API servers that evaluate the fence against an outdated copy of the Lease. */
+  /** Those that evaluate the fence against an outdated copy of the Lease. */
   readonly staleServers: readonly string[];
 }
 
@@ -253,8 +247,7 @@ async function prepare(fence: LockFence, scope: FenceVerificationOptions): Promi
   if (holderPod === undefined) throw usageError(unproven(fence, whyNoHolder(fence, lease, known), known));
   const targets = fencedResourcesToDryRun(admin, fence, served);
   if (pods.length > 1) return { ...known, lease, pods, targets };
-  // The workload has only one pod, so make up the name of a second one to test with. Impersonation needs only a name, and the next rollout
-  // will have a second pod too.
+  // Make up a second pod to test with. Impersonation needs only a name, and the next rollout will have a second pod too.
   const standby = madeUpSiblingPodName(holderPod);
   const notes = [
     ...known.notes,
@@ -341,10 +334,7 @@ async function podsOf(fence: LockFence, admin: KubeClient): Promise<readonly str
     .filter((name) => isCandidate.test(name));
 }
 
-/**
- * Sends one dry-run write while impersonating a candidate pod. Null if the response says nothing about the fence: the object is gone, or an
- * empty object cannot be created.
- */
+/** Null if the response says nothing about the fence: the object is gone, or an empty one cannot be created. */
 async function tryWrite(
   config: KubeConfig,
   fence: LockFence,
@@ -376,7 +366,7 @@ async function tryWrite(
   }
 }
 
-/** Whether a rejection or warning comes from the fence under test. A message from another fence proves nothing about it. */
+/** A message from another fence proves nothing about this one. */
 function isSaidBy(fence: LockFence, message: string): boolean {
   const [, policy = fenceAdmissionPolicyNameOf(fence)] =
     /ValidatingAdmissionPolicy '([^']+)'/.exec(message) ?? [];

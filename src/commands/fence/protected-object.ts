@@ -1,4 +1,4 @@
-/** Builds write requests that a fence covers, so that `lockwarden fence prove` can send them as dry runs. */
+/** Builds dry runs of writes that a fence covers. */
 import { collectionPath, objectPath, type ResourceCollection } from '../../kube-client/paths.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
@@ -13,13 +13,13 @@ import {
 import type { ServedResources } from '../../features/fences/served.ts';
 
 export interface FencedResourceToDryRun {
-  /** The resource's name, such as `deployments.apps`. */
+  /** Such as `deployments.apps`. */
   readonly resource: string;
-  /** Builds a dry run that patches an existing object, or else creates an empty one. Null if neither is possible. */
+  /** Patches an existing object, or else creates an empty one. Null if neither is possible. */
   readonly findWrite: () => Promise<KubeRequest | null>;
 }
 
-/** Lists each resource in the fence's `writes`. A `*` skips resources that store nothing, such as SubjectAccessReviews. */
+/** A `*` skips resources that store nothing, such as SubjectAccessReviews. */
 export function fencedResourcesToDryRun(
   client: KubeClient,
   fence: LockFence,
@@ -47,7 +47,7 @@ async function findWrite(
 ): Promise<KubeRequest | null> {
   const path = isPatchable(resource) ? await findObject(client, resource, entry, own) : null;
   const query = { dryRun: 'All' };
-  // The patch sets an annotation to the current time, because fences always allow a write that changes nothing.
+  // The current time, because fences always allow a write that changes nothing.
   const annotations = { 'lockwarden.dev/proof': new Date().toISOString() };
   const contentType = 'application/merge-patch+json';
   if (path !== null)
@@ -73,11 +73,11 @@ async function findObject(
 ): Promise<string | null> {
   const isNamespace = resource.apiGroup === '' && resource.name === 'namespaces';
   const labels = Object.entries(objects).map(([key, value]) => `${key}=${value}`);
-  // For Namespace objects, the fence's list of `namespaces` selects the objects themselves, by name.
+  // For Namespaces, `namespaces` selects the objects themselves, by name.
   if (isNamespace && namespaces !== undefined)
     labels.push(`kubernetes.io/metadata.name in (${namespaces.join()})`);
   const query = { limit: '1', labelSelector: labels.join(',') };
-  // Look for an object in the candidates' own namespace first, because they most likely may write there.
+  // The candidates' own namespace comes first, because they most likely may write there.
   for (const namespace of resource.isNamespaced ? (namespaces ?? [own, '']) : ['']) {
     const found = await listWithoutPaging(client, collectionOf(resource, namespace), { query }).catch(
       nullOnErrorKind('forbidden'),

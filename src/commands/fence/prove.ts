@@ -1,4 +1,4 @@
-/** `lockwarden fence prove`: checks that fences work, by sending a dry-run write as each candidate pod to each API server. */
+/** `lockwarden fence prove`: checks with dry runs that fences work. */
 import { createKubeClient } from '../../kube-client/client.ts';
 import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
 import { usageError } from '../../runtime/errors.ts';
@@ -22,11 +22,11 @@ import { readFencesFromFiles } from './files.ts';
 
 interface FenceProveOptions extends KubeconfigFlags {
   readonly files: readonly string[];
-  /** The URLs of the API servers at which the fences are tested. If empty, the kubeconfig's server is used. */
+  /** URLs. If empty, the kubeconfig's server is used. */
   readonly server: readonly string[];
 }
 
-/** Resolves to the exit code: 0 if, in dry runs, every fence let the holder write and rejected the other candidates, else 3. */
+/** Resolves to 0 if every fence let the holder write and rejected the other candidates, else to 3. */
 export async function runFenceProveCommand(
   options: FenceProveOptions,
   io: CommandIo = processIo(),
@@ -63,7 +63,7 @@ function linesOf({
   trials,
 }: FenceVerificationResult): readonly string[] {
   const failed = trials.filter(({ result }) => result === 'failed' || result === 'forbidden');
-  // Each error message is printed once, because all dry-run writes of a fence usually fail for the same reason.
+  // All dry runs of a fence usually fail for the same reason.
   const reasons = [...new Set([...notes, ...failed.map(({ why }) => why)])];
   const proven = isComplete && mayImpersonate === false ? 'proven' : 'only partly proven';
   const verdict = `${describeFence(fence)} is ${isProven ? proven : 'not proven'}${reasons.length === 0 ? '.' : ':'}`;

@@ -1,6 +1,5 @@
 /**
- * Tells from the dry-run writes that test a fence whether an API server evaluates the fence against an outdated copy of the Lease
- * (docs/limits.md#a-frozen-view). Pure.
+ * Tells from dry runs whether an API server evaluates a fence against an outdated copy of the Lease (docs/limits.md#a-frozen-view). Pure.
  */
 import type { Lease } from '../../kube-client/objects.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
@@ -13,14 +12,14 @@ import {
 import { fencePolicyAndBindings } from '../../features/fences/objects.ts';
 
 export interface FenceDryRunOutcome {
-  /** Whether the pod that the dry run impersonated holds the lock. */
+  /** Whether the impersonated pod holds the lock. */
   readonly holds: boolean;
-  /** The result of the dry run. `refused`: the fence rejected it. `forbidden`: RBAC does not let the candidates patch the object. */
+  /** `refused`: the fence rejected the write. `forbidden`: RBAC does not let the candidates patch the object. */
   readonly result: 'passes' | 'warned' | 'refused' | 'failed' | 'forbidden';
   readonly why: string;
 }
 
-/** The fence's Lease as it is stored now. Every API server's admission policies should see this state within milliseconds. */
+/** The Lease as it is stored now. Every API server should see this within milliseconds. */
 export interface FencedLease {
   readonly holder: string;
   readonly renewTime: string;
@@ -35,7 +34,7 @@ export function fencedLeaseOf({ spec }: Lease, dateMs: number | null): FencedLea
   return { holder: spec?.holderIdentity ?? '', renewTime, isLive };
 }
 
-/** Whether the fence that is `installed` in the cluster would reject or warn about all writes of the `fence` under test. */
+/** Whether `installed` would reject or warn about all writes of `fence`. */
 export function installedFenceCoversWrites(installed: LockFence, fence: LockFence): boolean {
   const entriesOf = (of: LockFence): readonly string[] =>
     of.writes.map((entry) =>
@@ -45,7 +44,7 @@ export function installedFenceCoversWrites(installed: LockFence, fence: LockFenc
   return installed.enforcement !== 'Audit' && entriesOf(fence).every((entry) => entries.includes(entry));
 }
 
-/** Whether the fence's answers show that it used an earlier holder or renewal than the Lease had before the dry runs. */
+/** Whether the fence used an earlier holder or renewal than the Lease had before the dry runs. */
 export function didFenceSeeStaleLease(outcomes: readonly FenceDryRunOutcome[], before: FencedLease): boolean {
   return outcomes
     .filter(({ result }) => result === 'refused' || result === 'warned')
@@ -54,7 +53,7 @@ export function didFenceSeeStaleLease(outcomes: readonly FenceDryRunOutcome[], b
     );
 }
 
-/** Whether the fence allowed all writes of non-holders, as it does if its copy of the Lease is missing, free or expired. */
+/** A fence does this if its copy of the Lease is missing, free or expired. */
 export function didFenceAllowAllNonHolders(outcomes: readonly FenceDryRunOutcome[]): boolean {
   const results = outcomes.filter(({ holds, result }) => !holds && result !== 'forbidden');
   return results.length > 0 && results.every(({ result }) => result === 'passes');

@@ -11,11 +11,11 @@ import { processIo, type CommandIo } from '../cli/io.ts';
 import { auditLogSourceWithProgress } from '../output/audit-logs.ts';
 
 interface FenceSuggestOptions extends LockArgumentOptions {
-  /** The audit log that shows which resources the lock's holder writes: a file, or `-` for standard input. */
+  /** A file, or `-` for standard input. */
   readonly auditLog?: string;
 }
 
-/** Prints a suggested LockFence that only warns. @throws LockwardenError if no fence is possible for the lock */
+/** @throws LockwardenError if no fence is possible for the lock */
 export async function runFenceSuggestCommand(
   options: FenceSuggestOptions,
   io: CommandIo = processIo(),

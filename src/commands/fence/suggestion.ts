@@ -39,17 +39,17 @@ import { proposeFenceFromRbacRules } from './writable.ts';
 import type { AuditEvent } from '../../inspect/audit-logs/audit-check.ts';
 
 interface FenceSuggestion {
-  /** The suggested LockFence. Its enforcement is `Warn`, so it rejects nothing until the user changes that. */
+  /** It only warns. */
   readonly fence: LockFenceObject;
-  /** Notes for the user on the resources that the suggested fence narrows, omits or may have missed, with the reasons. */
+  /** Which resources the fence narrows, omits or may have missed, and why. */
   readonly notes: readonly string[];
 }
 
-/** Reads an audit log, and calls `onEvent` for each event of one Kubernetes user, in time order. */
+/** Calls `onEvent` for each audit event of one user, in time order. */
 export type AuditEventReader = (user: string, onEvent: (event: AuditEvent) => void) => Promise<void>;
 
 /**
- * Suggests a fence for a lock, from the audit log that `readEvents` reads, or from RBAC permissions if `readEvents` is null.
+ * Goes by RBAC permissions if `readEvents` is null.
  *
  * @throws KubeError, or LockwardenError if the lock cannot be fenced
  */
@@ -179,7 +179,7 @@ async function readElection(
   return { namespace, lock: name, workload, pod, sinceMs: Date.parse(own.since), restartsMs, serviceAccount };
 }
 
-/** When a container of the pod last restarted. Minus infinity if none has. */
+/** Minus infinity if no container has restarted. */
 function lastRestartMs(pod: Pod): number {
   const startsMs = (pod.status?.containerStatuses ?? [])
     .filter((status) => (status.restartCount ?? 0) > 0)

@@ -15,13 +15,13 @@ import { LockwardenError } from '../../runtime/errors.ts';
 import { joinAsEnglishList } from '../../text/print/words.ts';
 import { isWriteVerb } from '../../inspect/audit-logs/audit-event.ts';
 
-/** The API groups and resources of an RBAC rule that allows writes. */
+/** An RBAC rule that allows writes. */
 type Rule = Readonly<Record<'apiGroups' | 'resources', readonly string[]>>;
 
 /**
- * Proposes the resources that a fence should cover, from the RBAC permissions of `user`, a ServiceAccount of `namespace`.
+ * `user` is a ServiceAccount of `namespace`.
  *
- * @throws KubeError, or LockwardenError if the ServiceAccount may not be impersonated
+ * @throws KubeError, or LockwardenError if it may not be impersonated
  */
 export async function proposeFenceFromRbacRules(
   client: KubeClient,
@@ -56,10 +56,7 @@ export async function proposeFenceFromRbacRules(
   return { writes, notes: [...caveats.filter((each) => each !== false), ...notes] };
 }
 
-/**
- * Reads a ServiceAccount's write permissions with one SelfSubjectRulesReview, sent by impersonation. The roles `edit` and `admin` allow
- * that, whereas they do not allow reading ClusterRoles.
- */
+/** Sends a SelfSubjectRulesReview by impersonation. The roles `edit` and `admin` allow that, but not reading ClusterRoles. */
 async function readRules(
   config: KubeConfig,
   user: string,
@@ -86,12 +83,12 @@ async function readGroups(client: KubeClient): Promise<readonly string[]> {
   return groups?.map(({ name = '' }) => name) ?? [];
 }
 
-/** Whether an API resource stores objects. Aggregated API servers also serve metrics and reviews, which do not. */
+/** Aggregated API servers also serve metrics and reviews, which store nothing. */
 function isStored({ verbs }: ServedResource): boolean {
   return verbs.includes('list') && verbs.some(isWriteVerb);
 }
 
-/** Whether an RBAC rule allows writing a resource. A subresource counts too, because many controllers write only the status. */
+/** A subresource counts too, because many controllers write only the status. */
 function allows({ apiGroups, resources }: Rule, apiGroup: string, served: ServedResource): boolean {
   const { name, subresources } = served;
   const names = ['*', name, ...subresources.flatMap((each) => [`${name}/${each}`, `*/${each}`])];
