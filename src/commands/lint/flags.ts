@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden lint`. */
 import type { CliCommand } from '../cli/command.ts';
 
 const lintHelp = `

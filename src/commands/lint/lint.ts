@@ -11,15 +11,15 @@ import { processIo, type CommandIo } from '../cli/io.ts';
 import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
 
 interface LintOptions {
-  /** The policy files or folders to check; `-` is standard input. */
+  /** Files or folders; `-` is standard input. */
   readonly files: readonly string[];
   readonly output: string;
-  /** The namespace in which lockwarden is installed. No policy applies to its locks. */
+  /** No policy applies to the locks in it. */
   readonly lockwardenNamespace: string;
 }
 
 /**
- * Checks the policies in files and folders. Resolves to the exit code: 1 if there are errors, else 0, even with warnings.
+ * Resolves to 1 if there are errors, else to 0, even with warnings.
  *
  * @throws LockwardenError `UsageInvalid` if a file cannot be read, or if no file has a policy
  */
