@@ -8,10 +8,7 @@ import type { PolicyStore } from '../../policy/store.ts';
 /** LIMIT: the CRD allows at most this many lock names in one policy, so more locks are split across several policies. */
 const namesMax = 64;
 
-/**
- * Builds the YAML of the policies that protect the given add-on locks in `kube-system`; null if there are no locks. The policies list full
- * names, because a pattern could match a lock of a provider's control plane.
- */
+/** Null if there are no locks. The policies list full names, because a pattern could match a lock of a provider's control plane. */
 export function kubeSystemAddOnPolicyYaml(locks: readonly LockRow[], store: PolicyStore): string | null {
   const refs = unusedRefs(store);
   const documents = [...Map.groupBy(locks, (_, index) => Math.floor(index / namesMax)).values()].map(
@@ -32,7 +29,7 @@ export function kubeSystemAddOnPolicyYaml(locks: readonly LockRow[], store: Poli
   return documents.length === 0 ? null : documents.join('---\n');
 }
 
-/** Yields unused ClusterLockPolicy names, so that the policy for a later add-on does not replace that for earlier ones. */
+/** With an unused name, the policy for a later add-on does not replace that for earlier ones. */
 function* unusedRefs(store: PolicyStore): Generator<PolicyRef, never> {
   for (let count = 1; ; count += 1) {
     const name = `${addOnNamespace}-add-ons${count === 1 ? '' : `-${count}`}`;

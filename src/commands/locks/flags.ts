@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden locks`. */
 import { Option } from 'commander';
 import { findingCodes } from '../../inspect/locks/finding-codes.ts';
 import { failOnFlag, type CliCommand } from '../cli/command.ts';

@@ -17,27 +17,24 @@ import { kubeSystemAddOnPolicyYaml } from './add-on-policy.ts';
 export interface LockListing {
   readonly rows: readonly LockRow[];
   readonly state: LockwardenHealth['state'];
-  /** The worst problem of the cluster that weakens the protection of all locks, or null. */
+  /** The worst problem that weakens the protection of all locks. */
   readonly cause: ClusterProblem | null;
   readonly lockedOut: readonly LockWithRejectedCandidates[];
   readonly unmatchedPolicies: readonly UnmatchedPolicy[];
   readonly policyProblems: readonly PolicyProblem[];
-  /** The namespace whose locks are listed; null means all namespaces. */
+  /** Null means all. */
   readonly namespace: string | null;
   readonly ownNamespace: string;
   readonly limits: readonly UnreadData[];
-  /**
-   * The kinds of problem that this listing cannot detect, because they show only in a watch of renewals, and no lockwarden replica is known
-   * to be watching them.
-   */
+  /** The problems that show only in a watch of renewals, if no replica is known to be watching. */
   readonly needWatch: readonly FindingCode[];
-  /** The risks to elections that the API does not reveal, such as webhooks loaded from files, each as a clause of a sentence. */
+  /** Risks that the API does not reveal, such as webhooks loaded from files. Each is a clause of a sentence. */
   readonly blindSpots: readonly string[];
-  /** The YAML of a policy that would protect the add-ons in `kube-system`. Null if none needs it, or policies are unreadable. */
+  /** The YAML that would protect the add-ons in `kube-system`. Null if none needs it, or policies are unreadable. */
   readonly addOnPolicy: string | null;
 }
 
-/** Names a blind spot of the listing: rejecting a second pod that uses the holder's identity leaves no trace in the lock. */
+/** Rejecting a second pod that uses the holder's identity leaves no trace in the lock. */
 const secondPods =
   'whether a policy rejects a second pod with the holder’s identity; `lockwarden review --cluster` shows rejections';
 
@@ -58,7 +55,7 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
     namespace,
     ownNamespace,
     limits: unreadDataOfSnapshot(snapshot),
-    // While lockwarden runs, the command needs no watch of its own: replicas watch all renewals, and report problems in Events.
+    // Replicas watch all renewals, and report problems in Events.
     needWatch: ['Running', 'Suspended'].includes(own.state) ? [] : unreported(rows),
     blindSpots: rejectsSecondPods ? [...findings.blindSpots, secondPods] : findings.blindSpots,
     addOnPolicy:
@@ -67,15 +64,14 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
 }
 
 /**
- * The kinds of problem that the listing may miss, because only a watch of renewals can detect them. A kind is left out if a replica's Event
- * has reported it for some lock: a user who may not read whether replicas run may still read their Events.
+ * A problem is left out if a replica's Event has reported it for some lock: a user who may not read whether replicas run may still read
+ * their Events.
  */
 function unreported(rows: readonly LockRow[]): readonly FindingCode[] {
   const reported = new Set(rows.flatMap(({ findings }) => findings.map(({ code }) => code)));
   return (['shared-identity', 'near-miss'] as const).filter((code) => !reported.has(code));
 }
 
-/** Whether a lock of an add-on in `kube-system` could be protected by a policy, but none covers it. */
 export function isAddOnLockWithoutPolicy(row: LockRow): boolean {
   return row.enforcement === null && row.hasLease && row.isAddOn === true;
 }

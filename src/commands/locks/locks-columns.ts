@@ -12,7 +12,7 @@ import { clockOffsetCell, durationCell, emptyCell } from '../../text/print/cells
 import type { Column } from '../../text/print/table.ts';
 import { colourOfFinding } from '../output/finding-text.ts';
 
-/** One update of `lockwarden locks --watch`: a lock's current table row, or the name of a lock that was deleted. */
+/** One update of `--watch`. */
 export type ChangedOrDeletedLockRow = LockRow | (LockRef & { readonly deleted: true });
 
 const renewed: Column<LockRow> = ['RENEWED', ageCell];
@@ -23,11 +23,11 @@ const findings: Column<LockRow> = [
     findingsToPrintForLock(row)
       .map(({ code }) => code)
       .join(',') || emptyCell,
-  // The FINDINGS cell takes the colour of the lock's first problem, which is its most severe.
+  // The first problem is the most severe.
   (row) => problemsOfLockRow(row).map(({ code }) => colourOfFinding(code))[0] ?? null,
 ];
 
-/** The columns without `-o wide`. HOLDER shows the holder's pod if it is known, which says more than the identity and is shorter. */
+/** HOLDER shows the pod if it is known, which says more than the identity and is shorter. */
 const narrow: readonly Column<LockRow>[] = [['HOLDER', holderCell], renewed, protection, findings];
 
 const wide: readonly Column<LockRow>[] = [

@@ -1,7 +1,4 @@
-/**
- * Builds the sentences around the table of `lockwarden locks`: the headline, the reasons why locks are not protected, and what to do next.
- * It does no I/O.
- */
+/** The sentences around the table of `lockwarden locks`. */
 import { describeLock } from '../../core/lock.ts';
 import { describeProtectionGap, protectionGapGroupingKey } from '../../features/protection/gaps.ts';
 import {
@@ -15,15 +12,12 @@ import { rejectedCandidatesProblem } from '../../inspect/cluster/causes.ts';
 import { isAbandonedLock, problemsOfLockRow, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { isAddOnLockWithoutPolicy, type LockListing } from './lock-listing.ts';
 
-/** Whether a lock is excluded by design, like the Leases of nodes, of the control plane and of lockwarden itself. */
+/** Such as the Leases of nodes, of the control plane and of lockwarden itself. */
 export function isLockExcludedByDesign(row: LockRow): boolean {
   return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !isAddOnLockWithoutPolicy(row);
 }
 
-/**
- * Returns the lines which say that the locks of add-ons in `kube-system` are not protected. The policy that would protect them is long, so
- * it is printed only if the user lists that namespace. Its YAML is not indented, so that users can copy it.
- */
+/** The policy is long, so it is printed only if the user lists `kube-system`. It is not indented, so that users can copy it. */
 export function excludedAddOnLocksAdvice(
   rows: readonly LockRow[],
   policy: string | null,
@@ -94,13 +88,13 @@ export function durationlessLocksNote(rows: readonly LockRow[]): string {
   return `A lock without a lease${named} promises no time, so no setting can protect it.`;
 }
 
-/** Says why thefts pass if a lock's rules only audit or warn. The texts name no rule, so that different locks can share a line. */
+/** The texts name no rule, so that different locks can share a line. */
 const mildStates: Readonly<Partial<Record<ProtectionState, string>>> = {
   AuditOnly: 'the rules are audit only, so a theft is recorded and not rejected',
   WarningOnly: 'the rules only warn, so a theft is not rejected',
 };
 
-/** Explains a lock whose rules only warn or audit. Undefined if thefts pass for another reason, such as an exempt user. */
+/** Undefined if thefts pass for another reason, such as an exempt user. */
 function mildRulesOf({ protection, gaps }: LockRow): string | undefined {
   return protection !== null && gaps?.[0]?.cause === 'MildRule' ? mildStates[protection] : undefined;
 }
@@ -111,9 +105,9 @@ export function whyLocksCanBeStolenLines(
 ): readonly string[] {
   const gaps = rows.flatMap((row) =>
     (row.gaps ?? [])
-      // Only the easiest way to steal each lock is shown, which is the first in its list. `lockwarden explain` shows all.
+      // The first theft is the easiest. `lockwarden explain` shows all.
       .slice(0, 1)
-      // Excluded locks and locks without a lease duration are skipped, because other lines of the report cover them.
+      // Other lines of the report cover these.
       .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
       .map((gap) => {
         const mild = mildRulesOf(row);
@@ -145,7 +139,7 @@ export function nextStepAdviceForLocks(
   const { rows, state, cause, lockedOut, namespace } = listing;
   const noLeader = rejectedCandidatesProblem({ lockedOut });
   if (noLeader !== null) return uncapitalised(noLeader.remedy);
-  // A lock without a lease duration or renew time (`untimed`) gets no advice, because no setting can protect it.
+  // `untimed` gets no advice, because no setting can protect such a lock.
   const problems = rows.flatMap(problemsOfLockRow).filter(({ code }) => code !== 'untimed');
   const isBroken = state === 'Down' || state === 'Elsewhere';
   const ofPolicy = policyStep(listing);
@@ -172,12 +166,12 @@ export function nextStepAdviceForLocks(
 function stepWithoutProblem(rows: readonly LockRow[], namespace: string | null): string {
   if (rows.some(isAbandonedLock))
     return `${diagnoseCommand(namespace)} shows whether a pod fails to take an abandoned lock.`;
-  // A cluster counts as having no locks if it has only the Leases of nodes, the control plane and lockwarden, which every cluster has.
+  // Every cluster has the Leases of nodes, the control plane and lockwarden.
   const hasNoLock = namespace === null && rows.every(isLockExcludedByDesign);
   return hasNoLock ? adviceWhenNoLockFound(namespace) : 'nothing needs to be done.';
 }
 
-/** Suggests `lockwarden diagnose`, because a program without the permission to create its lock reports that only in its own log. */
+/** A program that may not create its lock reports that only in its own log. */
 export function adviceWhenNoLockFound(namespace: string | null): string {
   return `if you miss a lock, ${diagnoseCommand(namespace)} finds the pods that fail to create one.`;
 }

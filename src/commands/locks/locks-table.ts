@@ -51,7 +51,7 @@ export interface LocksPrinterOptions {
   readonly watch: boolean;
 }
 
-/** Ranks locks for each value of `--sort-by`. The lowest rank is printed first, and locks of equal rank stay sorted by name. */
+/** The lowest rank is printed first, and locks of equal rank stay sorted by name. */
 const ranks: Readonly<Record<LocksPrinterOptions['sortBy'], (row: LockRow) => number>> = {
   name: () => 0,
   age: ({ renewedAgoMs }) => -(renewedAgoMs?.min ?? -1),
@@ -123,7 +123,7 @@ export class LocksPrinter {
       stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
     if (isTable && !isText) for (const line of policyLines(listing)) stdout.write(`${line}\n`);
     this.printLimits(limits);
-    // The advice on what to do next is printed last, so that on a terminal it follows the warnings about unread data.
+    // Last, so that on a terminal the advice follows the warnings about unread data.
     if ((isText || hasOnlyLockouts) && !watch)
       stdout.write(`Next: ${printable(nextStepAdviceForLocks(shown))}\n`);
     // Without locks, the advice goes to standard error, because scripts take empty output for an empty list, as with kubectl.
@@ -146,7 +146,7 @@ export class LocksPrinter {
     this.#printedRows = current;
   }
 
-  /** Warns on standard error about data that could not be read from the cluster. Each warning is printed only once. */
+  /** Prints each warning only once. */
   printLimits(limits: readonly UnreadData[]): void {
     const unprinted = limits.filter((each) => !this.#printedLimits.has(describeUnreadData(each)));
     for (const line of unreadDataWarningLines(unprinted))
@@ -159,7 +159,7 @@ export class LocksPrinter {
     return rows.toSorted((a, b) => rank(a) - rank(b));
   }
 
-  /** Formats a changed or deleted lock for `--watch`. In a table, its row is followed by a sentence about each new problem. */
+  /** In a table, the row is followed by a sentence about each new problem. */
   #format(change: ChangedOrDeletedLockRow): string {
     const { output } = this.#options;
     if (output === 'json' || output === 'yaml') return formatJsonOrYamlStreamItem(change, output);
@@ -181,11 +181,11 @@ export class LocksPrinter {
     const nameOf = allNamespaces ? describeLock : lockKindSlashName;
     const isQuiet = (row: LockRow): boolean =>
       isLockExcludedByDesign(row) && findingsToPrintForLock(row).length === 0;
-    // The locks that lockwarden does not check are summed up in one line, unless the user lists kube-system and so wants to see them.
+    // Excluded locks are summed up in one line, unless the user lists kube-system and so wants to see them.
     const isFolded =
       output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
     const named = rows.map((row) => ({ name: nameOf(row), findings: findingsToPrintForLock(row) }));
-    // `lockwarden release` is suggested if a holder's pod is gone: candidates must wait until the lease expires, but a person need not.
+    // If a holder's pod is gone, candidates must wait until the lease expires, but a person need not.
     const releasable = rows
       .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
       .map((row) => `${nameOf(row)}: ${forcedReleaseAdvice(row)}`);
@@ -228,7 +228,7 @@ function byLock(rows: readonly LockRow[]): ReadonlyMap<string, LockRow> {
   return new Map(rows.map((row) => [describeLock(row), row]));
 }
 
-/** Whether a lock has changed enough for `--watch` to print it again. Renewals do not count, nor an expiry too recent to be a problem. */
+/** Renewals do not count, nor an expiry too recent to be a problem. */
 function hasChanged(row: LockRow, before: LockRow | undefined): boolean {
   const keys = [
     'holder',

@@ -18,24 +18,19 @@ import { LocksPrinter, type LocksPrinterOptions } from './locks-table.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface LocksCommandOptions extends LocksPrinterOptions, KubeconfigFlags {
-  /** The namespace whose locks are listed. The default is the namespace of the kubeconfig's context, or else `default`. */
+  /** By default the context's, or else `default`. */
   readonly namespace?: string;
-  /** `--fail-on`: the problems that make the command exit with code 3, such as `expired,pod-gone`, or `any`. */
+  /** Such as `expired,pod-gone`, or `any`. */
   readonly failOn?: string;
-  /** The namespace in which lockwarden is installed. Its locks are excluded. */
   readonly lockwardenNamespace: string;
 }
 
-/** LIMIT: `--watch` looks for changed locks at this interval, which is short enough to feel immediate. */
+/** LIMIT: how often `--watch` looks for changes. This is short enough to feel immediate. */
 const tickMs = 1_000;
-/** LIMIT: `--watch` reads lockwarden's own health at this interval, the duration of the Lease that shows that lockwarden is up. */
+/** LIMIT: how often `--watch` reads lockwarden's own health. This is the duration of the heartbeat. */
 const objectsEveryMs = 10_000;
 
-/**
- * Prints the cluster's locks. Resolves to the exit code: 3 if a lock has a problem named in `--fail-on`, else 0.
- *
- * @throws KubeError if no kind of lock can be listed
- */
+/** @throws KubeError if no kind of lock can be listed */
 export async function runLocksCommand(
   options: LocksCommandOptions,
   io: CommandIo = processIo(),
@@ -77,7 +72,6 @@ async function requireFindable(
     throw cannotFail(`without lockwarden, only a watch shows ${failOn.join(' and ')}; add --watch`);
 }
 
-/** Implements `--watch`: prints each lock that changes, until Ctrl-C (exit code 0) or a problem named in `--fail-on` (exit code 3). */
 async function follow(
   cluster: WatchedCluster,
   printer: LocksPrinter,
@@ -103,10 +97,7 @@ async function follow(
   }
 }
 
-/**
- * Whether any lock has one of the problems named in `--fail-on`. A lock that no candidate is able to take may have no object, and so no
- * table row; it counts as the problem `expired`.
- */
+/** A lock that no candidate is able to take may have no object, and so no row; it counts as `expired`. */
 function hasFinding(
   { rows, lockedOut }: Pick<LockListing, 'rows' | 'lockedOut'>,
   codes: readonly FindingCode[],
