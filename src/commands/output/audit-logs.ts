@@ -19,8 +19,8 @@ export function auditLogSourceWithProgress(
 }
 
 /**
- * Prepares audit log files for reading, with an early warning if the log records Leases only at the audit level Metadata, which is too
- * little to check their writes. Only a user at a terminal gets the warning, because the final report says the same.
+ * Warns early if the log has Leases only at the level Metadata, which is too little to check their writes. It does so only on a terminal,
+ * because the final report says the same.
  */
 export function auditLogSourceWarningIfMetadataOnly(files: readonly string[], io: CommandIo): AuditLogSource {
   const note = `so far, the log has Leases without their objects, which cannot be checked. ${managedClusterAuditLogAdvice}`;
@@ -30,10 +30,7 @@ export function auditLogSourceWarningIfMetadataOnly(files: readonly string[], io
   return { ...auditLogSourceWithProgress(files, io), onMetadataOnly };
 }
 
-/**
- * Prints to standard error how many writes in the audit log could not be checked, and why. The other caveats about the log are added unless
- * the output is a table, which already contains them.
- */
+/** A table already contains the caveats. */
 export function printUncheckedWritesAndCaveats(
   read: AuditLogReadStatistics,
   history: PastWriteChecker,

@@ -1,7 +1,4 @@
-/**
- * Formats the problems that were found with locks as human-readable text, without any I/O. Locks with the same message share a line, and
- * the advice for each kind of problem is given once.
- */
+/** Formats the problems of locks as text. Locks with the same message share a line, and each kind of advice is given once. */
 import {
   findingCodes,
   findingNeedsAttention,
@@ -15,10 +12,10 @@ import { printable } from '../../text/print/text.ts';
 import type { TextStyler, TerminalTextStyle } from '../../text/print/terminal.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 
-/** LIMIT: a line about a problem names at most this many locks, whose names still fit on a screen. More locks are only counted. */
+/** LIMIT: this many names of locks still fit on a line of the screen. More are only counted. */
 const namedMax = 3;
 
-/** The kinds of problem with which a pod may act as leader without holding the lock, although nobody has stolen the lock. */
+/** With these, a pod may act as leader without holding the lock, although nobody has stolen it. */
 const splitBrainCodes: readonly string[] = [
   'no-election',
   'shared-identity',
@@ -26,7 +23,6 @@ const splitBrainCodes: readonly string[] = [
   'flapping',
 ] satisfies FindingCode[];
 
-/** Recommends a fence if one of the problems means that a pod may act as leader without holding its lock. */
 export function fenceAdviceForSplitBrain(findings: readonly { readonly code: string }[]): readonly string[] {
   return findings.some(({ code }) => splitBrainCodes.includes(code))
     ? [
@@ -40,7 +36,7 @@ interface LockNameWithFindings {
   readonly findings: readonly LockFinding[];
 }
 
-/** Returns the lines that describe the problems of the given locks and how to fix them, the most severe problem first. */
+/** The most severe problem comes first. */
 export function formatLockFindings(
   locks: readonly LockNameWithFindings[],
   paint: TextStyler,
@@ -62,7 +58,7 @@ export function forcedReleaseAdvice(lock: LockRef): string {
   return `only if you know that its process has stopped: ${releaseCommandLine(lock, { force: true })}`;
 }
 
-/** Describes the first few locks with each kind of problem and counts the rest, for reports without a table of locks. */
+/** For reports without a table of locks. The remaining problems are only counted. */
 export function formatFirstFindingsPerCode(
   problems: readonly LockProblem[],
   paint: TextStyler,
@@ -87,13 +83,13 @@ export function formatFindingRemedy(finding: LockFinding | undefined): readonly 
   return finding?.remedy === undefined ? [] : [`  To change: ${finding.remedy}`];
 }
 
-/** Returns the policies that would fix the given problems of locks. The YAML is not indented, so that users can copy it. */
+/** The YAML is not indented, so that users can copy it. */
 export function recommendedPolicyYamlLines(findings: readonly LockFinding[]): readonly string[] {
   const policies = findings.flatMap(({ policy }) => policy ?? []);
   return policies.length === 0 ? [] : ['', policies.join('---\n')];
 }
 
-/** A lock's problem is red if nobody leads or several pods do, grey if it is harmless, and else yellow. */
+/** Red if nobody leads or several pods do. */
 export function colourOfFinding(code: FindingCode): TerminalTextStyle {
   if (!findingNeedsAttention(code)) return 'gray';
   return ['expired', 'no-election', 'no-candidate', 'shared-identity', 'two-locks', 'pod-gone'].includes(code)
@@ -101,7 +97,7 @@ export function colourOfFinding(code: FindingCode): TerminalTextStyle {
     : 'yellow';
 }
 
-/** Returns one line that counts the excluded locks, such as node Leases, by namespace. Empty if there are none. */
+/** Counts them by namespace. Empty if there are none. */
 export function excludedLocksSummaryLine(locks: readonly { readonly namespace: string }[]): string {
   if (locks.length === 0) return '';
   const groups = [...Map.groupBy(locks, ({ namespace }) => namespace)];

@@ -1,7 +1,4 @@
-/**
- * Formats incidents, the occasions on which a leader lost its lock, as human-readable text. Incidents with a common cause share a
- * paragraph. It does no I/O.
- */
+/** Formats incidents, the occasions on which a leader lost its lock, as text. Those with a common cause share a paragraph. */
 import { describeLeaderlessTime, type LockLossIncident } from '../../features/diagnosis/incident.ts';
 import { describePartlyNamedLock } from '../../features/diagnosis/lock-names.ts';
 import { slowFailoverWarning } from '../../features/diagnosis/remedy/durations.ts';
@@ -10,15 +7,12 @@ import { createTextStyler, type TerminalTextStyle } from '../../text/print/termi
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 
-/** LIMIT: a paragraph lists at most this many losses of leadership, which is enough to see a pattern. `-o json` has all. */
+/** LIMIT: this many incidents in a paragraph are enough to see a pattern. `-o json` has all. */
 const linesMax = 8;
-/** LIMIT: nobody reads more paragraphs about lost leaders than this. If there would be more, all losses with one cause share one. */
+/** LIMIT: nobody reads more paragraphs than this. If there would be more, all incidents with one cause share one. */
 const paragraphsMax = 25;
 
-/**
- * Formats losses of leadership as one paragraph for each common cause: first the failures, ordered by their latest occurrence, then the
- * voluntary handovers. The losses listed in `stepped` are printed with step-by-step advice.
- */
+/** First come the failures, by their latest occurrence, then the voluntary handovers. Those in `stepped` get step-by-step advice. */
 export function formatLockLossesByCause(
   incidents: readonly LockLossIncident[],
   colour: boolean,
@@ -39,14 +33,14 @@ export function formatLockLossesByCause(
     .map((group) => paragraphOf(group, colour, new Set(stepped)));
 }
 
-/** Formats the time at which a leader lost its lock. Null if that loss comes from a log without timestamps. */
+/** Null if the loss comes from a log without timestamps. */
 export function formatTimeOfLockLoss(time: string): string | null {
   const ms = Date.parse(time);
   return isPlaceholderLogTimestamp(ms) ? null : formatRfc3339Seconds(ms);
 }
 
 function adviceLine({ cause, advice, remedy }: LockLossIncident): string {
-  // The text in `advice` ends with `remedy.summary`, which is cut off here because it is printed on a line of its own.
+  // `advice` ends with `remedy.summary`, which is printed on a line of its own.
   const ofCause = advice.slice(0, advice.length - (remedy?.summary?.length ?? 0)).trimEnd();
   return `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${ofCause}`;
 }
@@ -58,7 +52,7 @@ function summaryLines(remedy: LockLossIncident['remedy'], price = ''): readonly 
   ];
 }
 
-/** Returns the advice for a group of lost leaders: step by step for those in `stepped`, or, if there are none, one line for the latest. */
+/** Step by step for the incidents in `stepped` or, if there are none, one line for the latest. */
 function remedyLines(
   group: readonly LockLossIncident[],
   stepped: ReadonlySet<LockLossIncident>,
@@ -69,7 +63,7 @@ function remedyLines(
   return shown.flatMap(({ lock, remedy }) => [
     ...(hasOneLock ? [] : [`For ${describePartlyNamedLock(lock)}:`]),
     ...summaryLines(remedy),
-    // A shell command in the advice is printed on lines of its own, so that users can copy it.
+    // A command has lines of its own, so that users can copy it.
     ...(remedy?.steps ?? []).flatMap(({ text, command }, index) => [
       `${index + 1}. ${text}`,
       ...(command?.split('\n') ?? []).map((line) => `     ${line}`),
@@ -125,7 +119,7 @@ function paragraphOf(
   return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
 }
 
-/** Returns the section about lost leaders for the reports of `preflight` and `replay`. Empty if no leader was lost. */
+/** Empty if no leader was lost. */
 export function lostLeadersReportSection(
   incidents: readonly LockLossIncident[] = [],
   colour = false,

@@ -1,7 +1,7 @@
 import type { JsonObject } from '../../core/locks/json.ts';
 import { formatAsJsonOrYaml, formatAsYaml } from '../../text/print/data.ts';
 
-/** Functions that format a list of Kubernetes objects as YAML or JSON, ready for `kubectl apply -f -`. */
+/** The output is ready for `kubectl apply -f -`. */
 export const manifestFormatters: Readonly<
   Record<'yaml' | 'json', (objects: readonly JsonObject[]) => string>
 > = {

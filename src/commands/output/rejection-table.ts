@@ -1,4 +1,4 @@
-/** Formats logged rejections of writes to locks as a table, JSON, YAML or CSV, without any I/O. */
+/** Formats logged rejections as a table, JSON, YAML or CSV. */
 import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
 import { formatJsonOrYamlStreamItem } from '../../text/print/data.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
@@ -13,13 +13,13 @@ export type RejectionOutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'csv';
 
 export interface TableLayout {
   readonly colour: boolean;
-  /** The number of terminal columns that the table must fit into. Null for `-o wide`, which prints all columns in full. */
+  /** Null for `-o wide`, which prints all columns in full. */
   readonly width: number | null;
 }
 
 type SizedColumn = readonly [title: string, cell: (rejection: LoggedViolation) => string, width: number];
 
-/** The default columns of the table of rejections. Each number is the column's fixed width with `--follow`. */
+/** Each number is the column's fixed width with `--follow`. */
 const table: readonly SizedColumn[] = [
   ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs), 20],
   ['LOCK', ({ record }) => lockNameInLogRecord(record), 22],
@@ -43,14 +43,14 @@ const wide: readonly SizedColumn[] = [
   ['UID', ({ record }) => record.reviewUid || emptyCell, 36],
 ];
 
-/** On a narrow terminal, the table of rejections omits both holder columns, because the pod that sent the write matters most. */
+/** Omits both holder columns, because the pod that sent the write matters most. */
 const narrow = table.filter(([title]) => !title.endsWith('HOLDER'));
 
 export function rejectionsCsv(rejections: readonly LoggedViolation[]): string {
   return csvHeader + rejections.map(csvRow).join('');
 }
 
-/** Formats rejections as a table that fits the terminal, without the text around it and without a final newline. */
+/** Has no final newline. */
 export function rejectionTable(rows: readonly LoggedViolation[], { colour, width }: TableLayout): string {
   const print = (columns: readonly SizedColumn[], options: TableOptions): string => {
     const styled = columns.map(([title, cell]): Column<LoggedViolation> =>
@@ -67,7 +67,7 @@ export function rejectionTable(rows: readonly LoggedViolation[], { colour, width
   return print(columns, { colour, fit: { width, shorten: ['LOCK', 'WHO'] } });
 }
 
-/** Returns the most compact columns for rejections, to leave room for the lock and the writer. The report has the full date elsewhere. */
+/** Leaves room for the lock and the writer. The report has the full date elsewhere. */
 function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
   const days = new Set(rows.map(({ atMs }) => formatRfc3339Seconds(atMs).slice(0, 'YYYY-MM-DD'.length)));
   const from = (days.size === 1 ? 'YYYY-MM-DDT' : 'YYYY-').length;
@@ -76,7 +76,7 @@ function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
   return [time, ...narrow.filter(([title]) => title !== 'TIME' && (hasRepeats || title !== 'COUNT'))];
 }
 
-/** Formats rejections for `--follow`. The columns have fixed widths, because the header is printed before any row is known. */
+/** The columns have fixed widths, because the header is printed before any row is known. */
 export function rejectionPrinterForFollow(
   format: RejectionOutputFormat,
   colour: boolean,
@@ -101,7 +101,7 @@ export function colourOfRejectionOutcome({ record }: Pick<LoggedViolation, 'reco
   return outcomeColors[record.enforcement];
 }
 
-/** Formats the bounds of a duration for a table cell, such as `1s..2s`, or `>=1s` if there is no upper bound. */
+/** Such as `1s..2s`, or `>=1s` if there is no upper bound. */
 export function durationRangeCell(min: number | null, max: number | null): string {
   if (min === null) return emptyCell;
   const [from, to] = [durationCell(min), durationCell(max)];
@@ -120,8 +120,7 @@ function csvRow({ record }: Pick<LoggedViolation, 'record'>): string {
 }
 
 /**
- * Formats one CSV cell, and quotes it if it is text. Text that a spreadsheet would run as a formula, such as `=…`, gets a leading
- * apostrophe.
+ * Text that a spreadsheet would run as a formula, such as `=…`, gets a leading apostrophe.
  * SOURCE: https://owasp.org/www-community/attacks/CSV_Injection
  */
 function csvCell(value: unknown): string {

@@ -1,4 +1,4 @@
-/** Text formatting that the reports of `replay`, `preflight` and other commands share. */
+/** Text formatting that several reports share. */
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 
 export function joinParagraphs(texts: readonly string[]): string {
