@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden preflight`. */
 import { collectRepeatedFlag, type CliCommand } from '../cli/command.ts';
 
 const preflightHelp = `

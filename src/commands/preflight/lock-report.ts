@@ -1,4 +1,4 @@
-/** Builds the part of the `lockwarden preflight` report that is about one lock, without any I/O. */
+/** Builds the part of the `lockwarden preflight` report that is about one lock. Pure. */
 import { isSecondPodWithIdentityViolation } from '../../features/diagnosis/shared-identity.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { formatDurationInSeconds } from '../../core/message.ts';
@@ -26,11 +26,11 @@ import {
 } from '../../inspect/locks/remarks.ts';
 import type { ViolationCounts } from '../../inspect/locks/verdicts.ts';
 
-/** The results of `lockwarden preflight` for one lock. Durations are in milliseconds, and values that were not observed are null. */
+/** Values that were not observed are null. */
 export interface PreflightLockReport extends LockRef, Readonly<Omit<ViolationCounts, 'add'>> {
   readonly exists: boolean;
   readonly holder: string | null;
-  /** Whether lockwarden would check the writes to this lock. If it would not, `unguardedWhy` gives the reason. */
+  /** Whether lockwarden would check the writes to this lock. */
   readonly guarded: boolean;
   readonly unguardedWhy: string | null;
   readonly policies: readonly string[];
@@ -45,14 +45,13 @@ export interface PreflightLockReport extends LockRef, Readonly<Omit<ViolationCou
   readonly deletions: number;
   /** How many times the watch or the audit log has missed writes to this lock, or may have. */
   readonly unseen: number;
-  /** The bounds of the holder's clock minus the API server's clock. Positive means that the holder's clock is ahead. */
+  /** The holder's clock minus the API server's. */
   readonly clockOffsetMs: Interval | null;
-  /** Whether the holder's clock is so far behind that its next takeover would be rejected, because the new lease would look expired. */
   readonly nextTakeoverDenied: boolean;
   /** Whether the lock belongs to Apache Camel, which takes locks early by design, and would be rejected without a policy. */
   readonly needsPolicy: boolean;
   readonly remarks: readonly string[];
-  /** Risks to the lock's election with or without lockwarden, such as dangerously late renewals. */
+  /** Risks with or without lockwarden, such as dangerously late renewals. */
   readonly findings: readonly LockFinding[];
 }
 
@@ -104,8 +103,8 @@ function leaseMsOf({ lastHeld }: LockHistory): number | null {
 }
 
 /**
- * Whether the holder's clock is so far behind that a new lease of that client would already look expired, so that lockwarden rejects it as
- * `StaleRenewTime`. That rule does not apply to renewals, so the problem shows only when the client next takes a lock.
+ * If the holder's clock is far behind, its new lease already looks expired, and is rejected as `StaleRenewTime`. That rule does not apply
+ * to renewals, so the problem shows only when the client next takes a lock.
  */
 function isNextTakeoverDenied(history: LockHistory, { enforcement, toleranceMs }: Settings): boolean {
   const offset = history.clockOffset();

@@ -4,10 +4,9 @@ import type { PreflightReport } from './preflight-report.ts';
 import { apiVersion, type ClusterLockPolicySpec } from '../../policy/api.ts';
 import { formatAsYaml } from '../../text/print/data.ts';
 
-/** The file name by which the generated test suite refers to the recommended policies. */
 export const recommendedPolicyFileName = 'policy.yaml';
 
-/** Builds the recommended policies and a test suite for them, both as YAML. */
+/** Both are YAML. */
 export function recommendedPolicies(report: PreflightReport): {
   readonly policies: string;
   readonly suite: string;
@@ -32,7 +31,7 @@ interface Policy {
   readonly spec: ClusterLockPolicySpec;
 }
 
-/** Builds the YAML of a LockTest suite with one test per recommended policy, on the first lock that the policy names. */
+/** One test per policy, on the first lock that it names. */
 function suiteFor(policies: string, isAuditOnly: boolean): string {
   const early = isAuditOnly ? 'audit' : 'deny';
   const tests = parseAllDocuments(policies).map((document) => {
@@ -44,8 +43,7 @@ function suiteFor(policies: string, isAuditOnly: boolean): string {
       steps: [
         { at: '2s', actor: 'leader', action: 'renew', expect: 'allow' },
         { at: '5s', actor: 'rival', action: 'takeOver', expect: { [early]: 'PrematureTakeover' } },
-        // The last takeover must come from the actor that does not hold the lock. In audit-only mode that is `leader`, because the rival's
-        // early takeover has succeeded.
+        // The actor must not hold the lock. In audit-only mode that is `leader`, because the rival's early takeover has succeeded.
         { at: '30s', actor: isAuditOnly ? 'leader' : 'rival', action: 'takeOver', expect: 'allow' },
       ],
     };

@@ -9,8 +9,7 @@ import { recommendedPolicyFileName, recommendedPolicies } from './policies.ts';
 const folder = 'lockwarden-policies';
 
 /**
- * Throws if the output folder for the recommended policies exists, because it may contain the user's edits. `preflight` also calls this
- * before it watches the cluster, so that it fails early.
+ * The folder may contain the user's edits. `preflight` also calls this before it watches the cluster, to fail early.
  * @throws LockwardenError
  */
 export function throwIfOutputFolderExists(): void {
@@ -18,7 +17,7 @@ export function throwIfOutputFolderExists(): void {
   throw usageError(`the folder \`${folder}\` exists: delete or rename it, or go to another folder`);
 }
 
-/** Resolves to a message that tells the user how to review and apply the policy files that were written. */
+/** Resolves to a message that says how to review and apply them. */
 export async function writeRecommendedPolicyFiles(report: PreflightReport): Promise<string> {
   throwIfOutputFolderExists();
   const { policies, suite } = recommendedPolicies(report);

@@ -1,4 +1,4 @@
-/** Builds the data of the `lockwarden preflight` report: the results for each lock, and how to install lockwarden. It does no I/O. */
+/** Builds the report of `lockwarden preflight`: the results for each lock, and how to install lockwarden. Pure. */
 import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
 import type { Settings } from '../../core/settings.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -10,7 +10,7 @@ import { suggestExceptionPoliciesYaml, suggestStrictPoliciesYaml } from './sugge
 import { countWarnings } from '../../inspect/locks/verdicts.ts';
 import { realPoliciesIn } from '../../inspect/cluster/policies.ts';
 
-/** Where `preflight` got its writes. `from` and `to` are the log's first and last write in Unix milliseconds, or null if it has none. */
+/** `from` and `to` are the log's first and last write in Unix milliseconds, or null if it has none. */
 type PreflightDataSource =
   | {
       readonly kind: 'watch';
@@ -28,33 +28,31 @@ type PreflightDataSource =
       readonly to: number | null;
     };
 
-/** The overall result of `preflight`. `denied` counts the writes that would be rejected, and `deniedLocks` the locks they went to. */
+/** `denied` counts the writes that would be rejected, and `deniedLocks` the locks they went to. */
 interface Conclusion {
-  /** How to install lockwarden: with the kustomize component that only records violations, or unchanged, so that thefts are rejected. */
   readonly startWith: 'audit-only' | 'defaults';
-  /** `verdict` says what `preflight` has found, and `advice` says how to install lockwarden. `sentence` joins the two. */
+  /** `verdict` says what was found, and `advice` how to install lockwarden. `sentence` joins the two. */
   readonly verdict: string;
   readonly advice: string;
   readonly sentence: string;
   readonly denied: number;
   readonly deniedLocks: number;
   readonly warned: number;
-  /** How many changes of holder were seen on locks that lockwarden would check. With none, the takeover rules were never tested. */
+  /** On locks that lockwarden would check. With none, the takeover rules were never tested. */
   readonly holderChanges: number;
 }
 
 export interface PreflightReport {
   readonly source: PreflightDataSource;
   readonly conclusion: Conclusion;
-  /** Warnings about missing or skipped input, which limits what the report proves. */
+  /** Warnings about missing or skipped input. */
   readonly limits: readonly string[];
   readonly policies: readonly string[];
   readonly locks: readonly PreflightLockReport[];
-  /** The occasions in the audit log on which a leader lost its lock, each with its cause. */
   readonly incidents?: readonly LockLossIncident[];
-  /** The YAML of policies that make exceptions for the clients which would be rejected. Empty if none is needed. */
+  /** The YAML of exceptions for the clients that would be rejected. Empty if none is needed. */
   readonly suggestedPolicies: string;
-  /** The YAML of optional policies that turn on the rule profile `Strict` for the locks whose clients would pass it. */
+  /** The YAML that turns on the profile `Strict` for the locks whose clients would pass it. */
   readonly strictPolicies: string;
 }
 
@@ -65,7 +63,6 @@ const auditOnly = 'Install it audit-only first (docs/install.md)';
 
 type Finding = Pick<Conclusion, 'verdict' | 'advice'>;
 
-/** `caveats` are warnings for the preflight report about what the watch or the audit log did not show. */
 export function preflightReport(
   history: PastWriteChecker,
   source: PreflightDataSource,
@@ -147,7 +144,7 @@ function nothingJudged(lockCount: number, source: PreflightDataSource): Finding 
   };
 }
 
-/** Returns why lockwarden should first be installed in audit-only mode. Null if the observed writes show that the defaults fit. */
+/** Null if the observed writes show that the defaults fit. */
 function whyAuditOnly(locks: readonly PreflightLockReport[], source: PreflightDataSource): Finding | null {
   const denied = locks.filter((lock) => lock.denied > 0);
   if (denied.length > 0)

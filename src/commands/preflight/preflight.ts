@@ -1,7 +1,6 @@
 /**
- * `lockwarden preflight`: checks the writes to a cluster's locks before lockwarden is installed, from a watch or an
- * audit log. It reports which policy to start with and whose writes would be rejected. It writes nothing to the
- * cluster.
+ * `lockwarden preflight`: says from a watch or an audit log whose writes lockwarden would reject, and which policy to start with. It writes
+ * nothing to the cluster.
  */
 import { createKubeClient } from '../../kube-client/client.ts';
 import { formatTimeSpan } from '../../core/span.ts';
@@ -24,25 +23,21 @@ import { renderPreflightReport } from './table.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface PreflightOptions extends KubeconfigFlags {
-  /** The only namespace whose locks are checked. By default, all namespaces are checked. */
+  /** By default, all. */
   readonly namespace?: string;
   readonly allNamespaces?: boolean;
-  /** `--for`: how long to watch the cluster's locks, as a duration such as `1m`. */
+  /** How long to watch, such as `1m`. */
   readonly for: string;
-  /** The audit logs to check instead of watching a cluster; `-` is standard input. */
+  /** Read instead of a cluster; `-` is standard input. */
   readonly auditLog?: string | readonly string[];
   readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'policies';
-  /** The namespace in which lockwarden is or will be installed. Its locks are excluded. */
+  /** Where lockwarden is or will be installed. The locks there are excluded. */
   readonly lockwardenNamespace: string;
 }
 
 type Namespaces = Pick<PastWriteCheckerOptions, 'namespace' | 'ownNamespace'>;
 
-/**
- * Prints the preflight report. Resolves to the exit code: 0 if lockwarden would reject none of the observed writes, else 3.
- *
- * @throws LockwardenError for an audit log that cannot be used; KubeError if the cluster cannot be watched
- */
+/** @throws LockwardenError for an audit log that cannot be used; KubeError if the cluster cannot be watched */
 export async function runPreflightCommand(
   options: PreflightOptions,
   io: CommandIo = processIo(),

@@ -31,8 +31,7 @@ export async function runPreflightOnAuditLogs(
   const { files } = source;
   const history = new PastWriteChecker({ ...scope, store: new PolicyStore(scope.ownNamespace) });
   const { read, incidents } = await checkAndDiagnoseAuditLogs(source, history);
-  // An audit log without any lock write to check is an error, unless it has such writes in other namespaces than the requested one. The
-  // report's conclusion explains that case.
+  // A log without any lock write is an error, unless it has some in other namespaces. The report's conclusion explains that case.
   if (history.counts.writes > 0 || history.counts.elsewhere === 0)
     throwIfAuditLogIsInconclusive(files, read, history);
   const report = preflightReport(

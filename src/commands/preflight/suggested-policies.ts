@@ -1,7 +1,6 @@
 /**
- * Builds the initial policies that `lockwarden preflight` suggests: exceptions for locks whose clients would have been rejected, and the
- * stricter rule profile `Strict` for locks whose clients behave like client-go. Each policy has a comment with its reason, and passes
- * `lockwarden lint`.
+ * Builds the policies that `lockwarden preflight` suggests: exceptions for clients that would have been rejected, and the profile `Strict`
+ * for those that behave like client-go. Each has a comment with its reason, and passes `lockwarden lint`.
  */
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { enforcementSeverity } from '../../core/reasons.ts';
@@ -23,14 +22,14 @@ interface Proposal {
   readonly settings: ClusterLockPolicySpec;
 }
 
-/** LIMIT: a suggested policy lists at most this many lock names, the most that the policy API allows. */
+/** LIMIT: the most lock names that the policy API allows in one policy. */
 const namesMax = 64;
 /**
- * LIMIT: a suggested policy lets takeovers come at most this long before the lease expires (the `tolerance`). A client that is even earlier
- * has a bug, not bad luck. The policy API itself allows 10 s.
+ * LIMIT: the longest `tolerance` that is suggested. A client that is even earlier has a bug, not bad luck. The policy API itself allows 10
+ * s.
  */
 const toleranceMaxMs = 3_000;
-/** LIMIT: a suggested `tolerance` for early takeovers is at most this share of the lease, so that most of the lease stays protected. */
+/** LIMIT: a suggested `tolerance` is at most this share of the lease, so that most of it stays protected. */
 const toleranceShareMax = 0.25;
 const toleranceStepMs = 500;
 
@@ -45,8 +44,8 @@ export function suggestExceptionPoliciesYaml(locks: readonly PreflightLockReport
 }
 
 export function suggestStrictPoliciesYaml(locks: readonly PreflightLockReport[]): string {
-  // A Lease beside a ConfigMap or Endpoints lock of the same name (client-go's MultiLock) copies its `leaseTransitions` from that lock. The
-  // profile `Strict` is not suggested for it, because it would reject every takeover once the two counts differ.
+  // A Lease beside a ConfigMap or Endpoints lock of the same name (client-go's MultiLock) copies its `leaseTransitions` from that lock.
+  // `Strict` would reject every takeover once the two counts differ.
   const nameOf = ({ namespace, name }: PreflightLockReport): string => `${namespace}/${name}`;
   const older = new Set(locks.filter(({ kind }) => hasRecordInAnnotation(kind)).map(nameOf));
   const suitable = locks.filter((lock) => suitsStrict(lock) && !older.has(nameOf(lock)));
@@ -66,7 +65,7 @@ function exceptionFor(lock: PreflightLockReport): Proposal {
       ],
       settings: auditOnlyTakeoverSettings,
     };
-  // No `tolerance` for early takeovers is suggested for Apache Camel, because its next takeover may come even earlier.
+  // Apache Camel gets no `tolerance`, because its next takeover may come even earlier.
   const toleranceMs = lock.needsPolicy ? null : toleranceFor(lock, denials);
   if (toleranceMs !== null) {
     const tolerance = `${toleranceMs / 1_000}s`;
@@ -89,10 +88,7 @@ function exceptionFor(lock: PreflightLockReport): Proposal {
   return { comments, settings: { rules: reasons.map((reason) => ({ reason, enforcement: 'Audit' })) } };
 }
 
-/**
- * Returns the `tolerance`, the time before a lease's expiry in which takeovers pass, that would have allowed all rejected writes to a lock.
- * Null if it would be too long, or if writes were rejected for other reasons.
- */
+/** The `tolerance` that would have allowed all rejected writes. Null if it would be too long, or if some had other reasons. */
 function toleranceFor(
   { leaseDurationMs }: PreflightLockReport,
   denials: readonly RuleViolations[],
@@ -107,7 +103,7 @@ function toleranceFor(
   return denials.length > 0 && neededMs <= mostMs ? neededMs : null;
 }
 
-/** Whether the profile `Strict` is safe for a lock: its client writes like client-go, and its holder has changed without a warning. */
+/** Whether the client writes like client-go, and the holder has changed without a warning. */
 function suitsStrict(lock: PreflightLockReport): boolean {
   const { kind, client, offences } = lock;
   const isClientGo = client?.name === 'client-go' || client?.name === 'controller-runtime';
@@ -117,7 +113,7 @@ function suitsStrict(lock: PreflightLockReport): boolean {
   return kind === 'Lease' && isClientGo && isClean && isQuiet && isDefault && lock.holderChanges > 0;
 }
 
-/** Locks of one namespace and kind that need the same settings share a suggested policy, up to the most names that it may list. */
+/** Locks of one namespace and kind that need the same settings share a policy. */
 function policiesFor(
   locks: readonly PreflightLockReport[],
   prefix: string,
@@ -139,7 +135,7 @@ function policiesFor(
   return [...documents.values()].join('---\n');
 }
 
-/** If a LockPolicy already covers a lock, it would override a ClusterLockPolicy, so the suggested policy must be a LockPolicy too. */
+/** A LockPolicy that already covers the lock would override a suggested ClusterLockPolicy. */
 function needsLockPolicy({ policies }: PreflightLockReport): boolean {
   return policies.some((policy) => policy.startsWith('lockpolicy/'));
 }

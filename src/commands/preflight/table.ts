@@ -1,4 +1,4 @@
-/** Formats the report of `lockwarden preflight` as human-readable text, without any I/O. */
+/** Formats the report of `lockwarden preflight` as text. */
 import { describeLock } from '../../core/lock.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import {
@@ -27,7 +27,7 @@ import {
 } from '../output/report-text.ts';
 
 interface PreflightTableLayout {
-  /** `-o wide`: whether the table has more columns, and also lists the excluded locks. */
+  /** More columns, and the excluded locks too. */
   readonly wide: boolean;
   readonly colour: boolean;
   readonly width: number;
@@ -148,7 +148,7 @@ function suggestion(title: string, yaml: string): string {
   return `${title}, to be read before they are applied:\n\n${yaml}`;
 }
 
-/** Policies that exempt the rejected writers are printed only with `-o wide`, because one of those writers may really be a thief. */
+/** The policies are printed only with `-o wide`, because one of the rejected writers may really be a thief. */
 function exemptions(yaml: string, wide: boolean): string {
   if (wide) return suggestion('Policies that let every such writer pass, also a thief', yaml);
   return 'Look at one writer at a time, and let it pass only if its write was right (-o wide shows the policies).';

@@ -26,13 +26,12 @@ const caveatOfWatch =
   'a watch shows what was stored: not who wrote it, nor what was rejected, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';
 
 export interface PreflightWatchReport extends PreflightReport {
-  /** Whether lockwarden's webhook is registered already; null if that could not be read. */
+  /** Whether the webhook is registered already; null if that could not be read. */
   readonly isInstalled: boolean | null;
 }
 
 /**
- * Watches a cluster's locks, and builds the preflight report. The callback `watching` is called at the start, with the collector of the
- * watched writes, and the watch ends when the callback's promise resolves.
+ * `watching` is called at the start, and the watch ends when its promise resolves.
  *
  * @throws KubeError if the cluster cannot be watched
  */
@@ -55,13 +54,12 @@ export async function runPreflightByWatchingLocks(
   }
   const watchedMs = Math.round(clock.monotonicMs() - startMs);
 
-  // Start a new pass of reads after the watch. If that fails, reuse the earlier reader, so that one error does not lose a long watch's
-  // report.
+  // If a new pass of reads fails, reuse the earlier reader, so that one error does not lose a long watch's report.
   const reading = (await nullOnKubeError(BestEffortClusterReader.begin(scope))) ?? before;
   for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOfPastWriteChecker(history)])
     reading.note(sentence);
   for (const error of policies.errors) reading.note(policiesUnreadMessage, error);
-  // It does no harm if the replicas' records of holders cannot be read, because the holders' identities name most pods.
+  // The shared facts may be unreadable without harm, because the holders' identities name most pods.
   await nullOnKubeError(loader.addFacts(reading));
   await loader.findPods(reading);
   const { incidents, abandoned, evidence } = await diagnoseLocksWithoutLogs(reading, loader, watchedMs);
