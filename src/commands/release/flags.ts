@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden release`. */
 import { Option } from 'commander';
 import type { CliCommand } from '../cli/command.ts';
 
@@ -22,7 +21,7 @@ export function addReleaseCommand(program: CliCommand): void {
     .requiredOption('--reason <text>', 'the reason, which is logged with your user name')
     .option('--force', 'release it even if its holder may still be running', false)
     .option('--dry-run', 'have the API server and lockwarden check the write, and store nothing', false)
-    // `--dry-run=server` is a separate flag. If `--dry-run` took an optional value, `--dry-run lease/NAME` would consume the lock.
+    // A separate flag: if `--dry-run` took an optional value, `--dry-run lease/NAME` would consume the lock.
     .addOption(new Option('--dry-run=server', 'the same, as kubectl spells it').implies({ dryRun: true }))
     .addOption(new Option('--dry-run=none', 'no dry run, as kubectl spells it'))
     .outputFlag('text', 'json', 'yaml')

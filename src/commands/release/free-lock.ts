@@ -1,6 +1,6 @@
 /**
- * Implements `lockwarden release`: frees a lock by hand, or ends the reservation of a deleted lock's name for its last holder. Without
- * --force, it does neither while the holder may still be working.
+ * Frees a lock by hand, or ends the reservation of a deleted lock's name for its last holder. Without --force, it does neither while the
+ * holder may still be working.
  */
 import { isKubeErrorOfKind, KubeError } from '../../kube-client/errors.ts';
 import type { LockObject } from '../../kube-client/lock-resources.ts';
@@ -23,19 +23,19 @@ import {
   type LockToRelease,
 } from './write.ts';
 
-/** The result of `lockwarden release`. `Free`: nobody held the lock. `Held`: it was not changed, for the reason in `why`. */
+/** `Free`: nobody held the lock. `Held`: it was not changed, for the reason in `why`. */
 export interface ReleaseOutcome {
   readonly outcome: 'Released' | 'Free' | 'Held';
   readonly why: string | null;
-  /** The holder at the last read of the lock, before the command released it or gave up. Null if there was none. */
+  /** The holder at the last read, before the command released the lock or gave up. */
   readonly was: HolderStatus | null;
   /** Set after a release: whether the previous holder may still be running, and could acquire the lock again. */
   readonly mayComeBack?: boolean;
-  /** The holder that took the lock within seconds of the release, or null. Checked only if the previous holder may still run. */
+  /** Who took the lock within seconds of the release, or null. Checked only if the previous holder may still run. */
   readonly nextHolder?: string | null;
 }
 
-/** A message for the user during a release. A `warning` comes from the API server, and a `note` from the command itself. */
+/** A `warning` comes from the API server, and a `note` from the command itself. */
 export interface ReleaseMessageForUser {
   readonly kind: 'warning' | 'note';
   readonly text: string;
@@ -43,15 +43,11 @@ export interface ReleaseMessageForUser {
 
 type Notify = (notice: ReleaseMessageForUser) => void;
 
-/**
- * LIMIT: a release is tried at most this many times after conflicts. A leader renews every two seconds and an attempt takes far less, so
- * renewals cannot cause five conflicts in a row.
- */
+/** LIMIT: a leader renews every two seconds and an attempt takes far less, so renewals cannot cause five conflicts in a row. */
 const attemptsMax = 5;
 
 /**
- * Releases a lock. It overwrites only the resourceVersion whose holder it has checked; after a conflict, it reads and checks the lock
- * again.
+ * Overwrites only the resourceVersion whose holder it has checked. After a conflict, it reads and checks the lock again.
  *
  * @throws KubeError, or LockwardenError if there is no such lock
  */
@@ -75,8 +71,8 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
 }
 
 /**
- * Handles the release of a lock that nobody holds. If somebody other than the holder has deleted or released it, lockwarden may still
- * reserve the lock for that holder, and --force ends the reservation.
+ * For a lock that nobody holds. If somebody other than the holder has deleted or released it, lockwarden may still reserve it for that
+ * holder, and --force ends the reservation.
  */
 async function freeName(
   task: ReleaseRequest,
@@ -93,10 +89,7 @@ async function freeName(
   return { outcome: 'Held', why: 'lockwarden keeps it for its last holder, which may be at work', was };
 }
 
-/**
- * Whether lockwarden still reserves a deleted or released lock for its last holder. A dry-run write shows that exactly, and needs no
- * permission to read lockwarden's ConfigMaps.
- */
+/** A dry run shows this exactly, and needs no permission to read lockwarden's ConfigMaps. */
 async function isNameKept(
   task: ReleaseRequest,
   found: FetchedLockWithHolder,
@@ -109,7 +102,7 @@ async function isNameKept(
     if (!(error instanceof KubeError) || isRace(error)) throw error;
     const { message } = error;
     if (isRejection(error) && isAboutKeptName(message)) return true;
-    // A lock whose name is invalid, or whose namespace does not exist, cannot be reserved for a former holder.
+    // A lock whose name is invalid, or whose namespace does not exist, cannot be reserved.
     if (isKubeErrorOfKind(error, 'not-found') || isKubeErrorOfKind(error, 'invalid')) return false;
     if (found.tombstone !== null) throw error;
     notify({
@@ -129,10 +122,7 @@ function requireLock({ state }: FetchedLockWithHolder, lock: LockRef): void {
   throw usageError(`${name} has an unreadable record (${reading.why})`);
 }
 
-/**
- * Writes the released lock, and records an Event. If the old holder may still run, it then watches briefly who acquires the lock. A
- * rejection by lockwarden gives the outcome `Held`.
- */
+/** Writes the released lock and an Event. If the old holder may still run, it then watches briefly who acquires the lock. */
 async function store(
   task: ReleaseRequest,
   found: FetchedLockWithHolder,
@@ -152,7 +142,7 @@ async function store(
   const mayComeBack = answer.warnings.some(isAboutKeptName) || was === null || whyForceIsNeeded(was) !== null;
   const released = { outcome: 'Released', why: null, was, mayComeBack } as const;
   if (task.dryRun) return released;
-  // A failure to record the Event is only reported as a note, because the lock is already released.
+  // A failure is only a note, because the lock is already released.
   await writeLockReleasedEvent(task, { ...shown, object: shown.object ?? answer.object }).catch(
     (error: unknown) => {
       if (!(error instanceof KubeError)) throw error;

@@ -1,4 +1,4 @@
-/** Describes a lock's holder for `lockwarden release`, and decides whether the lock may be freed without --force. Pure. */
+/** Describes a lock's holder, and decides whether the lock may be freed without --force. Pure. */
 import type { PodRef } from '../../core/facts.ts';
 import { expiryOf } from '../../core/expiry.ts';
 import { quoteUntrustedText, formatDurationInSeconds } from '../../core/message.ts';
@@ -9,19 +9,19 @@ import { leaseStateAndAgeOf, type LockDisplayState } from '../../webhook/judge/l
 import { printable } from '../../text/print/text.ts';
 import type { FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
 
-/** The holder of a lock that is about to be released. Unknown or absent values are null. */
+/** Unknown or absent values are null. */
 export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedAgoMs' | 'leaseDurationMs'> {
   readonly holder: string;
-  /** The pod that lockwarden saw acquire the lock; null if it is not known. */
+  /** The pod that lockwarden saw acquire the lock. */
   readonly pod: PodRef | null;
   readonly process: HolderProcessState;
-  /** Why the holder's pod is not known, if the user may not read the ConfigMaps in which replicas record such pods. */
+  /** Why the pod is not known, if the user may not read the shared facts. */
   readonly caveat: string | null;
-  /** The lock's renew time as an unparsed string, for detecting a renewal between two reads. */
+  /** Unparsed, for detecting a renewal between two reads. */
   readonly renewTime: string | null;
 }
 
-/** The holder of a lock and the state of its process. Null if nobody holds the lock. */
+/** Null if nobody holds the lock. */
 export function holderStatusOf({
   state,
   holderPod,
@@ -42,7 +42,6 @@ export function holderStatusOf({
   };
 }
 
-/** Why releasing the lock needs `--force`, or null if it does not. */
 export function whyForceIsNeeded({ lease, process }: HolderStatus): string | null {
   if (process === 'ended' || lease === 'expired') return null;
   if (lease === 'live') return 'its holder has renewed it within its lease, and may be at work';
@@ -50,8 +49,8 @@ export function whyForceIsNeeded({ lease, process }: HolderStatus): string | nul
 }
 
 /**
- * Why the release must stop after somebody else has written the lock in the meantime, or null if it can go on. A new holder always stops
- * it. A renewal stops it only without --force, because a user who forces a release expects renewals.
+ * After somebody else has written the lock, a new holder always stops the release. A renewal does so only without --force, because a user
+ * who forces a release expects renewals.
  */
 export function whyConcurrentWriteStopsRelease(
   shown: HolderStatus | 'nobody',
@@ -71,7 +70,6 @@ const processes: Readonly<Record<HolderProcessState, string>> = {
   unknown: 'is not known',
 };
 
-/** Formats the holder, its process and its last renewal for display. */
 export function describeHolderStatus(holding: HolderStatus): string {
   const { holder, pod, process, caveat, renewedAgoMs, leaseDurationMs } = holding;
   const whyUnknown = printable(caveat ?? 'lockwarden has not seen which pod took the lock');

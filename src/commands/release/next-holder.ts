@@ -10,7 +10,7 @@ import type { ReleaseRequest } from './write.ts';
 const reads = 12;
 const pauseMs = 250;
 
-/** The first new holder after a release. Null if there is none, or if a read fails: the release has succeeded all the same. */
+/** Null if there is none, or if a read fails: the release has succeeded all the same. */
 export async function pollForNextHolder({ scope, lock }: ReleaseRequest): Promise<string | null> {
   try {
     for (let read = 0; read < reads; read += 1) {

@@ -21,14 +21,10 @@ export interface ReleaseOptions extends LockArgumentOptions {
   readonly lockwardenNamespace: string;
 }
 
-/** LIMIT: each warning or note that is printed during a release is cut to this many characters. */
+/** LIMIT: each warning or note is cut to this many characters. */
 const warningMax = 2_048;
 
-/**
- * Releases the lock that the user has named. Resolves to the exit code: 0, or 3 if the lock is still held.
- *
- * @throws KubeError if an API request fails; LockwardenError if there is no such lock
- */
+/** @throws KubeError, or LockwardenError if there is no such lock */
 export async function runReleaseCommand(
   options: ReleaseOptions,
   io: CommandIo = processIo(),
@@ -71,7 +67,7 @@ function isTakenBack({ was, nextHolder }: ReleaseOutcome): boolean {
   return was !== null && nextHolder === was.holder;
 }
 
-/** Returns advice on how to stop the holder of a released lock, because a holder that keeps running competes for the lock again. */
+/** A holder that keeps running competes for the lock again. */
 function howToStop(holding: HolderStatus | null): string {
   const pod = holding?.pod ?? null;
   if (pod === null) return 'stop its process';
@@ -94,7 +90,7 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
     : '';
   if (outcome === 'Released' && dryRun)
     return `${risk}Next: nothing was stored, so run this again without --dry-run.`;
-  // `nextHolder` is null if a watch after the release saw nobody take the lock, and undefined if the lock was not watched.
+  // Null if nobody was seen to take the lock, and undefined if it was not watched.
   if (result.nextHolder === null)
     return `${risk}Next: nobody was seen to take it within three seconds, so check that a candidate runs. \`lockwarden locks -n ${lock.namespace} -w\` shows who takes it.`;
   return `${risk}Next: any candidate may take it. \`lockwarden locks -n ${lock.namespace} -w\` shows who does.`;

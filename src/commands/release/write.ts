@@ -30,11 +30,11 @@ export interface ReleaseRequest {
   readonly dryRun: boolean;
 }
 
-/** The version of the lock that the command has checked and is about to overwrite. `atMs` is the API server's time. */
+/** The version that the command has checked and is about to overwrite. `atMs` is the API server's time. */
 export interface LockToRelease {
-  /** The lock's object as it was read. Null if the lock was deleted. */
+  /** Null if the lock was deleted. */
   readonly object: LockObject | null;
-  /** The identity of the lock's present holder, or of its last one. Null if it is not known. */
+  /** The present holder, or the last one. Null if it is not known. */
   readonly holder: string | null;
   readonly atMs: number;
 }
@@ -43,8 +43,8 @@ export interface LockToRelease {
 const noteMax = 1_000;
 
 /**
- * Writes the lock without a holder. With `--force`, it impersonates the same user plus the group that may release any lock. If RBAC denies
- * that, it retries as the plain user, which is enough while lockwarden is down or knows nothing about the holder.
+ * With `--force`, impersonates the same user plus the group that may release any lock. If RBAC denies that, it retries as the plain user,
+ * which is enough while lockwarden is down or knows nothing about the holder.
  *
  * @throws KubeError, of the kind `conflict` or `already-exists` if somebody has written the lock since it was read
  */
@@ -59,7 +59,7 @@ export async function writeReleasedLock(
   const writeWith = (client: KubeClient) =>
     sendObjectRequest(client, lockApiLocation(lock), { method, query, body });
   if (!force) return writeWith(scope.client);
-  // Do not impersonate the group `system:authenticated`: the API server adds it by itself, and few users may impersonate it.
+  // The API server adds `system:authenticated` by itself, and few users may impersonate it.
   const groups = [...user.groups.filter((group) => group !== 'system:authenticated'), forcedReleaseUserGroup];
   const releaser = createKubeClient(config, { impersonate: { user: user.name, groups } });
   try {
@@ -73,15 +73,15 @@ export async function writeReleasedLock(
 }
 
 /**
- * Builds the lock object without a holder. The holder is empty instead of null, because the .NET client would treat the Lease as missing
- * and never acquire it again. The resourceVersion is kept, so a concurrent write causes a conflict.
+ * The holder is empty instead of null, because the .NET client would treat the Lease as missing and never acquire it again. The
+ * resourceVersion is kept, so a concurrent write causes a conflict.
  */
 function released({ lock, reason }: ReleaseRequest, { object, atMs }: LockToRelease): LockObject {
   const metadata = { annotations: { [releaseReasonAnnotation]: reason } };
   return mergePatch(releasedLock(lock.kind, object ?? newLock(lock, null, atMs), atMs), { metadata });
 }
 
-/** Records an Event on the lock that says who released it by hand, and why. @throws KubeError */
+/** @throws KubeError */
 export async function writeLockReleasedEvent(
   release: ReleaseRequest,
   { object, holder, atMs }: LockToRelease,
