@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden render`. */
 import { envFlag, type CliCommand } from '../cli/command.ts';
 
 const renderHelp = `

@@ -16,16 +16,16 @@ import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface RenderCommandOptions extends KubeconfigFlags {
-  /** The policy files or folders for the stand-in; `-` is standard input. If empty, the policies are read from the cluster. */
+  /** Files or folders; `-` is standard input. If empty, the policies are read from the cluster. */
   readonly files: readonly string[];
-  /** The namespace in which lockwarden is installed. */
+  /** lockwarden's own namespace. */
   readonly namespace: string;
-  /** The name of lockwarden's ServiceAccount, which renews the Lease that tells the stand-in that lockwarden is up. */
+  /** lockwarden's own, which renews the heartbeat. */
   readonly serviceAccount: string;
   readonly output: string;
 }
 
-/** Prints the stand-in's admission policies and bindings. @throws LockwardenError or KubeError for invalid or unreadable policies */
+/** @throws LockwardenError or KubeError for invalid or unreadable policies */
 export async function runRenderCommand(
   given: RenderCommandOptions,
   io: CommandIo = processIo(),
@@ -64,7 +64,7 @@ async function storeOfCluster(options: RenderCommandOptions): Promise<PolicyStor
   const { store, caveats } = await withKubeClient(kubeconfigOf(options), (client) =>
     readPolicies(client, null, options.namespace),
   );
-  // The command fails if some policies could not be read, because the printed admission policies (the stand-in) would ignore them.
+  // The printed stand-in would ignore the policies that could not be read.
   const [first] = caveats;
   if (first !== undefined) throw new LockwardenError('PermissionMissing', first);
   return store;
