@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden replay`. */
 import { Option } from 'commander';
 import { enforcementActions } from '../../core/reasons.ts';
 import { collectRepeatedFlag, failOnFlag, type CliCommand } from '../cli/command.ts';

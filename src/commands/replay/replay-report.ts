@@ -1,4 +1,4 @@
-/** Builds the data of the `lockwarden replay` report: which writes in an audit log would have been rejected. It does no I/O. */
+/** Builds the report of `lockwarden replay`. Pure. */
 import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { AuditLogReadStatistics } from '../../inspect/audit-logs/audit-reader.ts';
@@ -10,28 +10,27 @@ export interface ReplayReport {
   readonly source: {
     readonly files: readonly string[];
     readonly lines: number;
-    /** The times of the audit log's first and last write to a lock, in RFC 3339. Null if the log has no such write. */
+    /** The first and last write to a lock, in RFC 3339. Null if the log has none. */
     readonly from: string | null;
     readonly to: string | null;
   };
-  /** The names of the policies against which the audit log was replayed. Empty if only the built-in defaults applied. */
+  /** Empty if only the built-in defaults applied. */
   readonly policies: readonly string[];
-  /** The number of writes that were checked against the policies. `wouldBe` says how many would be rejected, warned about or audited. */
+  /** How many writes were checked. */
   readonly judged: number;
   readonly wouldBe: { readonly refused: number; readonly warned: number; readonly recorded: number };
   readonly dryRuns: number;
-  /** The number of writes by former leaders that a fence has rejected, warned about or audited, according to the audit log. */
+  /** How many writes by former leaders a fence has rejected, warned about or audited. */
   readonly fenced: number;
   readonly notJudged: PastWriteChecker['notJudged'] &
     AuditLogReadStatistics['failed'] & { readonly withoutObjects: number };
-  /** The number of audit log lines and events that were skipped, by reason. */
+  /** The skipped lines and events, by reason. */
   readonly left: AuditLogReadStatistics['skipped'];
-  /** Warnings about missing or skipped input, which limits what the report proves. */
+  /** Warnings about missing or skipped input. */
   readonly limits: readonly string[];
-  /** The number of violation records that were too many to keep. The report's totals still include their writes. */
+  /** Those that were too many to keep. The totals still include their writes. */
   readonly droppedRecords: number;
   readonly records: readonly PastViolationRecord[];
-  /** The occasions in the audit log on which a leader lost its lock, each with its cause. */
   readonly incidents?: readonly LockLossIncident[];
 }
 

@@ -1,6 +1,6 @@
 /**
- * `lockwarden replay`: checks the writes in an audit log against given policies, and reports whose writes would have
- * been rejected and how often. It contacts no cluster and writes nothing.
+ * `lockwarden replay`: says whose writes in an audit log the given policies would have rejected, and how often. It contacts no cluster and
+ * writes nothing.
  */
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { enforcementActions } from '../../core/reasons.ts';
@@ -25,27 +25,21 @@ import type { RejectionOutputFormat } from '../output/rejection-table.ts';
 import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
 
 export interface ReplayOptions {
-  /** The API server audit logs to replay; `-` is standard input. */
+  /** Audit logs; `-` is standard input. */
   readonly files: readonly string[];
-  /** The files and folders with the policies to try. If the list is empty, only the built-in defaults apply. */
+  /** Files or folders. If empty, only the built-in defaults apply. */
   readonly policies: readonly string[];
-  /** The only namespace whose locks are checked. By default, all namespaces are checked. */
+  /** By default, all. */
   readonly namespace?: string;
   readonly output: RejectionOutputFormat;
-  /** `--records`: whether to print the rule violations as lines of lockwarden's JSON log instead of a report. */
+  /** Print the violations as lines of lockwarden's JSON log instead of a report. */
   readonly records: boolean;
-  /** `--fail-on`: the enforcement levels at which a violation causes exit code 3, such as `Deny,Warn`, or `any`. */
+  /** Such as `Deny,Warn`, or `any`. */
   readonly failOn?: string;
-  /** The namespace in which lockwarden is installed. Its locks are excluded. */
   readonly lockwardenNamespace: string;
 }
 
-/**
- * Replays the audit logs against the policies, and prints the report. Resolves to the exit code: 3 if `--fail-on` found a violation, else
- * 0.
- *
- * @throws LockwardenError for logs and policies that cannot be used, and if `--fail-on` had no write to check
- */
+/** @throws LockwardenError for logs and policies that cannot be used, and if `--fail-on` had no write to check */
 export async function runReplayCommand(options: ReplayOptions, io: CommandIo = processIo()): Promise<number> {
   const failOn = parseFlagChoiceList(
     '--fail-on',
@@ -75,7 +69,7 @@ export async function runReplayCommand(options: ReplayOptions, io: CommandIo = p
       }),
     );
   const format = options.records ? 'records' : options.output;
-  // The note about unchecked writes goes to standard error, unless a terminal has just shown the report, which says the same.
+  // A report that a terminal has just shown says the same.
   if (stdout.isTTY !== true || !['table', 'wide'].includes(format))
     printUncheckedWritesAndCaveats(read, history, format, io);
   return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitCodeForFindings : 0;
@@ -101,8 +95,8 @@ async function loadPolicies(
 }
 
 /**
- * The lint errors for which the API server would reject a policy, and which therefore stop `replay`. Policies with other lint errors can
- * exist in a cluster, so they are replayed as they are.
+ * The API server would reject a policy with these errors. Policies with other lint errors can exist in a cluster, so they are replayed as
+ * they are.
  */
 const rejectedByCluster: readonly LintRule[] = [
   'InvalidYaml',

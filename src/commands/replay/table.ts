@@ -1,4 +1,4 @@
-/** Formats the report of `lockwarden replay` as a table, JSON, YAML or CSV, without any I/O. */
+/** Formats the report of `lockwarden replay` as a table, JSON, YAML or CSV. */
 import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
 import { formatAsJsonOrYaml } from '../../text/print/data.ts';
 import { countWithNoun } from '../../text/print/words.ts';
@@ -53,7 +53,7 @@ export function renderReplayReport(
   ]);
 }
 
-/** Formats a rule violation from the replay as a line of lockwarden's JSON log, so that `lockwarden review` can read it. */
+/** A line of lockwarden's JSON log, which `lockwarden review` can read. */
 export function formatViolationAsLogLine(record: PastViolationRecord): string {
   const level = record.enforcement === 'Deny' ? 'warn' : 'info';
   const msg = violationLogMessageByEnforcement[record.enforcement];
