@@ -1,4 +1,4 @@
-/** The text of each rule in docs/semantics.md by its ID, for explaining rejections. A test checks that it matches that document. */
+/** The text of each rule in docs/semantics.md. A test checks that it matches that document. */
 import type { SpecClauseId } from '../../core/decision.ts';
 
 export const ruleSpecificationTextsById: Readonly<Record<SpecClauseId, string>> = {

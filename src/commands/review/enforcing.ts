@@ -24,15 +24,15 @@ import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 type Violation = LoggedViolation['record'];
 
 export interface RejectionPredictor {
-  /** The rules by which a logged write would be rejected under enforcement. Empty if the write would pass. */
+  /** The rules that would reject the write. Empty if it would pass. */
   rejectionsOf(record: Violation): readonly string[];
-  /** Builds a policy that lets `records`, which are rejected writes to one lock, pass. Null if no new policy can do that. */
+  /** A policy that lets these rejected writes to one lock pass. Null if no new policy can do that. */
   exceptionFor(records: readonly Violation[]): ExceptionPolicy | null;
 }
 
 /**
- * Predicts rejections from the log records alone, for use when the cluster's policies were not read. A write that was rejected would be
- * rejected again, and a write that passed is checked against the default profile.
+ * For when the cluster's policies were not read. A write that was rejected would be rejected again, and one that passed is checked against
+ * the default profile.
  */
 export const logBasedRejectionPredictor: RejectionPredictor = {
   rejectionsOf(record) {
@@ -47,16 +47,15 @@ export const logBasedRejectionPredictor: RejectionPredictor = {
     const writers = writersOf(records, (record) => logBasedRejectionPredictor.rejectionsOf(record));
     if (lock === null || writers === null) return null;
     const settings = settingsToAllowRejectedWriters(writers);
-    // Suggest a LockPolicy only where it is likely to work, and otherwise a ClusterLockPolicy. A floor may cancel a LockPolicy's
-    // exemptions, but any LockPolicy may override the rules of a ClusterLockPolicy.
+    // Suggest a LockPolicy only where it is likely to work. A floor may cancel a LockPolicy's exemptions, but any LockPolicy may override
+    // the rules of a ClusterLockPolicy.
     const isLocal =
       !policy.includes('/') ||
       policy === describePolicy(exceptionPolicyRefForLock('LockPolicy', lock)) ||
       (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
     const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
     const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
-    // A log record names only the policy that set the violated rule, so warn that an unknown policy may override the suggested exception
-    // policy.
+    // A record names only the policy that set the violated rule, so an unknown one may override the exception.
     const rival = isLocal ? 'A floor' : 'A LockPolicy';
     const caveat = policy.includes('/')
       ? [`${rival} may override this policy. With --cluster, review checks that it works.`]
@@ -65,7 +64,7 @@ export const logBasedRejectionPredictor: RejectionPredictor = {
   },
 };
 
-/** Predicts rejections from the present policies, without the audit-only settings of the cluster or of whole namespaces. */
+/** Goes by the present policies, without the audit-only settings of the cluster or of whole namespaces. */
 export class PolicyBasedRejectionPredictor implements RejectionPredictor {
   readonly #store: PolicyStore;
   readonly #ownNamespace: string;
@@ -80,8 +79,7 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
 
   rejectionsOf(record: Violation): readonly string[] {
     const lock = lockOf(record);
-    // Predict the rejection from the log record alone, without the policies, if the record's lock name is invalid, or a newer lockwarden
-    // has logged a rule that this version does not know.
+    // The lock's name may be invalid, or a newer lockwarden may have logged a rule that this version does not know.
     if (lock === null || !isKnownViolationReason(record.reason))
       return logBasedRejectionPredictor.rejectionsOf(record);
     return rejectionsBy(this.#settingsOf(lock), record);
@@ -91,7 +89,7 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
     const lock = lockOf(records[0]);
     const writers = writersOf(records, (record) => this.rejectionsOf(record));
     if (lock === null || writers === null) return null;
-    // Try a LockPolicy before a ClusterLockPolicy, because a tenant can apply it without an administrator.
+    // A LockPolicy comes first, because a tenant can apply it without an administrator.
     const candidates = (['LockPolicy', 'ClusterLockPolicy'] as const).map((kind) =>
       exceptionPolicyForLock(
         kind,
@@ -110,8 +108,8 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
   }
 
   /**
-   * The existing exemptions and rules that a new exception policy must repeat. A policy's exemptions replace the inherited ones, and
-   * applying the exception overwrites an earlier policy of the same name.
+   * The exemptions and rules that a new exception must repeat. A policy's exemptions replace the inherited ones, and applying it overwrites
+   * an earlier policy of the same name.
    */
   #replacedBy(kind: PolicyRef['kind'], lock: LockRef): PolicyExceptionSettings {
     const { usernames = [], groups = [] } = this.#settingsOf(lock)?.exempt ?? {};
@@ -155,8 +153,8 @@ function rejectionsBy(settings: Settings | null, record: Violation): readonly Vi
 }
 
 /**
- * The rules that a logged write has certainly violated, without those that lockwarden only suspected and never rejects for. Records of
- * earlier lockwarden versions do not mark suspicions, so all their rules count.
+ * Leaves out the rules that lockwarden only suspected, and never rejects for. Records of earlier versions do not mark suspicions, so all
+ * their rules count.
  */
 function provenReasons(record: Violation): readonly ViolationReason[] {
   const capped = asStringList(record.neverRefusedFor);
@@ -165,7 +163,7 @@ function provenReasons(record: Violation): readonly ViolationReason[] {
     .filter((each) => !capped.includes(each));
 }
 
-/** The user and violated rules of each logged write. Null if a record names no user, or the log has cut or escaped the name. */
+/** Null if a record names no user, or the log has cut or escaped the name. */
 function writersOf(
   records: readonly Violation[],
   rejectionsOf: (record: Violation) => readonly string[],
@@ -177,7 +175,7 @@ function writersOf(
   }));
 }
 
-/** The lock that a log record names, or null if invalid. Logs are untrusted, and a `*` would widen the suggested policy. */
+/** Null if the name is invalid. Logs are untrusted, and a `*` would widen the suggested policy. */
 function lockOf(record: Violation | undefined): LockRef | null {
   const kind = lockKinds.find((each) => each === record?.lockKind);
   if (record === undefined || kind === undefined) return null;

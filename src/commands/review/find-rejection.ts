@@ -1,6 +1,5 @@
 /**
- * Finds one logged rejection by the uid of its admission request, for `lockwarden review show`. It also returns the lock's other log
- * records, and a policy that would let the write pass.
+ * Finds one logged rejection by the uid of its admission request, with the lock's other records and a policy that would let the write pass.
  */
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { formatPolicyAsYaml } from '../../inspect/locks/exception.ts';
@@ -23,13 +22,11 @@ export interface RejectionWithRemedy {
    * - `wanted`: the rejection is intended, because it stops a second pod with the holder's identity.
    */
   readonly wayOut: 'policy' | 'passes' | 'none' | 'wanted';
-  /**
-   * The YAML of the smallest policy that lets the rejected user write this lock. Empty unless `wayOut` says that a new policy would help.
-   */
+  /** The YAML of the smallest policy that lets this user write this lock. Empty unless `wayOut` is `policy`. */
   readonly policy: string;
 }
 
-/** @throws LockwardenError unless the uid of exactly one logged admission request starts with `uid` */
+/** @throws LockwardenError unless exactly one logged uid starts with `uid` */
 export async function findRejectionByUid(
   uid: string,
   sources: LogSourceOptions,

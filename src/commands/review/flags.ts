@@ -1,4 +1,3 @@
-/** The arguments and flags of `lockwarden review`. */
 import { Option, type Command } from 'commander';
 import { enforcementActions } from '../../core/reasons.ts';
 import { failOnFlag, lockArgumentHelp, type CliCommand } from '../cli/command.ts';
@@ -50,7 +49,7 @@ export function addReviewCommands(program: CliCommand): void {
     .runs(async () => (await import('./timeline.ts')).runReviewTimelineCommand);
 }
 
-/** Removes the default of `-n`, which `review timeline` applies later. It would conflict with an argument such as `lease/team/orders`. */
+/** `review timeline` applies the default of `-n` later, because it would conflict with an argument such as `lease/team/orders`. */
 function withoutDefaultNamespace(command: Command): void {
   if (command.getOptionValueSource('namespace') === 'default') command.setOptionValue('namespace', undefined);
 }

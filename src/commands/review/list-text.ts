@@ -1,4 +1,4 @@
-/** Formats the list of rejected writes that `lockwarden review` prints as human-readable text, without any I/O. */
+/** Formats the list of `lockwarden review` as text. */
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import type { LogPeriodReadResult } from './read-period.ts';
 import { countWrites, describeOutcome } from '../../inspect/logs/rejections.ts';
@@ -8,17 +8,17 @@ import { rejectionTable, type TableLayout } from '../output/rejection-table.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 
 export interface RejectionList {
-  /** All logged rejections that match the user's filters, oldest first. `shown` has the newest of them, up to `--limit`. */
+  /** Oldest first. `shown` has the newest of them, up to `--limit`. */
   readonly matches: readonly LoggedViolation[];
   readonly shown: readonly LoggedViolation[];
-  /** The number of older rejections that match the filters but are not printed, because of `--limit`. */
+  /** How many older matches are not printed. */
   readonly leftOut: number;
   readonly reading: LogPeriodReadResult;
-  /** The flag that chose the source of the rejections: pod logs (`--cluster`) or the replicas' HTTP API (`--live`). Null for log files. */
+  /** Null for log files. */
   readonly source: '--cluster' | '--live' | null;
-  /** The namespace given with `-n`, if no rejection matches and that namespace does not exist. Otherwise null. */
+  /** The value of `-n`, if no rejection matches and that namespace does not exist. */
   readonly missingNamespace: string | null;
-  /** Whether to warn that rejections by fences are not shown: true if no rejection matches, and the cluster may have fences. */
+  /** True if no rejection matches, and the cluster may have fences. */
   readonly mayMissFences: boolean;
 }
 
@@ -50,7 +50,7 @@ function headline(list: RejectionList): string {
   return verdict(list) + missing;
 }
 
-/** API servers enforce fences without calling lockwarden, so their rejections and warnings never appear in lockwarden's logs. */
+/** API servers enforce fences without calling lockwarden, so its logs never show them. */
 export const fenceRejectionsNotShownNote =
   'Not included: the rejections and warnings of fences. `lockwarden fence prove` says where to find warnings.';
 

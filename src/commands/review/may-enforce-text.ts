@@ -1,4 +1,4 @@
-/** Formats the answer of `lockwarden review --may-enforce`: whether enforcing would have rejected any client. It does no I/O. */
+/** Formats the answer of `lockwarden review --may-enforce`. */
 import { formatTimeSpan } from '../../core/span.ts';
 import { formatPolicyAsYaml } from '../../inspect/locks/exception.ts';
 import {
@@ -24,11 +24,11 @@ import { fenceRejectionsNotShownNote } from './list-text.ts';
 
 interface EnforcementReadinessLayout {
   readonly colour: boolean;
-  /** The number of terminal columns that the table must fit into. Null for `-o wide`, which prints all columns in full. */
+  /** Null for `-o wide`, which prints all columns in full. */
   readonly width: number | null;
 }
 
-/** LIMIT: `--may-enforce` prints a `review show` command for at most this many rejected writers, which is enough to begin with. */
+/** LIMIT: a `review show` command for this many writers is enough to begin with. */
 const writersMax = 3;
 
 const styles = { yes: 'green', no: 'red', 'not known': 'yellow' } as const;
@@ -74,8 +74,8 @@ export function renderEnforcementReadinessReport(
 }
 
 /**
- * Returns the YAML of a policy that turns enforcement on in the namespace, if that is safe; else an empty string. Policies that exempt
- * rejected writers are printed only with `-o policies`, because such a writer may really be stealing locks.
+ * The policy that turns enforcement on in the namespace, if that is safe. Exemptions are printed only with `-o policies`, because a
+ * rejected writer may really be a thief.
  */
 function policiesOf({ answer, namespace, heldBackBy }: EnforcementReadinessReport): string {
   const isDue =
@@ -143,12 +143,12 @@ function writerByWriter(refused: readonly WritesThatWouldBeRejected[]): string {
 }
 
 function showCommand({ reviewUid }: WritesThatWouldBeRejected): string {
-  // The UID is validated, because it comes from an untrusted log and the user will paste this command into a shell.
+  // The UID comes from an untrusted log, and the user will paste this command into a shell.
   const uid = /^[\w-]+$/.test(reviewUid) ? reviewUid : 'UID';
   return `  lockwarden review show ${uid} --cluster`;
 }
 
-/** Formats a duration as a value for `--since`, rounded down to its largest unit, such as `3h`. */
+/** A value for `--since`, rounded down to its largest unit, such as `3h`. */
 function roughly(ms: number): string {
   return formatTimeSpan(Math.max(1_000, ms)).split(' ')[0] ?? '';
 }

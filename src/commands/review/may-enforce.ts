@@ -1,6 +1,6 @@
 /**
  * Answers `lockwarden review --may-enforce`: whether a cluster or a namespace can change from audit-only to enforcing, judging by the
- * writes that lockwarden has recorded and the present policies.
+ * recorded writes and the present policies.
  */
 import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
 import { formatPolicyAsYaml, type ExceptionPolicy } from '../../inspect/locks/exception.ts';
@@ -36,16 +36,16 @@ import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../..
 export interface EnforcementReadinessReport {
   /** `yes` only if lockwarden's records cover the period, some lock changed hands in it, and no write would be rejected. */
   readonly answer: 'yes' | 'no' | 'not known';
-  /** The namespace that the answer is about; null means the whole cluster. */
+  /** Null means the whole cluster. */
   readonly namespace: string | null;
-  /** Whether the namespace that the user asked about exists. Also true if namespaces could not be read. */
+  /** Also true if namespaces could not be read. */
   readonly namespaceExists: boolean;
   readonly coverage: ReportTimeCoverage;
   readonly changesJudged: number;
   readonly refused: readonly WritesThatWouldBeRejected[];
-  /** The YAML of the exception policies that would allow the writes that enforcing would otherwise reject. */
+  /** The YAML of the exceptions that would let the rejected writes pass. */
   readonly policies: string;
-  /** The settings that keep the cluster or the namespace in audit-only or warning mode. Null if the policies could not be read. */
+  /** Null if the policies could not be read. */
   readonly heldBackBy: SettingsPreventingEnforcement | null;
 }
 
@@ -56,17 +56,14 @@ export interface WritesThatWouldBeRejected {
   readonly count: number;
   readonly firstSeen: string;
   readonly lastSeen: string;
-  /** The uid of the first such write's admission request, which the user can pass to `lockwarden review show`. */
+  /** That of the first write, for `lockwarden review show`. */
   readonly reviewUid: string;
-  /** Whether one of the exception policies that the report suggests would allow these writes. */
+  /** Whether one of the suggested exceptions would allow these writes. */
   readonly hasPolicy: boolean;
 }
 
 export interface SettingsPreventingEnforcement {
-  /**
-   * The source of the cluster's default enforcement, if that is not Deny: a label of lockwarden's namespace, or a flag of the replicas.
-   * Null if the default is Deny.
-   */
+  /** What sets the default enforcement: a label of lockwarden's namespace, or a flag of the replicas. Null if the default is Deny. */
   readonly byDefault: 'label' | 'flag' | null;
   readonly policies: readonly string[];
   /** What to change so that it lasts, as clauses. */
@@ -74,14 +71,14 @@ export interface SettingsPreventingEnforcement {
 }
 
 /**
- * LIMIT: enforcing can still be recommended if records are missing for this share of the period, which is ten minutes of a week. A restart
- * of the control plane must not cost another week of waiting.
+ * LIMIT: records may be missing for this share of the period, which is ten minutes of a week. A restart of the control plane must not cost
+ * another week of waiting.
  */
 const unseenShareMax = 0.001;
 
 /**
- * Whether lockwarden's records cover enough of a period to recommend enforcing. Even a short hole is too much if records of violations were
- * dropped, a write bypassed the webhook, or log lines are damaged, because each may hide a violation.
+ * Even a short gap is too much if records were dropped, a write bypassed the webhook, or log lines are damaged, because each may hide a
+ * violation.
  */
 export function isLogCoverageSufficient(coverage: ReportTimeCoverage): boolean {
   const { gaps } = coverage;
@@ -91,7 +88,7 @@ export function isLogCoverageSufficient(coverage: ReportTimeCoverage): boolean {
   );
 }
 
-/** Builds the LockPolicy that turns enforcement on in one namespace, whatever the cluster's default is. */
+/** Works whatever the cluster's default is. */
 export function policyToEnforceInNamespace(namespace: string): ExceptionPolicy {
   const ref = { kind: 'LockPolicy', namespace, name: 'enforce' } as const;
   return { ref, spec: { enforcement: 'Deny' }, comments: [`Enforces the rules in ${namespace}.`] };
@@ -99,9 +96,7 @@ export function policyToEnforceInNamespace(namespace: string): ExceptionPolicy {
 
 type ClusterPolicies = Omit<LoadedPolicies, 'errors'>;
 
-/**
- * Reads the policies and namespace labels that apply to the reviewed locks. Null if the user may not read all of them. @throws KubeError
- */
+/** Null if the user may not read all policies and namespace labels. @throws KubeError */
 export async function readAllPoliciesOrNull(
   sources: LogSourceOptions,
   io: LogReaderIo,
@@ -162,8 +157,8 @@ export async function checkEnforcementReadiness(
 }
 
 /**
- * Shortens the period that lockwarden's records cover for a namespace that is excluded by default, such as kube-system. Only the time since
- * a policy has named that namespace counts, because the webhook was not called for it before.
+ * In a namespace that is excluded by default, such as kube-system, only the time since a policy has named it counts, because the webhook
+ * was not called for it before.
  */
 function whileJudged(
   coverage: ReportTimeCoverage,
@@ -184,7 +179,6 @@ function whileJudged(
   );
 }
 
-/** Groups one lock's writes that enforcing would reject by user, and builds the policy that would let them pass. */
 function rejectionsOfLock(
   rejections: readonly LoggedViolation[],
   enforcing: RejectionPredictor,

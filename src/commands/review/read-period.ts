@@ -1,5 +1,5 @@
 /**
- * Reads lockwarden's records for a time period from logs. For a cluster, it fills in what the logs have lost from the summary ConfigMap, in
+ * Reads lockwarden's records of a period from logs. For a cluster, it fills in what the logs have lost from the summary: the ConfigMap in
  * which replicas save counts of what they have seen.
  */
 import { KubeError } from '../../kube-client/errors.ts';
@@ -20,23 +20,21 @@ import {
 import { noSummary, readSummary, SummaryOverlap } from '../../inspect/logs/summary.ts';
 
 interface LogEntryListeners extends LogListeners {
-  /**
-   * Whether to read only the logs, and not the summary ConfigMap. A timeline needs single records, whereas that ConfigMap has only counts.
-   */
+  /** Leave out the summary. A timeline needs single records, and not counts. */
   readonly logsOnly?: boolean;
 }
 
 export interface LogPeriodReadResult {
   readonly coverage: ReportTimeCoverage;
-  /** The period's violations in all namespaces that the logs lack, and that only the summary ConfigMap still counts. */
+  /** The violations in all namespaces that only the summary still has. */
   readonly summarised: readonly LoggedViolation[];
-  /** The number of rule violations in the logs, before any filter by time or namespace. */
+  /** How many violations the logs have, before any filter by time or namespace. */
   readonly rejections: number;
-  /** A lower bound on the number of changes of holder that lockwarden checked in the requested period and namespace. */
+  /** A lower bound on the changes of holder that were checked in the requested period and namespace. */
   readonly changes: number;
 }
 
-/** @throws LockwardenError if there is neither a log nor a summary ConfigMap to read; KubeError if a request fails */
+/** @throws LockwardenError if there is neither a log nor a summary; KubeError if a request fails */
 export async function readLogEntriesOfPeriod(
   sources: LogSourceOptions,
   io: LogReaderIo,
@@ -46,10 +44,7 @@ export async function readLogEntriesOfPeriod(
   return readFrom(session, listeners).finally(() => session.close());
 }
 
-/**
- * The namespace that the user asked about, if the cluster says that it does not exist; otherwise null. Always null for log files and
- * `--server`, which may belong to any cluster.
- */
+/** Null unless the cluster says that it does not exist. Log files and `--server` may belong to any cluster, so they always give null. */
 export async function findMissingRequestedNamespace(sources: LogSourceOptions): Promise<string | null> {
   const { namespace } = sources;
   if (namespace === undefined || !readsCluster(sources)) return null;
@@ -59,7 +54,7 @@ export async function findMissingRequestedNamespace(sources: LogSourceOptions): 
   return isMissing ? namespace : null;
 }
 
-/** Whether the logs come from a cluster that has a fence, or whose fences cannot be listed. False for files or `--server`. */
+/** Also true if fences cannot be listed. False for files or `--server`. */
 export async function clusterMayHaveFences(sources: LogSourceOptions): Promise<boolean> {
   if (!readsCluster(sources)) return false;
   const fences = await withKubeClient(kubeconfigOf(sources), (client) =>

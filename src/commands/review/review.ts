@@ -61,13 +61,13 @@ type Filter = (rejection: LoggedViolation) => boolean;
 
 /** LIMIT: `--follow` collects log lines for this long and sorts them by time. Replicas log within milliseconds of each other. */
 const batchMs = 500;
-/** LIMIT: `--follow` remembers this many log lines to drop duplicates. A stream that reconnects repeats only its latest lines. */
+/** LIMIT: `--follow` remembers this many lines to drop duplicates. A stream that reconnects repeats only its latest lines. */
 const seenMax = 20_000;
 
 /** LIMIT: `--may-enforce` looks at this period by default, because most teams have a rollout and some maintenance within it. */
 const evidenceDefault = '7d';
 
-/** Resolves to the exit code. Without `--fail-on` and `--may-enforce`, `lockwarden review` exits with 0 even if it finds rejections. */
+/** Without `--fail-on` and `--may-enforce`, the exit code is 0 even if there are rejections. */
 export async function runReviewCommand(
   given: ReviewCommandOptions,
   io: ReviewCommandIo = processIoForReviewCommand(),
@@ -83,7 +83,7 @@ export async function runReviewCommand(
   return 0;
 }
 
-/** Takes the namespace filter from `--lock` if that names one: `--lock lease/team/orders` implies `-n team`. */
+/** `--lock lease/team/orders` implies `-n team`. */
 function withNamespaceOfLock(options: ReviewCommandOptions): ReviewCommandOptions {
   const namespace =
     options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace).namespace;
@@ -103,7 +103,7 @@ async function list(
     enforcementActions,
   );
   const newest = new NewestLogEntries();
-  // `--fail-on` needs the enforcement level of every violation, so the levels are collected here: only the newest log entries are kept.
+  // `--fail-on` needs the enforcement of every violation, and only the newest entries are kept.
   const found = new Set<string>();
   const note = ({ record }: LoggedViolation): void => {
     if (!record.dryRun) found.add(record.enforcement);
@@ -263,14 +263,14 @@ function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, 
     (holder === null || record.holder === holder || record.wouldBeHolder === holder);
 }
 
-/** Throws if a flag's value is empty. Such a value usually comes from an unset shell variable, and would silently match nothing. */
+/** An empty value usually comes from an unset shell variable, and would silently match nothing. */
 function nonEmpty(flag: string, value: string | undefined): string | null {
   const text = value?.trim() ?? null;
   if (text !== '') return text;
   throw usageError(`${flag} is empty: give a value, or leave it out`);
 }
 
-/** LIMIT: `--limit` cannot exceed the number of log entries that the command keeps in memory; nobody reads a longer list. */
+/** LIMIT: `--limit` cannot exceed the entries that are kept in memory; nobody reads a longer list. */
 function parseLimit(text: string): number {
   const limit = /^\d{1,6}$/.test(text) ? Number(text) : 0;
   if (limit >= 1 && limit <= keptEntriesMax) return limit;

@@ -19,14 +19,11 @@ export interface ReviewShowOptions extends ReviewCommandSourceFlags {
   readonly output: 'text' | 'json' | 'yaml' | 'policies';
 }
 
-/**
- * LIMIT: the user must type at least this many characters of an admission request's UID. Eight characters tell a whole night's rejections
- * apart, but four are accepted to save typing.
- */
+/** LIMIT: eight characters of a UID tell a whole night's rejections apart, but four are accepted to save typing. */
 const uidLengthMin = 4;
-/** LIMIT: the width of the explanation's left column, which fits the longest section title and two spaces. */
+/** LIMIT: the left column fits the longest title and two spaces. */
 const margin = 11;
-/** LIMIT: the explanation is wrapped within these widths, because shorter or longer lines are hard to read. */
+/** LIMIT: shorter or longer lines are hard to read. */
 const [lineMin, lineMax] = [30, 110];
 
 const withoutPolicy = {
@@ -35,7 +32,7 @@ const withoutPolicy = {
   none: 'no new policy can let this write pass; `lockwarden explain` names the policy to change',
 };
 
-/** Explains one rejected write. @throws LockwardenError unless exactly one logged request's UID starts with `options.uid` */
+/** @throws LockwardenError unless exactly one logged UID starts with `options.uid` */
 export async function runReviewShowCommand(
   options: ReviewShowOptions,
   io: ReviewCommandIo = processIoForReviewCommand(),
@@ -58,7 +55,7 @@ export async function runReviewShowCommand(
   return 0;
 }
 
-/** Says whether a policy could let the rejected write pass. Only `-o policies` prints that policy, because the writer may be a thief. */
+/** Only `-o policies` prints the policy, because the writer may be a thief. */
 function wayOutText({ wayOut }: Pick<RejectionWithRemedy, 'wayOut'>): string {
   if (wayOut !== 'policy') return `${capitalised(withoutPolicy[wayOut])}.\n`;
   return 'Only if the write was right: `-o policies` prints a policy that lets this writer pass. Read it before you apply it.\n';

@@ -1,4 +1,4 @@
-/** Explains one rejected write to an on-call engineer, from the log entries about its lock. It does no I/O. */
+/** Explains one rejected write to an on-call engineer, from the log entries about its lock. Pure. */
 import { sharedIdentityRemedy } from '../../features/diagnosis/shared-identity.ts';
 import { textAt } from '../../core/locks/json.ts';
 import { quoteUntrustedText, formatDurationInSeconds } from '../../core/message.ts';
@@ -25,7 +25,7 @@ import {
 import { withoutFailedCreations } from '../../inspect/logs/sightings.ts';
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 
-/** The explanation of one rejected write, as `lockwarden review show -o json` prints it. */
+/** `lockwarden review show -o json` prints this. */
 export interface RejectionExplanation {
   readonly headline: string;
   readonly chapters: readonly Chapter[];
@@ -38,7 +38,7 @@ interface Chapter {
   readonly lines?: readonly string[];
 }
 
-/** Explains a rejected write. `entries` are the surrounding log entries, which must all be about the same lock. */
+/** All `entries` must be about the same lock. */
 export function explainRejection(
   rejection: LoggedViolation,
   entries: readonly LockLogEntry[],

@@ -31,7 +31,7 @@ export interface TimelineOptions extends ReviewCommandSourceFlags {
 
 const renderers = { text: renderTimelineForTerminal, html: renderTimelineHtmlPage, json: printJson };
 
-/** Prints the timeline of one lock's holders from lockwarden's logs. @throws LockwardenError if the logs do not mention the lock */
+/** @throws LockwardenError if the logs do not mention the lock */
 export async function runReviewTimelineCommand(
   options: TimelineOptions,
   io = processIoForReviewCommand(),
@@ -42,7 +42,7 @@ export async function runReviewTimelineCommand(
   const newest = new NewestLogEntries();
   const observed: LockLossWithFacts[] = [];
   const { coverage, rejections } = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {
-    // The timeline needs logs, because the statistics that replicas store in the cluster only count the changes of holder.
+    // The summary only counts the changes of holder.
     logsOnly: true,
     onEntry(entry) {
       if (loggedLockKey(entry.record) === loggedLockKey(lock)) newest.add(entry);

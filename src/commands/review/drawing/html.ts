@@ -1,5 +1,5 @@
 /**
- * Draws the timeline of a lock's holders as one HTML file with an inline SVG, without any I/O.
+ * Draws a lock's timeline as one HTML file with an inline SVG.
  *
  * INVARIANT: the page has no scripts and no external resources (its Content-Security-Policy forbids both). All text goes through
  * `escapeHtml`, because lock names and holder identities are untrusted.
@@ -33,11 +33,11 @@ const barHeight = 20;
 const top = 14;
 const markHeight = 36;
 const axisHeight = 34;
-/** LIMIT: a holder's name is cut to this length to fit the timeline's left margin. Two characters take about 15 SVG units. */
+/** LIMIT: a holder's name is cut to fit the left margin. Two characters take about 15 SVG units. */
 const labelMax = 28;
-/** LIMIT: a bar in the timeline is at least this many SVG units wide, so that it stays visible. */
+/** LIMIT: a bar is at least this many SVG units wide, so that it stays visible. */
 const barMin = 2;
-/** LIMIT: the HTML timeline shows at most this many of the latest table rows and rejection markers, so that the page opens instantly. */
+/** LIMIT: only the latest table rows and markers are shown, so that the page opens instantly. */
 const listMax = 2_000;
 
 export function renderTimelineHtmlPage(timeline: LockTimeline, coverage: ReportTimeCoverage): string {
@@ -105,7 +105,7 @@ export function renderTimelineLegend(kinds = Object.keys(legend) as (keyof typeo
 
 type Scale = (ms: number) => number;
 
-/** Returns the SVG timeline of a lock's holders, with its legend. With `linkTo`, the marker of each rejected write is a link. */
+/** With `linkTo`, the marker of each rejection is a link. */
 export function renderTimelineSvgFigure(
   timeline: LockTimeline,
   linkTo?: (reviewUid: string) => string,
@@ -148,7 +148,7 @@ export function renderOneRowTimelineSvg(timeline: LockTimeline): string {
 function laneBackground(label: string, index: number): string {
   const y = top + index * laneHeight;
   const stripe = `<rect class="stripe" x="0" y="${y}" width="${width}" height="${laneHeight}"/>`;
-  // A long holder name is shortened in the middle, because the names of one application's pods differ only at the end.
+  // Shortened in the middle, because the names of one application's pods differ only at the end.
   const name = printable(label);
   const short = name.length <= labelMax ? name : `${name.slice(0, labelMax - 11)}…${name.slice(-10)}`;
   return `${index % 2 === 0 ? stripe : ''}<text x="8" y="${y + 22}">${escapeHtml(short)}<title>${escapeHtml(label)}</title></text>`;
@@ -169,7 +169,7 @@ function bar(span: TimelineSpan, timeline: LockTimeline, lane: string, x: Scale,
   return `<rect class="${span.kind}${open}" ${position} ${size}><title>${escapeHtml(title)}</title></rect>`;
 }
 
-/** Marks a rule violation by a diamond, with a tail up to its last repetition. A rejected write also gets a line through all rows. */
+/** A diamond, with a tail up to the last repetition. A rejected write also gets a line through all lanes. */
 function mark(rejection: LoggedViolation, x: Scale, y: number): string {
   const { enforcement } = rejection.record;
   const [at, end] = [x(rejection.atMs), x(rejection.lastMs)];

@@ -12,12 +12,12 @@ interface Lane {
   readonly spans: readonly TimelineSpan[];
 }
 
-/** LIMIT: at most this many holders get their own row in a timeline, because more are unreadable. The rest share one row. */
+/** LIMIT: more lanes of holders are unreadable. The rest share one. */
 const lanesMax = 12;
 
 /**
- * Groups a timeline into rows (lanes): one for each of the holders that held the lock longest, in order of first appearance. Three more
- * rows show all other holders, the times without a holder, and the times with an unknown holder.
+ * A lane for each of the longest holders, in order of first appearance. Three more show all other holders, the times without a holder, and
+ * those with an unknown one.
  */
 export function timelineLanesByHolder(timeline: LockTimeline): readonly Lane[] {
   const { held = [], free = [], unknown = [] } = Object.groupBy(timeline.spans, ({ kind }) => kind);
@@ -39,7 +39,7 @@ export function timelineLanesByHolder(timeline: LockTimeline): readonly Lane[] {
   return lanes.filter(({ spans }) => spans.length > 0);
 }
 
-/** Returns 0 for a time at the start of the timeline's period, and 1 for a time at its end. */
+/** 0 at the start of the period, and 1 at its end. */
 export function positionOnTimeAxis({ fromMs, toMs }: TimePeriod, atMs: number): number {
   return Math.max(0, Math.min(1, (atMs - fromMs) / (toMs - fromMs)));
 }
@@ -60,7 +60,7 @@ const tickSteps = [
   ...[1, 2, 7, 14, 30, 90].map((each) => each * day),
 ];
 
-/** Yields the ticks of a timeline's axis with their labels: round times in UTC, at most about `countMax` of them. */
+/** Round times in UTC, at most about `countMax` of them. */
 export function* timeAxisTicks(
   { fromMs, toMs }: TimePeriod,
   countMax: number,
@@ -73,7 +73,7 @@ export function* timeAxisTicks(
   }
 }
 
-/** Formats the start, end and length of a period in a timeline. `-` means unknown, because the period reaches the timeline's edge. */
+/** `-` means unknown, because the span reaches the timeline's edge. */
 export function formatTimelineSpanTimes(
   span: TimelineSpan,
   timeline: LockTimeline,

@@ -1,4 +1,4 @@
-/** Draws the timeline of a lock's holders and rejected writes as text for a terminal. */
+/** Draws a lock's timeline as text for a terminal. */
 import { enforcementActions } from '../../../core/reasons.ts';
 import { lockNameInLogRecord } from '../../../features/diagnosis/checked-writes.ts';
 import { shortenHolderIdentity } from '../../../text/print/cells.ts';
@@ -41,10 +41,10 @@ const unicode = {
 const ascii = { held: '#', free: '-', unknown: '?', line: '-', tick: '+', Deny: 'x', Warn: '!', Audit: '.' };
 const laneStyles = { held: 'green', free: 'gray', unknown: 'yellow' } as const;
 
-/** LIMIT: the text timeline stays within these widths, because a narrower one is unreadable and a wider one is no clearer. */
+/** LIMIT: a narrower timeline is unreadable, and a wider one is no clearer. */
 const [widthMin, widthMax] = [50, 200];
 const [labelMin, labelMax] = [10, 28];
-/** LIMIT: the tables below the timeline have at most this many rows, which fill a screen or two. `-o json` has all rows. */
+/** LIMIT: this many rows of a table fill a screen or two. `-o json` has all. */
 const listMax = 40;
 
 export function renderTimelineForTerminal(
@@ -70,11 +70,11 @@ export function renderTimelineForTerminal(
 interface Canvas {
   readonly width: number;
   readonly isUtf8: boolean;
-  /** Whether the output is a pipe or a file, in which long holder names are not cut, even if they make the timeline wider. */
+  /** In a pipe or a file, long holder names are not cut, even if they make the timeline wider. */
   readonly isPiped: boolean;
 }
 
-/** Yields the text timeline: a row for each holder and for each outcome of rule violations, and two lines for the time axis. */
+/** A row for each holder and for each outcome of violations, and two for the time axis. */
 function* chart(
   timeline: LockTimeline,
   { width, isUtf8, isPiped }: Canvas,
@@ -93,7 +93,7 @@ function* chart(
 
   for (const { label, kind, spans } of lanes) {
     const row = Array<string>(cells).fill(' ');
-    // Every period fills at least one character of the row, so that even a very short term is visible.
+    // Every span fills at least one character, so that even a very short term is visible.
     for (const { fromMs, toMs } of spans)
       row.fill(glyphs[kind], cellAt(fromMs), cellAt(Math.max(fromMs, toMs - 1)) + 1);
     yield line(isUtf8 ? label : label.replaceAll(/[^ -~]/g, '?'), paint(laneStyles[kind], row.join('')));
