@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden serve`. */
 import type { Option } from 'commander';
 import { enforcementActions } from '../../core/reasons.ts';
 import { logLevels } from '../../webhook/log/log-level.ts';
@@ -10,7 +9,7 @@ import {
   type CliCommand,
 } from '../cli/command.ts';
 
-/** Adds the flags that `serve` and `start` share. Defaults that only a help text mentions are applied in src/webhook/replica/config.ts. */
+/** `serve` and `start` share these flags. Defaults that only a help text mentions are applied in src/webhook/replica/config.ts. */
 export function withServeFlags(command: CliCommand): CliCommand {
   command.clusterFlags();
   command.addOption(

@@ -11,7 +11,7 @@ const standardOutput = 1;
 /** LIMIT: after shutdown, standard error has this long to drain before the exit is forced. The log is already flushed by then. */
 const lingerMs = 250;
 
-/** Runs the webhook until SIGTERM or SIGINT, and then shuts it down gracefully. A second signal stops it immediately. */
+/** Shuts down gracefully at SIGTERM or SIGINT, and immediately at a second signal. */
 export async function runServeCommand(options: RawServeFlags): Promise<number> {
   const config = parseServeConfig(options);
   const clock = systemClock();
@@ -38,7 +38,7 @@ export async function runServeCommand(options: RawServeFlags): Promise<number> {
     return 0;
   } finally {
     await logging.close();
-    // The exit is forced, because a request that still waits for an unresponsive API server must not keep the process alive.
+    // A request that still waits for an unresponsive API server must not keep the process alive.
     setTimeout(() => process.exit(), lingerMs).unref();
   }
 }
