@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden status`. */
 import type { CliCommand } from '../cli/command.ts';
 
 const statusHelp = `

@@ -1,4 +1,4 @@
-/** Reads the data for the report of `lockwarden status` from a cluster. */
+/** Reads the data for `lockwarden status` from a cluster. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { leases } from '../../kube-client/resources.ts';
 import { caSecretApiLocation } from '../../certificates/secret-store.ts';
@@ -39,7 +39,7 @@ export async function readStatusReport(
   const error = await loader.list(reading);
   if (error !== null && error.kind !== 'forbidden') throw error;
   if (error !== null) {
-    // Replace the warnings about each kind of lock that could not be listed with a single warning.
+    // One warning replaces those about each kind of lock.
     reading.takeLimits();
     reading.note('locks are left out', error);
     reading.namespace = fallback ?? scope.namespace;
@@ -65,12 +65,12 @@ async function withAskedStandIn(
   const { own, objects } = snapshot;
   const isInDoubt = async () =>
     isStandInUnverified(await readHeartbeatsSeenByStandIn(scope, objects), objects);
-  // If the stand-in seems to see an outdated heartbeat Lease, test it again: even a healthy API server's cache lags just after a renewal.
+  // Test twice: even a healthy API server's cache lags just after a renewal.
   const isStandInUnproven = own.standIn === 'Ready' && (await isInDoubt()) && (await isInDoubt());
   return snapshotWithHealthObjects(snapshot, { ...objects, isStandInUnproven });
 }
 
-/** If no replica has written a status report, tries that write as a dry run, to find out whether something blocks it. */
+/** If no replica has written a report, tries that write as a dry run, to find out whether something blocks it. */
 async function withTriedReport(client: KubeClient, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
   const { own, objects } = snapshot;
   const isMute =
@@ -85,8 +85,8 @@ async function withTriedReport(client: KubeClient, snapshot: ClusterSnapshot): P
 }
 
 /**
- * Describes the condition that `lockwarden status --wait` still waits for, or returns null if there is none. Locks and policies are listed
- * only once the webhook is called, because that is costly in a large cluster. @throws KubeError
+ * Null if there is nothing to wait for. Locks and policies are listed only once the webhook is called, because that is costly in a large
+ * cluster. @throws KubeError
  */
 export async function readWhatStatusWaitsFor(
   scope: ClientAndNamespaces,

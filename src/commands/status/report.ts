@@ -37,27 +37,23 @@ import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../../inspect/cluster
 /** The JSON of `lockwarden status`. Times look like `2026-01-02T03:04:05Z`, by the API server's clock. Null means not known. */
 export interface ClusterStatus {
   readonly namespace: string;
-  /** The two conflicting namespaces if lockwarden was installed twice; otherwise absent. */
+  /** Only if lockwarden was installed twice. */
   readonly installations?: InstallationConflict;
   readonly at: string;
   readonly state: LockwardenHealth['state'];
   /** Whether every theft is known to be rejected, except of locks that are excluded on purpose or have no lease duration. */
   readonly protected: boolean;
-  /** Why the cluster is not fully protected against theft; null if it is. */
+  /** Null if the cluster is fully protected. */
   readonly why: string | null;
   readonly protection: ProtectionVerdict;
-  /** Whether at least one API server calls lockwarden's webhook, regardless of whether the webhook rejects anything. */
+  /** Whether at least one API server calls the webhook, even if it rejects nothing. */
   readonly called: boolean;
-  /**
-   * How many API servers are known (`count`), and how many have just been seen to call the webhook (`proven`). Null if none calls it, or
-   * nobody has counted them.
-   */
+  /** `proven` of `count` known ones have just been seen to call the webhook. Null if none calls it, or nobody has counted them. */
   readonly apiServers: {
     readonly count: number;
     readonly proven: number;
-    /** The names of the API servers that do not call lockwarden. */
     readonly uncalled: readonly string[];
-    /** A lower bound on the difference between the API servers' clocks; 0 if they agree within the default tolerance. */
+    /** A lower bound; 0 if the clocks agree within the default tolerance. */
     readonly clockSkewMs: number;
     readonly gap: ApiServerFault | null;
   } | null;
@@ -68,39 +64,38 @@ export interface ClusterStatus {
   readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
   readonly lastProof: LastConfirmedWebhookCall | null;
   readonly replicas: readonly { readonly name: string; readonly version: string; readonly leads: boolean }[];
-  /** The replicas that have stopped writing status reports without announcing a shutdown; absent if there are none. */
+  /** Those that have stopped reporting without announcing a shutdown; absent if there are none. */
   readonly silentReplicas?: readonly string[];
   readonly certificates: {
     readonly ok: boolean;
-    /** False if the user may not read lockwarden's certificates, or the replicas cannot report them. `findings` then says so. */
+    /** False if the user may not read the certificates, or the replicas cannot report them. `findings` then says so. */
     readonly isKnown: boolean;
     readonly notAfter: string | null;
     readonly findings: readonly string[];
   };
-  /** The state of the stand-in, the admission policy by which the API server protects Leases while lockwarden is down. */
+  /** The stand-in. */
   readonly switch: StandInState;
   readonly invalidPolicies: readonly InvalidPolicy[];
   readonly riskyPolicies: readonly PolicyRejectingCurrentHolder[];
-  /** The policies that match no existing lock, which often means a typo; absent if none is known. */
+  /** Those that match no existing lock, which often means a typo; absent if none is known. */
   readonly unmatchedPolicies?: readonly UnmatchedPolicy[];
   readonly locks: {
     readonly count: number;
-    /** Whether the report includes all locks. False if a kind of lock could not be listed. */
+    /** False if a kind of lock could not be listed. */
     readonly isComplete: boolean;
     readonly problems: readonly {
       readonly lock: string;
       readonly code: FindingCode;
       readonly message: string;
     }[];
-    /** The locks that seem to be left over from programs that are gone. They do not count as problems. */
+    /** Locks that seem to be left over from programs that are gone. They are no problems. */
     readonly abandoned: readonly { readonly lock: string; readonly message: string }[];
   };
-  /** One warning for each piece of data that the command could not read from the cluster. */
   readonly limits: readonly string[];
 }
 
 export interface StatusReport extends ClusterStatus {
-  /** The headline, advice and ranked problems, for the text output and the exit code. The JSON output omits this field. */
+  /** For the text output and the exit code. The JSON omits it. */
   readonly summary: Pick<ClusterAssessment, 'headline' | 'tone' | 'next' | 'causes'> & {
     readonly unread: readonly string[];
   };
@@ -160,8 +155,7 @@ export function clusterStatusOf(
     locks: {
       count: rows.length,
       isComplete: snapshot.hasAllLocks,
-      // If the user gave the wrong namespace for lockwarden, drop the problem `own-namespace` (another program's lock in lockwarden's
-      // namespace), because it is based on that wrong namespace.
+      // If the user gave the wrong namespace for lockwarden, the problem `own-namespace` is based on that mistake.
       problems: findings.filter(
         ({ code }) => findingNeedsAttention(code) && (code !== 'own-namespace' || own.state !== 'Elsewhere'),
       ),
@@ -175,8 +169,8 @@ export function clusterStatusOf(
 }
 
 /**
- * Orders the problems of locks for a table that has room for only a few. The kinds of problem take turns, and within each kind the most
- * recently renewed lock comes first, so that old leftovers hide no outage.
+ * The table has room for only a few problems. So their kinds take turns, and within each kind the most recently renewed lock comes first,
+ * so that old leftovers hide no outage.
  */
 function rankedFindings(rows: readonly LockRow[]): ClusterStatus['locks']['problems'] {
   const all = rows
@@ -204,13 +198,12 @@ function replicasOf(
     }),
   );
   const running = (certs.replicas ?? []).filter(({ lives }) => lives);
-  // Only a running replica removes old status reports. Without one, the reports of silent replicas may be from long ago.
+  // Only a running replica removes old reports. Without one, those of silent replicas may be from long ago.
   const silent =
     running.length === 0 ? [] : (certs.replicas ?? []).filter(({ lives, leaves }) => !lives && !leaves);
-  // A single lockwarden process without leader election keeps its certificates in memory, where the command cannot see them. The successful
-  // webhook calls show that they work.
+  // A single process without leader election keeps its certificates in memory. The successful webhook calls show that they work.
   const isAlone = own.obstacle === null && certs.replicas?.length === 0;
-  // If replicas cannot write their status reports, say so: the certificate problems would wrongly describe them as dead.
+  // If replicas cannot write their reports, the certificate problems would wrongly describe them as dead.
   const isUnreported = running.length === 0 && own.failures.some(({ task }) => task === 'ReplicaReports');
   const findings = isUnreported
     ? ['the replicas cannot report their certificates']

@@ -1,7 +1,6 @@
 /**
- * Tests whether the stand-in works, for `lockwarden status`. Its objects do not show that: on an API server whose cache of Leases is not
- * being updated, the stand-in either does nothing, or rejects in the webhook's place, and lockwarden's leader needs some time to notice
- * (docs/decisions/0012-stand-in.md#a-frozen-view).
+ * Tests whether the stand-in works. Its objects do not show that: on an API server with a frozen view of Leases, it either does nothing or
+ * rejects in the webhook's place, and the leader needs some time to notice (docs/decisions/0012-stand-in.md#a-frozen-view).
  */
 import { isAdmissionPolicy } from '../../webhook/registration/admission-paths.ts';
 import type { AdmissionPolicy, KubeObject } from '../../kube-client/objects.ts';
@@ -23,8 +22,8 @@ import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
 type Objects = Pick<LockwardenHealthObjects, 'configuration' | 'standIn' | 'heartbeat' | 'nowMs'>;
 
 /**
- * LIMIT: for this long after the webhook configuration was written, `status --wait` waits for a missing stand-in to be created.
- * lockwarden's leading replica writes the stand-in right after the configuration, and managedFields timestamps have whole seconds.
+ * LIMIT: a missing stand-in is awaited for this long after the webhook configuration was written. The leader writes it right afterwards,
+ * and managedFields timestamps have whole seconds.
  */
 const writtenWithinMs = 2_000;
 /**
@@ -33,19 +32,16 @@ const writtenWithinMs = 2_000;
  */
 const loadedWithinMs = 3_000;
 /**
- * LIMIT: once the stand-in has existed for this long, lockwarden's leading replica has had time to report any API server with an outdated
- * cache of Leases. The replica reports a server after the stand-in there has not reacted to its test requests for 15 seconds.
+ * LIMIT: once the stand-in has existed for this long, the leader has had time to report a frozen view. It does so after the stand-in has
+ * not reacted to its test requests for 15 seconds.
  */
 const noticedWithinMs = 30_000;
-/**
- * LIMIT: the command tests the stand-in over this many connections. A load balancer may hide an API server from so few, but lockwarden's
- * leader tests each server anyway.
- */
+/** LIMIT: a load balancer may hide an API server from so few connections, but the leader tests each server anyway. */
 const connections = 4;
 
 /**
- * Asks API servers, with dry runs, which renewal of lockwarden's heartbeat Lease the stand-in sees in their caches. The result is empty
- * unless the command's earlier dry-run theft of lockwarden's test Lease has reached the webhook; not every user may send such dry runs.
+ * Asks with dry runs which renewal of the heartbeat the stand-in sees. Empty unless the command's earlier theft of the canary has reached
+ * the webhook; not every user may send such dry runs.
  */
 export function readHeartbeatsSeenByStandIn(
   { client, clock }: ClientAndNamespaces,
@@ -59,18 +55,17 @@ export function readHeartbeatsSeenByStandIn(
 }
 
 /**
- * Whether it is still unconfirmed that the stand-in sees the current heartbeat Lease, by which it detects an outage of lockwarden. If no
- * API server has answered, the stand-in is trusted once lockwarden's leading replica has had time to test it. The stand-in of an earlier
- * lockwarden version cannot be tested, and is trusted too.
+ * Whether it is unconfirmed that the stand-in sees the current heartbeat. If no API server has answered, it is trusted once the leader has
+ * had time to test it. The stand-in of an earlier version cannot be tested, and is trusted too.
  *
- * @param answers the renewal of the heartbeat Lease that each API server saw, when asked after `objects` were read
+ * @param answers the renewal that each API server saw, when asked after `objects` were read
  */
 export function isStandInUnverified(answers: readonly CachedHeartbeatRenewTime[], objects: Objects): boolean {
   if (answeringPolicyIn(objects) === null) return false;
   return answers.length === 0 ? isNew(objects) : !answers.every((seen) => isCurrent(seen, objects));
 }
 
-/** The reason why `lockwarden status --wait` does not yet count the stand-in as working; null if there is none. */
+/** Null if the stand-in counts as working. */
 export async function readReasonToWaitForStandIn(
   scope: ClientAndNamespaces,
   objects: LockwardenHealthObjects,
@@ -82,12 +77,7 @@ export async function readReasonToWaitForStandIn(
   return awaited.find((each) => each !== null) ?? null;
 }
 
-/**
- * Describes what `lockwarden status --wait` still waits for, given one API server's answer about the stand-in, or returns null.
- *
- * @param seen the renewal of the heartbeat Lease that the server's stand-in saw, asked after `objects` were read; undefined if no server
- * answered
- */
+/** @param seen the renewal that one API server's stand-in saw, asked after `objects` were read; undefined if no server answered */
 export function reasonToWaitForStandIn(
   seen: CachedHeartbeatRenewTime | undefined,
   objects: Objects,
@@ -124,21 +114,18 @@ function isOutdated(seen: string, objects: Objects): boolean {
   return heartbeat === null || isQuotedRenewTimeStale(seen, heartbeat.spec?.renewTime ?? '');
 }
 
-/**
- * Whether an API server's stand-in sees the current heartbeat Lease. The Lease must be unexpired, because an outdated cache cannot be told
- * from a current one while nobody renews the Lease.
- */
+/** The heartbeat must be unexpired, because a frozen view cannot be told from a current one while nobody renews it. */
 function isCurrent(seen: CachedHeartbeatRenewTime, objects: Objects): boolean {
   const record = leaseRecordFromSpec(foundObjectOrNull(objects.heartbeat)?.spec);
   return seen !== null && !isOutdated(seen, objects) && isHeartbeatLeaseUnexpired(record, objects.nowMs);
 }
 
-/** Whether the stand-in was just installed. All its objects must be new, because a policy change rewrites only some. */
+/** All objects of the stand-in must be new, because a policy change rewrites only some. */
 function isNew(objects: Objects): boolean {
   return objects.standIn.every((each) => ageMsOf(foundObjectOrNull(each), objects) < noticedWithinMs);
 }
 
-/** The time since an object's last write, by managedFields. It is absolute, as a future time only shows that clocks differ. */
+/** The time since the last write. It is absolute, because a future time only shows that clocks differ. */
 function ageMsOf(object: KubeObject | null, { nowMs }: Objects): number {
   const stamps = (object?.metadata?.managedFields ?? []).map((each) => timestampToUnixMs(each.time));
   return Math.abs(nowMs - Math.max(...stamps.filter((each) => each !== null)));

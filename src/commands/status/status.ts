@@ -1,4 +1,4 @@
-/** `lockwarden status`: reports whether a cluster's locks are protected, and what is wrong. It changes nothing in the cluster. */
+/** `lockwarden status`: reports whether a cluster's locks are protected, and what is wrong. It stores nothing. */
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
 import { showProgress } from '../../text/print/progress.ts';
@@ -13,18 +13,18 @@ import { detectTeamNamespaceScope, printTeamNamespaceStatus } from './team.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface StatusOptions extends KubeconfigFlags {
-  /** `-n`: the namespace in which lockwarden is installed, or a team's namespace, whose locks are then shown instead. */
+  /** lockwarden's own namespace, or a team's, whose locks are then shown instead. */
   readonly namespace: string;
   readonly allNamespaces?: boolean;
   readonly output: 'table' | DataFormat;
-  /** `--wait`: whether to wait until an API server calls the webhook and, with `--enforcing`, until thefts are rejected. */
+  /** Wait until an API server calls the webhook and, with `enforcing`, until thefts are rejected. */
   readonly wait: boolean;
-  /** `--enforcing`: whether the command fails unless thefts are rejected. */
+  /** Fail unless thefts are rejected. */
   readonly enforcing?: boolean;
   readonly timeout: string;
 }
 
-/** Prints whether the cluster's locks are protected. Resolves to the exit code: 0 if lockwarden works as configured, else 1. */
+/** Resolves to 0 if lockwarden works as configured, else to 1. */
 export async function runStatusCommand(options: StatusOptions, io: CommandIo = processIo()): Promise<number> {
   const { output, enforcing = false, allNamespaces = false } = options;
   const timeoutMs = parseTimeoutFlagMs(options.timeout);
@@ -41,7 +41,7 @@ export async function runStatusCommand(options: StatusOptions, io: CommandIo = p
       );
     }
     const report = await readStatusReport(scope, contextNamespace(config));
-    // `-n` may name a team's namespace, except with `--wait`, `--enforcing` or `-o json`, by which scripts check the installation itself.
+    // Scripts check the installation itself, so for them `-n` never names a team's namespace.
     const isForScript = output !== 'table' || options.wait || enforcing;
     const team = isForScript || allNamespaces ? null : await detectTeamNamespaceScope(report, scope, io);
     if (team !== null) return printTeamNamespaceStatus(team, io);

@@ -1,4 +1,4 @@
-/** Formats the report of `lockwarden status` as text: a headline, a section for each topic, and what to do next. It does no I/O. */
+/** Formats the report of `lockwarden status` as text: a headline, a section for each topic, and what to do next. */
 import { parseLockRef } from '../../core/lock.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { describeFailure } from '../../webhook/replica/tasks.ts';
@@ -19,12 +19,12 @@ import type { ClusterStatus, StatusReport } from './report.ts';
 import { fenceAdviceForSplitBrain } from '../output/finding-text.ts';
 import { wrapText } from '../cli/wrap.ts';
 
-/** One section of the status report. A section without paragraphs is not printed. */
+/** A topic without texts is not printed. */
 type Topic = readonly [title: string, texts: readonly string[], style?: TerminalTextStyle | undefined];
 
-/** LIMIT: status messages are cut to this length, because they may include a holder identity, which can be arbitrarily long. */
+/** LIMIT: messages are cut, because they may include a holder identity, which can be arbitrarily long. */
 const textMax = 900;
-/** LIMIT: each list shows at most this many items, because more would push the headline off the screen. `-o json` has all. */
+/** LIMIT: longer lists would push the headline off the screen. `-o json` has all. */
 const listedMax = 5;
 const titleWidth = 'Certificates  '.length;
 
@@ -55,7 +55,7 @@ export function statusTable(status: StatusReport, colour: boolean, width: number
   return [paint(styles[tone], printable(headline)), '', ...lines, '', printable(next), ''].join('\n');
 }
 
-/** Returns the sections of the status report. Most are left out if one cause, such as a missing installation, explains everything. */
+/** Most topics are left out if one cause, such as a missing installation, explains everything. */
 function topicsOf(status: StatusReport): readonly Topic[] {
   const { state, protection, lockedOut, certificates, summary } = status;
   const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
@@ -111,7 +111,7 @@ function problemLines({ locks, namespace }: ClusterStatus): readonly string[] {
     .map(({ lock, message }) => `${lock}: ${message}`);
 }
 
-/** Lists the replicas' failing tasks, one line for each failure. Replicas usually fail alike, because they share their permissions. */
+/** Replicas usually fail alike, because they share their permissions. */
 function failureLines({ failures }: ClusterStatus): readonly string[] {
   return [...Map.groupBy(failures, describeFailure)].map(
     ([text, all]) => `${all.map(({ replica }) => replica).join(', ')} ${text}`,
@@ -140,10 +140,10 @@ function webhookLines({
   switch: standIn,
   apiServers,
 }: ClusterStatus): readonly string[] {
-  // That no replica answers is mentioned only while lockwarden is suspended. In all other states, the headline already says so.
+  // In all other states, the headline already says so.
   if (!called) return state === 'Suspended' ? ['no replica answers'] : [];
-  // The time of the last webhook call comes from the Lease that lockwarden renews to show that it is up. That time is omitted if a faulty
-  // API server lets thefts pass, because the Lease is then released, or dated by another clock.
+  // The time of the last call comes from the heartbeat. If a faulty API server lets thefts pass, the heartbeat is released, or dated by
+  // another clock.
   if (faultLetsTheftsPass(apiServers?.gap ?? null)) return [];
   const age = lastProof === null ? 'just now' : `${formatTimeSpan(Math.max(0, lastProof.ageMs))} ago`;
   return standIn === 'Awake'
@@ -179,7 +179,7 @@ function addOnLine(locks: readonly string[]): string {
 }
 
 function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {
-  // Locks whose rules only audit or warn are not listed if the headline has already said that enforcement is off by default.
+  // Locks whose rules only audit or warn are left out if the headline has said that enforcement is off by default.
   const shown = exposed.filter(({ cause }) => isCertain && (remedy === null || cause !== 'MildRule'));
   return shown.map(({ locks: [first = '', ...others], thief, why, cause }) => {
     const because = cause === 'ReplicaFails' ? 'of that failure' : why;

@@ -12,10 +12,7 @@ import { LocksPrinter } from '../locks/locks-table.ts';
 
 type TeamScope = ClientAndNamespaces & { readonly namespace: string };
 
-/**
- * Decides whether `status -n` names a team's namespace instead of lockwarden's, and returns the settings for reading that team's locks.
- * Null if the user may have meant an installation of lockwarden: a second one, or one whose namespace is mistyped.
- */
+/** Null if the user may have meant an installation of lockwarden: a second one, or one whose namespace is mistyped. */
 export async function detectTeamNamespaceScope(
   report: StatusReport,
   scope: ClientAndNamespaces,
@@ -31,8 +28,8 @@ export async function detectTeamNamespaceScope(
 }
 
 /**
- * Prints the locks of a team's namespace as `lockwarden locks` does. Resolves to the exit code: 1 if lockwarden does not work or nobody can
- * take one of those locks, else 0. Problems in other teams' namespaces do not count.
+ * Resolves to 1 if lockwarden does not work or nobody can take one of the team's locks, else to 0. Problems in other namespaces do not
+ * count.
  */
 export async function printTeamNamespaceStatus(scope: TeamScope, io: CommandIo): Promise<number> {
   const { namespace, ownNamespace } = scope;
