@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden suspend` and `lockwarden resume`. */
 import type { CliCommand } from '../cli/command.ts';
 
 const suspendHelp = `

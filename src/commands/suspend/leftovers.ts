@@ -62,7 +62,7 @@ function describeRejections(
 
 /**
  * Finds what has rejected a dry run, or would ignore the suspension. Webhooks and admission policies are inspected too, because dry runs
- * cannot reveal a stand-in that is inactive at the moment, or a fence, which rejects only certain pods.
+ * cannot reveal a sleeping stand-in, or a fence, which rejects only certain pods.
  *
  * @throws KubeError
  */
@@ -119,8 +119,8 @@ function deafEntries(configuration: WebhookConfiguration | null, ownNamespace: s
 }
 
 /**
- * Finds the fences and stand-in policies that ignore the suspension. It lists all ValidatingAdmissionPolicies, because a kustomization may
- * have replaced their labels, and added a prefix or suffix to their names.
+ * Lists all ValidatingAdmissionPolicies, because a kustomization may have replaced the labels of fences and the stand-in, and added a
+ * prefix or suffix to their names.
  */
 async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
   const deaf = new Map<string, string>();
@@ -143,7 +143,7 @@ async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<r
   return [...unread, ...rejecting];
 }
 
-/** Describes a ValidatingAdmissionPolicy as a fence or as the stand-in, for a message. Null if it is not lockwarden's. */
+/** Null if it is neither a fence nor the stand-in. */
 function describePolicy(policy: AdmissionPolicy): string | null {
   if (isFencePolicy(policy)) return 'a fence that was applied by hand, or by an earlier release,';
   const isStandIn = Object.values(standInAdmissionPolicyNames).some((name) =>

@@ -22,29 +22,29 @@ import { warningIfForbidden, forEachListedObject } from '../../inspect/cluster/r
 interface TheftDryRun {
   readonly lock: LockRef;
   readonly request: KubeRequest;
-  /** Whether lockwarden would reject this dry-run write, or warn about it, when it is not suspended. */
+  /** Whether lockwarden would reject the write, or warn about it, when it is not suspended. */
   readonly isViolation: boolean;
 }
 
 export type RejectingLockwardenComponent = 'replica' | 'closed entry' | 'stand-in';
 
 export interface TheftDryRunResult extends TheftDryRun {
-  /** The part of lockwarden that rejected the dry run, or `passed`. `failed`: an unrelated error, such as an RBAC denial. */
+  /** `failed`: an unrelated error, such as an RBAC denial. */
   readonly outcome: RejectingLockwardenComponent | 'passed' | 'failed';
   readonly message: string;
 }
 
 /**
- * LIMIT: at most this many dry-run takeovers are sent, one for each distinct set of policies. Locks with the same policies get the same
- * checks, and a few sets cover each kind of webhook that lockwarden registers.
+ * LIMIT: one takeover is sent for each distinct set of policies, up to this many. Locks with the same policies get the same checks, and a
+ * few sets cover each kind of webhook entry.
  */
 const takeoversMax = 6;
 
 const query = { dryRun: 'All', fieldManager: identity };
 
 /**
- * Chooses the dry-run writes that test a suspension: takeovers of unexpired Leases, and creations of a Lease with a renew time in the past,
- * which work even if no lock exists. @throws KubeError
+ * Takeovers of unexpired Leases, and creations of a Lease with a renew time in the past, which work even if no lock exists. @throws
+ * KubeError
  */
 export async function chooseTheftDryRuns(
   client: KubeClient,
@@ -115,14 +115,14 @@ function staleCreation(namespace: string, store: PolicyStore): TheftDryRun {
   };
 }
 
-/** Patterns that tell which part of lockwarden rejected a write. The API server's message names the webhook or policy. */
+/** The API server's message names the webhook or policy. */
 const rejecters: readonly (readonly [RegExp, RejectingLockwardenComponent])[] = [
   [/admission webhook "[\w.-]+\.lockwarden\.dev" denied/u, 'replica'],
   [/failed calling webhook "[\w.-]+\.lockwarden\.dev"/u, 'closed entry'],
   [/ValidatingAdmissionPolicy 'lockwarden-switch'/u, 'stand-in'],
 ];
 
-/** Sends all dry-run thefts at once, because a replica that hangs makes each wait for the webhook's timeout. */
+/** Sends all at once, because a replica that hangs makes each wait for the webhook's timeout. */
 export function sendTheftDryRuns(
   client: KubeClient,
   probes: readonly TheftDryRun[],
@@ -131,8 +131,7 @@ export function sendTheftDryRuns(
     probes.map(async (probe): Promise<TheftDryRunResult> => {
       try {
         const { warnings } = await client.request(probe.request);
-        // Count a warning from lockwarden like a rejection. The dry-run creation of a Lease only gets a warning, but a suspended replica
-        // would not warn either.
+        // A warning counts like a rejection. A creation only gets a warning, but a suspended replica would not warn either.
         const warning = warnings.find((each) => each.includes('[lockwarden '));
         return { ...probe, outcome: warning === undefined ? 'passed' : 'replica', message: warning ?? '' };
       } catch (error) {

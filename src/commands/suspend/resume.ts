@@ -1,4 +1,4 @@
-/** `lockwarden resume`: undoes `lockwarden suspend`, and waits until dry-run writes show that locks are protected again. */
+/** `lockwarden resume`: ends a suspension, and waits until dry runs show that locks are protected again. */
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { readStatusReport } from '../status/read-status.ts';
 import { endSuspension, readWhatResumeWaitsFor } from './suspension.ts';
@@ -9,14 +9,14 @@ import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 interface ResumeOptions extends KubeconfigFlags {
-  /** The namespace in which lockwarden is installed. */
+  /** lockwarden's own namespace. */
   readonly namespace: string;
   readonly timeout: string;
 }
 
 const lineMax = 1_024;
 
-/** Resolves to the exit code: 0 once dry-run writes show that locks are protected, 1 at the timeout or without an installation. */
+/** Resolves to 0 once that is shown, and to 1 at the timeout or without an installation. */
 export async function runResumeCommand(options: ResumeOptions, io: CommandIo = processIo()): Promise<number> {
   const timeoutMs = parseTimeoutFlagMs(options.timeout);
   const namespace = await ownNamespaceOf(options, options.namespace);

@@ -1,4 +1,4 @@
-/** `lockwarden suspend`: turns off all of lockwarden's rejections in an emergency, and confirms that with dry-run writes. */
+/** `lockwarden suspend`: turns off all rejections in an emergency, and confirms that with dry runs. */
 import { usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { verifySuspensionTookEffect, recordSuspensionEvent, storeSuspension } from './suspension.ts';
@@ -10,17 +10,17 @@ import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 interface SuspendOptions extends KubeconfigFlags {
-  /** The namespace in which lockwarden is installed. */
+  /** lockwarden's own namespace. */
   readonly namespace: string;
   readonly reason: string;
   readonly for?: string;
 }
 
-/** LIMIT: the longest value of `suspend --for`. A longer suspension is in effect endless, which users get by omitting the flag. */
+/** LIMIT: a longer suspension is in effect endless, which users get by omitting `--for`. */
 const durationMaxMs = 365 * 86_400_000;
 const lineMax = 1_024;
 
-/** Turns off lockwarden's rejections. Resolves to the exit code: 0, or 3 if a dry-run theft is still rejected or could not be sent. */
+/** Resolves to 0, or to 3 if a dry run is still rejected or could not be sent. */
 export async function runSuspendCommand(
   options: SuspendOptions,
   io: CommandIo = processIo(),

@@ -1,4 +1,4 @@
-/** Suspends and resumes all of lockwarden's rejections in a cluster, and verifies that the change has taken effect. */
+/** Stores and ends a suspension, which a RoleBinding marks, and verifies that the change has taken effect. */
 import { randomBytes } from 'node:crypto';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { isKubeErrorOfKind, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
@@ -25,14 +25,11 @@ import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
 import { findLeftovers } from './leftovers.ts';
 import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './probes.ts';
 
-/**
- * LIMIT: `lockwarden suspend` waits this long for the suspension to take effect, which is the documented maximum. Replicas and the API
- * servers' RBAC caches usually need a tenth of it.
- */
+/** LIMIT: the documented maximum for a suspension to take effect. Replicas and the API servers' RBAC caches usually need a tenth of it. */
 const settleMs = 3_000;
 const retryMs = 200;
 
-/** Creates the RoleBinding that marks a suspension, or replaces its annotations. @throws KubeError, LockwardenError */
+/** Creates the RoleBinding, or replaces its annotations. @throws KubeError, LockwardenError */
 export async function storeSuspension(
   client: KubeClient,
   namespace: string,
@@ -48,7 +45,7 @@ export async function storeSuspension(
   const place = suspensionRoleBindingPlace(namespace);
   const body = suspensionRoleBinding(namespace, { by, reason, until });
   try {
-    // Create the Role that the suspension's RoleBinding refers to, in case lockwarden was installed without its manifests.
+    // The Role is missing if lockwarden was installed without its manifests.
     await create(client, { ...roles, namespace }, suspensionRole)
       .catch(nullOnErrorKind('already-exists'))
       .catch(nullOnErrorKind('forbidden'));
@@ -64,15 +61,15 @@ export async function storeSuspension(
 }
 
 interface SuspensionVerificationResult {
-  /** One message for each part of lockwarden that still rejects writes despite the suspension, or that could not be checked. */
+  /** One for each part of lockwarden that still rejects, or could not be checked. */
   readonly problems: readonly string[];
-  /** The number of dry-run thefts that were allowed, as they should be during a suspension. */
+  /** How many dry runs were allowed. */
   readonly passed: number;
 }
 
 /**
- * Repeats dry-run thefts until no part of lockwarden rejects them, or the time is up. An API error is returned as a problem instead of
- * being thrown, because the suspension is already stored.
+ * Repeats dry runs until nothing rejects them, or the time is up. An API error is returned as a problem, because the suspension is already
+ * stored.
  */
 export async function verifySuspensionTookEffect(
   client: KubeClient,
@@ -103,10 +100,7 @@ function unchecked(results: readonly TheftDryRunResult[]): readonly string[] {
   return isInconclusive ? [`no dry run was possible: ${results[0]?.message ?? ''}`] : [];
 }
 
-/**
- * Records an Event about the suspension. Replicas record one too, but perhaps none is running. A failure is ignored, because the suspension
- * does not depend on the Event.
- */
+/** Replicas record an Event too, but perhaps none is running. A failure is ignored, because the suspension does not depend on it. */
 export async function recordSuspensionEvent(
   client: KubeClient,
   namespace: string,
@@ -125,7 +119,7 @@ export async function recordSuspensionEvent(
   await record().catch(() => undefined);
 }
 
-/** Deletes the RoleBinding that marks a suspension. Resolves to whether there was one. @throws KubeError, LockwardenError */
+/** Resolves to whether there was one. @throws KubeError, LockwardenError */
 export async function endSuspension(client: KubeClient, namespace: string): Promise<boolean> {
   await requireOwnNamespace(client, namespace);
   try {
@@ -141,9 +135,8 @@ export async function endSuspension(client: KubeClient, namespace: string): Prom
 }
 
 /**
- * Describes what `lockwarden resume` still waits for, or returns null once thefts are rejected again, or if lockwarden is not installed. It
- * tries dry-run thefts of real locks, because the webhook objects to thefts of its own test Lease even during a suspension. @throws
- * KubeError
+ * Null once thefts are rejected again, or if lockwarden is not installed. It tries real locks, because the webhook objects to thefts of the
+ * canary even during a suspension. @throws KubeError
  */
 export async function readWhatResumeWaitsFor(scope: ClientAndNamespaces): Promise<string | null> {
   const { client, ownNamespace: namespace } = scope;
