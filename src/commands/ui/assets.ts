@@ -1,4 +1,4 @@
-/** The CSS and the browser script of the web pages that `lockwarden ui` serves. */
+/** The CSS and the browser script of `lockwarden ui`. */
 import { timelineCss } from '../review/drawing/html.ts';
 
 export const uiPageCss = `${timelineCss}
@@ -53,8 +53,8 @@ code, pre { font: 13px/1.5 ui-monospace, monospace; background: var(--stripe); b
 `;
 
 /**
- * The browser script, which fetches the current page every two seconds and replaces the content if it has changed. Updates pause while text
- * is selected, so that users can copy it. Without the script, the page works but does not update.
+ * Fetches the page every two seconds, and replaces the content if it has changed. Updates pause while text is selected, so that users can
+ * copy it. Without the script, the page works but does not update.
  */
 export const uiPageRefreshScript = `
 const [live, status, protection, form] = ['#live', '#status', '#protection', 'form'].map((each) => document.querySelector(each));

@@ -1,4 +1,4 @@
-/** Renders the banner of `lockwarden ui`, which says whether the cluster is protected, as `lockwarden status` does. It does no I/O. */
+/** Renders the banner that says whether the cluster is protected, as `lockwarden status` does. */
 import { protectionAnswerLabels, type IsProtectedAnswer } from '../../inspect/cluster/causes.ts';
 import type { ProtectionStatusShownInUi } from './live-locks.ts';
 import { escapeHtml } from '../review/drawing/html.ts';
@@ -10,7 +10,7 @@ const styles: Readonly<Record<IsProtectedAnswer, string>> = {
   no: 'bad',
 };
 
-/** LIMIT: the banner lists at most this many locks whose candidates are all rejected, because more would push the page off the screen. */
+/** LIMIT: more locks whose candidates are all rejected would push the page off the screen. */
 const lockoutsMax = 5;
 
 export function renderProtectionBanner({

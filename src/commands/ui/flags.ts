@@ -1,4 +1,3 @@
-/** The flags and help of `lockwarden ui`. */
 import type { CliCommand } from '../cli/command.ts';
 import { allNamespacesFlag, addReplicaReadApiFlags } from '../cli/live-flags.ts';
 

@@ -1,4 +1,4 @@
-/** Supplies the web page of `lockwarden ui` with the current locks and the last day's log records. It writes nothing. */
+/** Supplies `lockwarden ui` with the current locks and the last day's log records. It writes nothing. */
 import { Backoff } from '../../runtime/backoff.ts';
 import { createKubeClient } from '../../kube-client/client.ts';
 import { isTransientError, KubeError } from '../../kube-client/errors.ts';
@@ -48,14 +48,14 @@ import type { CurrentHolder } from '../../inspect/logs/timeline.ts';
 import { protectionCell } from '../locks/locks-columns.ts';
 import { isLockExcludedByDesign } from '../locks/locks-summary.ts';
 
-/** A lock that the web page shows, because it exists in the cluster or appears in lockwarden's logs. */
+/** A lock that exists in the cluster, or appears in lockwarden's logs. */
 export interface LockShownInUi extends LoggedLockName {
-  /** The lock's table row, as in `lockwarden locks`. Null if the lock does not exist any more. */
+  /** Null if the lock does not exist any more. */
   readonly row: LockRow | null;
   readonly now: CurrentHolder;
   readonly createdMs?: number | null;
   readonly entries: readonly LockLogEntry[];
-  /** The cases in which this lock lost its leader, as lockwarden's replicas have logged them. */
+  /** The losses of its leader that the replicas have logged. */
   readonly observed?: readonly LockLossWithFacts[] | undefined;
 }
 
@@ -64,20 +64,20 @@ export interface ProtectionStatusShownInUi {
   /** The rows counted by their protection, with a caveat if that is in doubt. */
   readonly counts?: string;
   readonly lockedOut: readonly LockWithRejectedCandidates[];
-  /** The headline of the cluster's worst problem that is not about theft, as in the first line of `lockwarden status`. */
+  /** The headline of the cluster's worst problem that is not about theft. */
   readonly notice?: string | null;
 }
 
 export interface UiPageContent {
-  /** The name of the kubeconfig context, which the page shows so that users recognise the cluster. */
+  /** The name of the kubeconfig's context. */
   readonly context: string;
-  /** The current time by the API server's clock, in Unix milliseconds. */
+  /** By the API server's clock. */
   readonly nowMs: number;
   /** Set while the connection to the cluster is lost. The page then shows the locks as they were last seen. */
   readonly isOutdated?: boolean;
   readonly locks: readonly LockShownInUi[];
   readonly protection: ProtectionStatusShownInUi;
-  /** The periods that lockwarden's logs cover, and for which the page therefore knows all rejections. */
+  /** The periods that lockwarden's logs cover, in which all rejections are known. */
   readonly seen: readonly TimePeriod[];
   /** The periods in which the page itself has watched the locks, and so knows their holders. */
   readonly watched?: readonly TimePeriod[];
@@ -85,24 +85,21 @@ export interface UiPageContent {
 }
 
 /**
- * LIMIT: the page's data is cached for a second, which feels immediate. It is cached for longer if building it would take more than a tenth
- * of the time; 10,000 locks take half a second.
+ * LIMIT: the content is cached for a second, which feels immediate, or for longer if building it would take more than a tenth of the time;
+ * 10,000 locks take half a second.
  */
 const contentMs = 1_000;
 const contentPart = 0.1;
-/** LIMIT: the page's longest time window is one day, so logs are read only that far back. */
+/** LIMIT: the longest time window is one day, so logs are read only that far back. */
 export const uiLogHistoryWindowMs = 86_400_000;
-/** LIMIT: at most this many changes of holder from the watch are kept: a busy cluster's day. Older ones are in the log. */
+/** LIMIT: this many watched changes of holder are a busy cluster's day. Older ones are in the log. */
 const changesMax = 10_000;
 /** LIMIT: when to retry reading logs after a permanent error: lockwarden may be installed, or a permission granted, later. */
 const logRetryMs = 15_000;
 /** LIMIT: the back-off after a transient error. Each attempt asks for a day of logs, so a busy API server should get few. */
 const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
 
-/**
- * LIMIT: how often the page reads lockwarden's health again, which takes a dozen small requests. A suspension of lockwarden takes effect
- * within the same time.
- */
+/** LIMIT: how often lockwarden's health is read, which takes a dozen small requests. A suspension takes effect within the same time. */
 const objectsEveryMs = 3_000;
 
 export class LiveUiDataSource {
@@ -157,17 +154,17 @@ export class LiveUiDataSource {
     this.#liveMs = this.#serverMs();
     this.#watched = [{ fromMs: this.#liveMs, toMs: Infinity }];
     this.#cluster = new WatchedCluster(scope, read, { objectsEveryMs, wrote: (seen) => this.#onWrite(seen) });
-    // Follow each log file separately, so that retrying a file that fails does not open the other files again.
+    // Follow each file separately, so that retrying one does not open the others again.
     for (const file of new Set(options.files)) void this.#followLogs({ ...options, files: [file] });
     if (options.files.length === 0) void this.#followLogs(options);
   }
 
-  /** A promise that rejects when the watches of all kinds of lock have failed for good. */
+  /** Rejects when the watches of all kinds of lock have failed for good. */
   get watching(): Promise<unknown> {
     return this.#cluster.failed;
   }
 
-  /** The current data for the page. Concurrent callers share one read, so that requests do not pile up if the API server hangs. */
+  /** Concurrent callers share one read, so that requests do not pile up if the API server hangs. */
   content(): Promise<UiPageContent> {
     if (this.#content === null || this.#io.clock.monotonicMs() >= this.#contentUntil) {
       this.#contentUntil = Infinity;
@@ -254,8 +251,8 @@ export class LiveUiDataSource {
   }
 
   /**
-   * Applies a watched write to the lock store, and records any change of holder. lockwarden's logs have those changes too, with the writer,
-   * but they omit excluded locks, and not every user may read them.
+   * Also records changes of holder. lockwarden's logs have those too, with the writer, but they omit excluded locks, and not every user may
+   * read them.
    */
   #onWrite(seen: ObservedLockWrite): void {
     const { kind, namespace, name } = seen.lock;
@@ -308,7 +305,7 @@ export class LiveUiDataSource {
   }
 }
 
-/** A lock's protection, in the words of `lockwarden locks`. */
+/** In the words of `lockwarden locks`. */
 export function protectionLabel(row: LockRow | null): string {
   if (row === null) return 'deleted';
   return isLockExcludedByDesign(row) ? 'excluded' : protectionCell(row);
@@ -318,7 +315,7 @@ export function protectionStatusForUi(
   { own }: ClusterSnapshot,
   { verdict, lockedOut, causes, rows }: ClusterAssessment,
 ): ProtectionStatusShownInUi {
-  // If RBAC denials make the protection unknown, a short sentence is enough: the page's warnings list all missing permissions.
+  // A short sentence is enough, because the page's warnings list all missing permissions.
   const isDenied = verdict.answer === 'not known' && own.doubt?.kind === 'Denied';
   const notable = worstNonTheftProblem(causes);
   const counts = [...Map.groupBy(rows, protectionLabel)]
@@ -332,7 +329,7 @@ export function protectionStatusForUi(
   };
 }
 
-/** Drops a change of holder from the watch if lockwarden's log has the same change, because the log also names the writer. */
+/** Drops a watched change of holder if the log has it too, because the log also names the writer. */
 function withoutDuplicateChanges(entries: readonly LockLogEntry[]): readonly LockLogEntry[] {
   const logged = withoutFailedCreations(entries).filter(({ record }) => record.reviewUid !== '');
   return entries.filter(

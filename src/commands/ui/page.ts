@@ -1,5 +1,5 @@
 /**
- * Renders the HTML pages of `lockwarden ui`: the list of all locks, and the page of a single lock. It does no I/O.
+ * Renders the pages of `lockwarden ui`: the list of all locks, and the page of one.
  *
  * INVARIANT: every text goes through `escapeHtml`, because lock names and holder identities are untrusted.
  */
@@ -30,15 +30,15 @@ import {
   selectableTimeWindows,
 } from './period.ts';
 
-/** LIMIT: the list of locks is split into pages of this many locks, which fill a few screens. */
+/** LIMIT: this many locks fill a few screens. */
 const pageLength = 50;
-/** LIMIT: the web page of a lock lists at most this many of its newest rejections. `lockwarden review` shows the older ones. */
+/** LIMIT: a lock's page lists only its newest rejections. `lockwarden review` shows the older ones. */
 const rejectionsMax = 100;
 
 /** LIMIT: a shortened holder name keeps this many final characters, because the pods of one application differ only in the last 5. */
 const tailLength = 8;
 
-/** The filters and the page number from the query string of a page's URL. Unknown values are ignored. */
+/** From the page's URL. Unknown values are ignored. */
 interface Query {
   readonly lock: string;
   readonly holder: string;
@@ -70,7 +70,7 @@ function pathOf({ lockKind, namespace, name }: LoggedLockName): string {
   return `/${[lockKind.toLowerCase(), namespace, name].map(encodeURIComponent).join('/')}`;
 }
 
-/** Returns the labels beside a lock in the list: the outcomes of rule violations in the chosen time window, and current problems. */
+/** The labels beside a lock: the outcomes of violations in the time window, and current problems. */
 function chipsOf({ row, entries }: LockShownInUi, { nowMs }: UiPageContent, query: Query): readonly string[] {
   const sinceMs = nowMs - timeWindowLengthMs(query.window);
   const found = entries.map(
@@ -80,7 +80,7 @@ function chipsOf({ row, entries }: LockShownInUi, { nowMs }: UiPageContent, quer
   return [...violations, ...(row === null ? [] : findingsToPrintForLock(row)).map(({ code }) => code)];
 }
 
-/** Counts a lock's problems as `lockwarden status` does. A rejected write is no problem: it shows that the protection works. */
+/** Counts as `lockwarden status` does. A rejected write is no problem: it shows that the protection works. */
 const countProblems = ({ lock: { row } }: LockWithProblems): number =>
   row === null ? 0 : problemsOfLockRow(row).length;
 
@@ -132,7 +132,7 @@ ${pager(matching.length, page, pages, query)}
   );
 }
 
-/** Counts the listed rows. It says "no problems" only if the banner above it also reports full protection. */
+/** Says "no problems" only if the banner also reports full protection. */
 function titleOf(listed: readonly LockWithProblems[], { protection, isOutdated }: UiPageContent): string {
   if (listed.length === 0) return 'No locks';
   const deleted = listed.filter(({ lock }) => lock.row === null).length;
@@ -228,7 +228,7 @@ function pager(count: number, page: number, pages: number, query: Query): string
   return `<nav class="pages">${link(page - 1, 'Previous', 'prev')}<span>${first} to ${last} of ${count}</span>${link(page + 1, 'Next', 'next')}</nav>`;
 }
 
-/** Renders the page of one lock, which explains the selected rejection (by default the newest). Null if there is no such lock. */
+/** Explains the selected rejection, by default the newest. Null if there is no such lock. */
 export function renderLockDetailPage(
   content: UiPageContent,
   path: string,
@@ -260,7 +260,7 @@ ${renderHolderHistoryTable(history)}
   );
 }
 
-/** Renders a lock's timeline for a phone: each holder's name stands above its row, so that nothing scrolls out of view. */
+/** For a phone: each holder's name stands above its row, so that nothing scrolls out of view. */
 function narrowFigure(history: LockTimeline): string {
   const lanes = timelineLanesByHolder(history).map(
     ({ label, spans }) => [label, { ...history, spans, rejections: [] }] as const,
@@ -311,7 +311,7 @@ function rejectionSection(
   });
   const { chapters } = explainRejection(selected, entries);
   const definitions = chapters.map(({ title, sentences, lines = [] }) => {
-    // The page shows only the first sentence about the violated rule. The rest quotes docs/semantics.md and repeats earlier sections.
+    // Only the first sentence about the rule is shown. The rest quotes docs/semantics.md and repeats earlier sections.
     const text =
       title === 'Rule'
         ? `${backticksToHtmlCode(sentences[0] ?? '')} (${escapeHtml(selected.record.rule)})`

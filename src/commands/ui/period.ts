@@ -1,4 +1,4 @@
-/** Computes the time range that the timelines of `lockwarden ui` show, without any I/O. */
+/** Computes the period that the timelines of `lockwarden ui` show. Pure. */
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 import { subtractPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
 import {
@@ -8,7 +8,7 @@ import {
   type UiPageContent,
 } from './live-locks.ts';
 
-/** The periods that a timeline can show, keyed by their name in the URL. `auto` shows the last hour from its oldest event on. */
+/** By their name in the URL. `auto` shows the last hour from its oldest event on. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
   auto: [3_600_000, 'Fit to events'],
   '5m': [300_000, 'Last 5 minutes'],
@@ -24,11 +24,11 @@ export const timeWindowLengthMs = (window: string): number =>
 
 /** LIMIT: the timelines advance at this interval, because a drawing that moves more often is distracting. */
 const redrawEveryMs = 5_000;
-/** LIMIT: the automatic time window grows in steps of this length, so that the timeline's scale does not change at every refresh. */
+/** LIMIT: the automatic window grows in these steps, so that the scale does not change at every refresh. */
 const stepMs = 30_000;
 /**
- * LIMIT: a log entry about a lock may be this much older than the lock's `creationTimestamp`, and still belong to the same object. The API
- * server truncates that timestamp to seconds, and the log has the time of the earlier admission request.
+ * LIMIT: a log entry may be this much older than the lock's `creationTimestamp`, and still belong to the same object. The API server
+ * truncates that timestamp to seconds, and the log has the time of the earlier admission request.
  */
 const creationSlackMs = 3_000;
 

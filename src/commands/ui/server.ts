@@ -20,7 +20,7 @@ export interface UiOptions extends Omit<ReviewCommandSourceFlags, 'cluster' | 'p
 
 export interface RunningUiServer {
   readonly url: string;
-  /** This promise stays pending while the server watches the cluster's locks, and rejects when none can be watched any more. */
+  /** Stays pending, and rejects when no locks can be watched any more. */
   readonly watching: Promise<unknown>;
   stop(): Promise<void>;
 }
@@ -62,7 +62,7 @@ export async function serveUi(
 
 const loopback = '127.0.0.1';
 
-/** Only loopback names are accepted as Host headers, which prevents DNS rebinding. Any port is accepted, to allow tunnels. */
+/** Accepting only loopback names as Host prevents DNS rebinding. Any port is accepted, to allow tunnels. */
 const ownHosts = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i;
 
 const headers = {
