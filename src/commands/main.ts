@@ -1,4 +1,4 @@
-/** The entry point of the `lockwarden` executable. It runs the subcommand, and turns errors into a message and an exit code. */
+/** The entry point of the executable. It turns errors into a message and an exit code. */
 import { inspect } from 'node:util';
 import { CommanderError } from 'commander';
 import { buildCommandTree } from './program.ts';
@@ -10,7 +10,7 @@ import { ownVersion } from '../runtime/version.ts';
 /** Resolves to the exit code: 0 for success, 1 for a failure, 2 for wrong usage, 3 if a check has found a problem. It never rejects. */
 export async function main(args: readonly string[]): Promise<number> {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', ignoreGoneReader);
-  // `demo-candidate` is internal: the demo of `lockwarden start` runs this executable again for each candidate of its election.
+  // Internal: the demo of `lockwarden start` runs this executable again for each candidate.
   if (args[0] === 'demo-candidate') {
     const { runCandidate } = await import('./start/demo/candidate.ts');
     return runCandidate(args.slice(1));
@@ -30,7 +30,7 @@ function ignoreGoneReader(error: Error): void {
 }
 
 function reportFailure(error: unknown, command: string): number {
-  // The commander library has already printed the message of its own errors. It also throws, with the code 0, after printing help.
+  // Commander has already printed its message. It also throws, with the code 0, after printing help.
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
   const known = error instanceof KubeError ? asLockwardenError(error) : error;
   const help = known instanceof LockwardenError && known.code === 'UsageInvalid';

@@ -1,7 +1,4 @@
-/**
- * Assembles lockwarden's subcommands into one program. Each subcommand declares its flags and help in its own folder. The flags for the
- * cluster and for the server can also be set by environment variables.
- */
+/** Assembles the subcommands into one program. Each declares its flags and help in its own folder. */
 import { Help } from 'commander';
 import { addCertsCommands } from './certs/flags.ts';
 import { CliCommand } from './cli/command.ts';
@@ -23,7 +20,7 @@ import { addSuspendAndResumeCommands } from './suspend/flags.ts';
 import { addTestCommand } from './test/flags.ts';
 import { addUiCommand } from './ui/flags.ts';
 
-/** The subcommands as `--help` lists them: in this order, under these headings, each with a one-line description. */
+/** The subcommands as `--help` lists them. */
 const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'Start here:': {
     diagnose: 'Say why leaders lost their locks',
@@ -73,7 +70,7 @@ Both -o text and -o table give a command’s usual output. Every duration takes 
 
 Run \`lockwarden COMMAND --help\` for its flags and examples.`;
 
-/** Builds the `lockwarden` command with all its subcommands, whose code is loaded only after the arguments are parsed. */
+/** The code of a subcommand is loaded only after the arguments are parsed. */
 export function buildCommandTree(version: string): CliCommand {
   const program = new CliCommand('lockwarden')
     .description(
@@ -117,7 +114,7 @@ function groupByTask(program: CliCommand): void {
       ([name, summary]) => named.get(name)?.helpGroup(heading).summary(summary) ?? [],
     ),
   );
-  // The help lists the subcommands in the order of the table `tasks`, and not in commander's default order of declaration.
+  // In the order of `tasks`, and not in commander's order of declaration.
   program.configureHelp({
     visibleCommands: (command) => [...new Set([...listed, ...new Help().visibleCommands(command)])],
     groupItems: (_declared, visible, groupOf) => Map.groupBy(visible, groupOf),
