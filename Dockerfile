@@ -1,4 +1,4 @@
-# lockwarden as an image. `npm run image` builds it; docs/image.md says what is in it and how to change the base.
+# lockwarden as an image. `npm run image` builds it; docs/install-options.md says what is in it and how to change the base.
 
 # The runtime image: any with Node 24 or later in PATH, or in /nodejs/bin as in distroless images.
 # `npm run image` replaces both defaults by the exact version in tools/image/base/Dockerfile.

@@ -109,7 +109,10 @@ async function shipImage(options: DeployOptions): Promise<string> {
   const { repository, kind } = options;
   const usesCrane = kind === null && isInstalled('crane');
   if (kind === null && !usesCrane && !isInstalled('docker'))
-    throw new LockwardenError('ToolMissing', 'install crane or Docker to build the image (docs/image.md)');
+    throw new LockwardenError(
+      'ToolMissing',
+      'install crane or Docker to build the image (docs/install-options.md#the-image)',
+    );
   const tag = await (usesCrane ? shipWithCrane(repository) : shipWithDocker(options)).catch(
     (error: unknown) => {
       if (kind !== null || !(error instanceof LockwardenError) || error.code !== 'ToolFailed') throw error;
