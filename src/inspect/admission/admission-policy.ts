@@ -8,10 +8,7 @@ import {
   meetsMatchConditions,
 } from './expressions.ts';
 
-/**
- * Evaluates a ValidatingAdmissionPolicy for a request, and returns the rejection message, or null if the request is allowed. Assumes that
- * the policy's resource rules match the request.
- */
+/** The rejection message, or null if the request is allowed. Assumes that the policy's resource rules match. */
 export function admissionPolicyRejection({ spec = {} }: AdmissionPolicy, input: JsonObject): string | null {
   const variables: Record<string, unknown> = {};
   const scope = { ...jsonToCelVariables(input), variables };

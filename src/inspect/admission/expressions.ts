@@ -1,6 +1,5 @@
 /**
- * Evaluates CEL expressions as an API server does, for offline policy tests. Only the Kubernetes CEL functions that lockwarden's own match
- * conditions and admission policies use are implemented.
+ * Evaluates CEL as an API server does, for offline policy tests. It has only the Kubernetes functions that lockwarden's expressions use.
  * SOURCE: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-cel-libraries
  */
 import { Environment } from '@marcbachmann/cel-js';
@@ -8,10 +7,7 @@ import type { Webhook } from '../../kube-client/objects.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { mapJsonScalars } from './json.ts';
 
-/**
- * LIMIT: the CEL library's limits on the size of an expression are set so high that they should never apply. Only lockwarden's own
- * expressions run here, and API servers limit expressions by cost instead.
- */
+/** LIMIT: high enough never to apply. Only lockwarden's own expressions run here, and API servers limit them by cost instead. */
 const limits = { maxAstNodes: 100_000, maxDepth: 1_000, maxListElements: 1_000, maxCallArguments: 32 };
 
 interface Optional {
@@ -41,15 +37,12 @@ export const celEnvironment = new Environment({
     (a: Optional, b: Optional) => a.orValue(null) === b.orValue(null),
   );
 
-/**
- * Matches the CEL `authorizer` call with which lockwarden's expressions check whether an administrator has suspended lockwarden. Offline
- * tests have no authorizer, so the call is replaced by the variable `isSuspended`.
- */
+/** The `authorizer` call that checks for a suspension. Offline there is no authorizer, so the variable `isSuspended` replaces it. */
 export const celSuspensionCheckPattern = /\[authorizer\.[^\]]*\]\.exists\(d, .*?contains\('[^']*'\)\)/gu;
 
 const programs = new Map<string, (variables: JsonObject) => unknown>();
 
-/** Evaluates a CEL expression. Throws if that fails, which must never happen for lockwarden's expressions. */
+/** Throws if the evaluation fails, which must never happen for lockwarden's expressions. */
 export function evaluateCel(expression: string, variables: JsonObject): unknown {
   const program =
     programs.get(expression) ??
@@ -64,7 +57,6 @@ export function evaluateCelCondition(expression: string, variables: JsonObject):
   throw new Error(`the expression is not of type bool: ${expression}`);
 }
 
-/** Whether all `matchConditions` of a webhook, or of an admission policy's spec, hold. */
 export function meetsMatchConditions(
   { matchConditions = [] }: Pick<Webhook, 'matchConditions'>,
   variables: JsonObject,
@@ -72,7 +64,7 @@ export function meetsMatchConditions(
   return matchConditions.every(({ expression = '' }) => evaluateCelCondition(expression, variables));
 }
 
-/** Converts JSON to variables for the CEL library, which needs bigints for CEL integers. */
+/** The CEL library needs bigints for integers. */
 export function jsonToCelVariables(json: JsonObject): JsonObject {
   return mapJsonScalars(json, (value) =>
     Number.isInteger(value) ? BigInt(Number(value)) : value,

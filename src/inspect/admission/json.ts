@@ -1,4 +1,4 @@
-/** Helpers that return a modified copy of a JSON value, and leave the original unchanged. */
+/** Makes modified copies of JSON values. */
 import { isObject, objectAt, type JsonObject } from '../../core/locks/json.ts';
 
 export function mapJsonScalars(value: unknown, change: (scalar: unknown) => unknown): unknown {
@@ -16,7 +16,7 @@ export function filterFields(
   return Object.fromEntries(Object.entries(object).filter(([key, value]) => keeps(key, value)));
 }
 
-/** Returns a copy of an object with the given `metadata` fields set. A value of `undefined` removes the field. */
+/** A value of `undefined` removes the field. */
 export function withMetadataChanges(object: JsonObject, changes: JsonObject): JsonObject {
   const metadata = { ...objectAt(object, 'metadata'), ...changes };
   return { ...object, metadata: filterFields(metadata, (_, value) => value !== undefined) };

@@ -8,7 +8,7 @@ import { selectorMatches, type Labels } from '../../policy/selector.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { jsonToCelVariables, meetsMatchConditions } from './expressions.ts';
 
-/** The webhooks that lockwarden would register for the policies in `store`, if it ran in `ownNamespace`. */
+/** The webhooks that lockwarden would register for these policies. */
 export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): readonly Webhook[] {
   return desiredWebhookConfiguration({
     address: { kind: 'service', namespace: ownNamespace, name: 'lockwarden', port: 443, path: '/validate' },
@@ -23,19 +23,13 @@ export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): r
   }).webhooks;
 }
 
-/**
- * The `request` of an AdmissionReview in an offline test. The fields that this type does not declare are read only by CEL match conditions.
- */
+/** The `request` of an AdmissionReview. Only CEL match conditions read the undeclared fields. */
 export type SimulatedAdmissionRequest = JsonObject & {
   readonly operation: string;
   readonly resource: JsonObject & { readonly group: string; readonly resource: string };
 };
 
-/**
- * The webhooks whose rules, namespace selector and match conditions all match an admission request.
- *
- * @param labels the labels of the request's namespace
- */
+/** `labels` are those of the request's namespace. */
 export function matchingWebhooks(
   webhooks: readonly Webhook[],
   review: SimulatedAdmissionRequest,

@@ -1,6 +1,5 @@
 /**
- * Defines the type of a Kubernetes audit event, and is the only place that validates its fields. It never throws, because a log file may
- * contain anything.
+ * The only place that validates the fields of an audit event. It never throws, because a log may contain anything.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/apis/audit/v1/types.go
  */
 import { requesterUserExtraKeys, type LockAdmissionRequest } from '../../core/locks/write.ts';
@@ -16,18 +15,18 @@ import type { LockObjectFields } from '../../core/locks/fields.ts';
 
 type User = LockAdmissionRequest['userInfo'];
 
-/** The fields of an audit event that decide whether a command needs the event: verb, user, target object and response status. */
+/** The fields that decide whether a command needs the event. */
 export interface ValidatedAuditRequest {
   readonly verb: string;
   readonly user: User;
   readonly objectRef: Readonly<
     Record<'apiGroup' | 'resource' | 'subresource' | 'namespace' | 'name', string>
   >;
-  /** The status of the API server's response. The code is null for an audit stage before the response, such as RequestReceived. */
+  /** The code is null at a stage before the response, such as RequestReceived. */
   readonly responseStatus: { readonly code: number | null; readonly message: string };
 }
 
-/** The fields of an audit event that lockwarden reads. A string field that is missing or has the wrong type is empty. */
+/** A string field that is missing or has the wrong type is empty. */
 export interface AuditEvent extends ValidatedAuditRequest {
   readonly level: string;
   readonly auditID: string;
@@ -43,7 +42,7 @@ export interface AuditEvent extends ValidatedAuditRequest {
   readonly annotations: JsonObject;
 }
 
-/** The unvalidated body in an audit event: any object, a list, a patch, DeleteOptions or a Status. `readLock` validates locks later. */
+/** Any object, a list, a patch, DeleteOptions or a Status. `readLock` validates locks later. */
 export type AuditRequestOrResponseBody = Unchecked<
   LockObjectFields & Record<'items' | 'dryRun' | 'message', unknown>
 >;

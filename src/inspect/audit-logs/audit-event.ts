@@ -1,4 +1,4 @@
-/** Extracts the writes to locks from a Kubernetes audit event. It never throws, whatever the event contains. */
+/** Extracts the writes to locks from an audit event. It never throws. */
 import { asList, asText, isObject, type JsonObject } from '../../core/locks/json.ts';
 import { hasRecordInAnnotation, kindOfResource, type LockKind, type LockRef } from '../../core/lock.ts';
 import { monotonicMs, type MonotonicMs } from '../../core/time.ts';
@@ -21,12 +21,12 @@ import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } fr
 type AuditEventSkipReason =
   'notEvents' | 'other' | 'unfinished' | 'conflict' | 'refusedByLockwarden' | 'refusedByOthers';
 
-/** A write to a lock whose object is not in the audit log, because the audit level is too low or the event was truncated. */
+/** The audit level is too low, or the event was truncated. */
 interface WriteLoggedWithoutContent {
   readonly shows: 'nothing';
-  /** The resource of the write and the audit level at which it was logged, for example `leases at Metadata`. */
+  /** For example `leases at Metadata`. */
   readonly loggedAs: string;
-  /** The lock that was written. Its name is empty for `deletecollection`. Null for a dry run, or for a create with `generateName`. */
+  /** The name is empty for `deletecollection`. Null for a dry run, or a create with `generateName`. */
   readonly lock: LockRef | null;
 }
 
@@ -36,7 +36,7 @@ type Content = Pick<ObservedLockWrite, 'shows' | 'object'>;
 
 const verbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection'];
 
-/** The items of an EventList may omit `kind` and `apiVersion`, so such audit events are recognised by `auditID` and `stage`. */
+/** The items of an EventList may omit `kind` and `apiVersion`. */
 export function isAuditEvent({ kind, apiVersion, auditID, stage }: UnvalidatedAuditEvent): boolean {
   if (kind === undefined) return auditID !== '' && asText(stage) !== '';
   return kind === 'Event' && asText(apiVersion).startsWith('audit.k8s.io/');
@@ -50,12 +50,12 @@ export function isWriteVerb(verb: string): boolean {
   return verbs.includes(verb);
 }
 
-/** Whether the API server has left the request and response objects out of an audit event, because the event was too large. */
+/** The API server leaves the objects out of an event that is too large. */
 export function isAuditEventTruncated(event: AuditEvent): boolean {
   return event.annotations['audit.k8s.io/truncated'] === 'true';
 }
 
-/** Returns the writes to locks in an audit event, or why it has none. The event must be in the API server's own format. */
+/** The event must be in the API server's own format. */
 export const extractLockWritesFromAuditEvent = memoizeLast(writesOf);
 
 function writesOf(event: AuditEvent): readonly AuditLoggedLockWrite[] | AuditEventSkipReason {
@@ -84,7 +84,6 @@ export function lockKindOfAuditEvent({ objectRef }: AuditEvent): LockKind | null
   return lockKindOfObjectRef(objectRef);
 }
 
-/** Returns the kind of lock that an audited request is for. Null for other resources, and for subresources. */
 export function lockKindOfObjectRef(
   target: Pick<AuditRequestFields, 'apiGroup' | 'resource' | 'subresource'>,
 ): LockKind | null {
@@ -98,7 +97,7 @@ function failureOf(event: AuditEvent, status: number): AuditEventSkipReason {
   return isOwn ? 'refusedByLockwarden' : 'refusedByOthers';
 }
 
-/** Returns the lock objects in an audit event's bodies. If there is no usable one, describes the audit level for the report instead. */
+/** Without a usable object, describes the audit level instead. */
 function contentsOf(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | string {
   const { level } = event;
   if (isAuditEventTruncated(event)) return 'truncated';
@@ -116,8 +115,8 @@ function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | n
   }
   const responseKind = asText(response.kind);
   if (verb === 'delete' && !(responseKind === kind && isTerminating(response))) return null;
-  // Clients that ask for metadata only, such as the garbage collector, get a Lease without its spec, which is useless here. ConfigMap and
-  // Endpoints locks are not affected, because their leader annotation is in the metadata.
+  // Clients that ask for metadata only, such as the garbage collector, get a Lease without its spec. That is enough only for the kinds
+  // whose record is an annotation.
   if (
     !hasRecordInAnnotation(kind) &&
     ((responseKind !== '' && responseKind !== kind) || !hasLeaseSpec(response))
@@ -126,7 +125,7 @@ function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | n
   return [{ shows: 'stored', object: response }];
 }
 
-/** Whether a logged Lease still has its spec, with keys in camel case. A log shipper may have removed or renamed those keys. */
+/** A log shipper may have removed or renamed the keys of the spec. */
 function hasLeaseSpec({ spec }: AuditRequestOrResponseBody): boolean {
   return (
     isObject(spec) &&
@@ -137,10 +136,10 @@ function hasLeaseSpec({ spec }: AuditRequestOrResponseBody): boolean {
 function fromRequest(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | null {
   const { verb, requestObject: object } = event;
   if (verb === 'delete') return [{ shows: 'deleted', object: null }];
-  // The request body does not show the resulting lock if it is a JSON patch, or if the object has `generateName` instead of a name.
+  // The body does not show the resulting lock if it is a JSON patch, or has `generateName` instead of a name.
   if (verb === 'deletecollection' || object === null || lockOf(event, kind, object).name === '') return null;
   if (verb !== 'patch' || isCreate) return [{ shows: 'sent', object }];
-  // A strategic merge patch with directives such as `$patch` counts as unknown content, because applying it needs the kind's schema.
+  // Applying directives such as `$patch` would need the kind's schema.
   return hasDirectives(object) ? null : [{ shows: 'patch', object }];
 }
 
@@ -151,10 +150,7 @@ function unseenWrite(event: AuditEvent, kind: LockKind, level: string): WriteLog
   return { shows: 'nothing', loggedAs, lock: affectsLock ? lock : null };
 }
 
-/**
- * Extracts who sent a write, and with which precondition, from its audit event. A `deletecollection` event holds several writes, so each
- * one's `index` is appended to the audit ID to keep that ID unique in reports.
- */
+/** A `deletecollection` event holds several writes, so `index` keeps their audit IDs unique. */
 function requestOf(event: AuditEvent, index: number): AuditedRequest {
   const { auditID, user, impersonatedUser, userAgent, requestObject } = event;
   return {
@@ -166,22 +162,19 @@ function requestOf(event: AuditEvent, index: number): AuditedRequest {
   };
 }
 
-/**
- * Whether a strategic merge patch contains directives, which are keys that start with `$`.
- * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/strategicpatch/patch.go (directiveMarker and those after it)
- */
+/** SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/strategicpatch/patch.go (directiveMarker and those after it) */
 function hasDirectives(value: unknown): boolean {
   if (Array.isArray(value)) return value.some(hasDirectives);
   if (!isObject(value)) return false;
   return Object.entries(value).some(([key, each]) => key.startsWith('$') || hasDirectives(each));
 }
 
-/** Whether an object is being deleted but waits for its finalizers. A DELETE request only marks such an object. */
+/** A DELETE only marks an object that has finalizers. */
 function isTerminating({ metadata }: AuditRequestOrResponseBody): boolean {
   return asText(metadata?.deletionTimestamp) !== '' && asList(metadata?.finalizers).length > 0;
 }
 
-/** Most requests mark a dry run in the URL, but a deletion may carry `dryRun` in its body (DeleteOptions). */
+/** A deletion may carry `dryRun` in its DeleteOptions instead of the URL. */
 export function isDryRun(event: AuditEvent): boolean {
   return (
     /[?&]dryRun=All(&|$)/.test(event.requestURI) ||
@@ -195,7 +188,7 @@ function lockOf(event: AuditEvent, kind: LockKind, object: JsonObject | null): L
   return { kind, namespace, name: asText(own.name) || asked.name };
 }
 
-/** Parses an audit timestamp to fractional Unix milliseconds, because two writes may arrive in the same one. Null if it is invalid. */
+/** Keeps fractions, because two writes may arrive in the same millisecond. */
 function parseAuditTimestampMs(text: string): MonotonicMs | null {
   const ms = millisecondsOf(text);
   if (ms === null) return null;

@@ -1,4 +1,4 @@
-/** Filters that select the audit events which each command needs. They discard most lines without parsing their JSON. */
+/** Selects the audit events that each command needs. Most lines are discarded without parsing their JSON. */
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import { workloadKindOfResource } from '../../features/diagnosis/abandoned.ts';
 import { mayBeLeaderOnlyWrite } from '../../features/diagnosis/work/overlaps.ts';
@@ -7,7 +7,7 @@ import type { AuditRequestFields } from './audit-line.ts';
 import type { ValidatedAuditRequest } from './audit-check.ts';
 
 export interface AuditEventFilter {
-  /** A quick test of an unparsed log line. False positives are allowed, but a matching event in any export format must return true. */
+  /** False positives are allowed, but a matching event in any export format must return true. */
   readonly mayMatch: (line: string) => boolean;
   readonly matches: (request: AuditRequestFields) => boolean;
 }
@@ -22,12 +22,12 @@ export function filterFieldsOfAuditRequest({
   return { verb, username: user.username, apiGroup, resource, subresource, code: responseStatus.code ?? NaN };
 }
 
-// INVARIANT: these regular expressions find a JSON string that starts with a given resource or verb, in any export format of an audit log.
-// They omit the closing quote, because it is escaped if the event is a string inside another object. No JSON encoder escapes letters.
+// INVARIANT: these work in any export format. They omit the closing quote, which is escaped if the event is a string inside another object.
+// No JSON encoder escapes letters.
 const lockResource = new RegExp(`"(?:${lockKindPatterns.resource})`);
 const podRemoval = /"(?:delete|eviction)/;
 
-/** Selects the audit events for writes to locks, for failed reads of locks, and for deletions and evictions of pods. */
+/** Writes to locks, failed reads of locks, and deletions and evictions of pods. */
 export const lockWriteAndPodDeletionFilter: AuditEventFilter = {
   mayMatch: (line) => lockResource.test(line) || (line.includes('"pods') && podRemoval.test(line)),
   matches: (request) => {
@@ -41,8 +41,8 @@ const write = /"(?:create|update|patch|delete)/;
 const serviceAccounts = 'system:serviceaccount:';
 
 /**
- * Selects the audit events about locks and deleted pods, the writes of ServiceAccounts that may be a leader's work, and the writes to
- * workloads. Only `lockwarden diagnose` uses this filter, because the extra events are slow to process.
+ * Adds the writes to workloads, and those of ServiceAccounts that may be a leader's work. They are slow to process, so only `diagnose` uses
+ * this.
  */
 export const lockAndControllerWriteFilter: AuditEventFilter = {
   mayMatch: (line) =>

@@ -13,7 +13,7 @@ import {
 import { isAuditEvent } from './audit-event.ts';
 import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } from './audit-check.ts';
 
-/** Returns the audit events in an exported JSON object: a single event, or the rows of a query result. Null if it is neither. */
+/** Takes a single event, or the rows of a query result. Null if it is neither. */
 export function auditEventsFromExportedJson(value: JsonObject): readonly UnvalidatedAuditEvent[] | null {
   if (isAuditEvent(value)) return [value];
   const event = fromRow(value) ?? fromGoogle(value) ?? fromRecording(value);
@@ -39,8 +39,8 @@ const fields: readonly (keyof AuditEvent)[] = [
 ];
 
 /**
- * Maps the column names of exported audit tables, in lower case, to the fields of an audit event.
- * SOURCE: https://learn.microsoft.com/azure/azure-monitor/reference/tables/aksaudit (the columns of Azure's AKSAudit table)
+ * The columns of exported tables, in lower case.
+ * SOURCE: https://learn.microsoft.com/azure/azure-monitor/reference/tables/aksaudit
  */
 const fieldsByColumn: ReadonlyMap<string, keyof AuditEvent> = new Map([
   ...fields.map((field) => [field.toLowerCase(), field] as const),
@@ -48,7 +48,7 @@ const fieldsByColumn: ReadonlyMap<string, keyof AuditEvent> = new Map([
   ['stagereceivedtime', 'stageTimestamp'],
 ]);
 
-/** Maps a column of an exported table to an audit event's field. The Azure portal adds a time zone: `StageReceivedTime [UTC]`. */
+/** The Azure portal adds a time zone: `StageReceivedTime [UTC]`. */
 function fieldOf(column: string): keyof AuditEvent | undefined {
   return fieldsByColumn.get((column.split(' [')[0] ?? '').replaceAll(/[\s_]/g, '').toLowerCase());
 }
@@ -58,7 +58,7 @@ function namesEvents(columns: readonly string[]): boolean {
   return found.includes('auditID') && found.includes('stage');
 }
 
-/** Converts a row of an exported table, such as Azure's AKSAudit, to an audit event. Null if the object is no such row. */
+/** Converts a row of a table such as Azure's AKSAudit. */
 function fromRow(row: UnvalidatedAuditEvent): UnvalidatedAuditEvent | null {
   if (row.kind !== undefined || !namesEvents(Object.keys(row))) return null;
   const cells = Object.entries(row).map(([column, cell]) => [fieldOf(column) ?? column, cell] as const);
@@ -70,7 +70,7 @@ function rowOf(columns: readonly string[], cells: readonly unknown[]): Unvalidat
 }
 
 /**
- * Converts a query result of Azure Monitor, which has `columns` and `rows`, to audit events.
+ * Converts a query result of Azure Monitor.
  * SOURCE: https://learn.microsoft.com/azure/azure-monitor/logs/api/response-format
  */
 function fromTable(
@@ -81,10 +81,10 @@ function fromTable(
   return asList(table.rows).map((cells) => rowOf(columns, asList(cells)));
 }
 
-/** Converts one line of a CSV export to an audit event. Returns null if the line has another number of cells than the header. */
+/** Returns null if the line has another number of cells than the header. */
 export type CsvAuditRowParser = (line: string) => UnvalidatedAuditEvent | null;
 
-/** Returns a parser for the rows of a CSV file. Null if the line is not the header of a table of audit events. */
+/** Null if the line is not the header of a table of audit events. */
 export function csvAuditRowParserForHeader(header: string): CsvAuditRowParser | null {
   if (!/audit.?id/i.test(header)) return null;
   const separator = [',', ';', '\t'].find((each) => namesEvents(csvCellsOf(header, each)));
@@ -96,27 +96,21 @@ export function csvAuditRowParserForHeader(header: string): CsvAuditRowParser | 
   };
 }
 
-/** The `apiVersion` of audit events that were converted from Google Cloud Logging, so that reports can say what GKE's logs lack. */
+/** Marks events from Google Cloud Logging, so that reports can say what GKE's logs lack. */
 export const apiVersionOfGkeAuditEvents = 'google.cloud.audit';
 
 /**
- * The HTTP status for each gRPC status code, which Google Cloud Logging records instead.
+ * Google Cloud Logging records gRPC codes instead of HTTP statuses.
  * SOURCE: https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto
  */
 const statusByGrpcCode = [
   200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401,
 ];
 
-/**
- * Splits a resource name of Google Cloud Logging, such as `coordination.k8s.io/v1/namespaces/team/leases/orders`, into group, namespace,
- * resource, name and subresource. The core group is called `core` there.
- */
+/** Matches a name such as `coordination.k8s.io/v1/namespaces/team/leases/orders`. */
 const googleResource = /^([^/]+)\/[^/]+\/(?:namespaces\/([^/]+)\/)?([^/]+)(?:\/([^/]+))?(?:\/([^/]+))?/;
 
-/**
- * A GKE audit log entry, in the format of Google Cloud Logging.
- * SOURCE: https://cloud.google.com/kubernetes-engine/docs/how-to/audit-logging
- */
+/** SOURCE: https://cloud.google.com/kubernetes-engine/docs/how-to/audit-logging */
 interface GoogleEntry {
   readonly insertId: string;
   readonly timestamp: string;
@@ -149,7 +143,7 @@ function fromGoogle(entry: Unchecked<GoogleEntry>): UnvalidatedAuditEvent | null
     verb,
     user: { username: asText(payload.authenticationInfo?.principalEmail) },
     sourceIPs: [asText(payload.requestMetadata?.callerIp)],
-    // Google Cloud Logging has no request URI, and marks a dry run with a label. That becomes `dryRun=All`, which later code looks for.
+    // Google has no request URI, and marks a dry run with a label.
     requestURI: asText(fieldsOf(entry.labels)['command.gke.io/dryRun']) === '' ? '' : '?dryRun=All',
     userAgent: asText(payload.requestMetadata?.callerSuppliedUserAgent),
     objectRef: { apiGroup: group === 'core' ? '' : group, namespace, resource, name, subresource },
@@ -174,7 +168,7 @@ function fromRecording(value: Unchecked<Recording>): UnvalidatedAuditEvent | nul
     ...rest,
     level: 'RequestResponse',
     stage: 'ResponseComplete',
-    // Recorded test traffic has no audit ID, so one is made up. No two requests for one object arrive in the same microsecond.
+    // Recordings have no audit ID. No two requests for one object arrive in the same microsecond.
     auditID: `${arrived} ${asText(objectRef.name)}`,
     objectRef,
     requestURI: uri,

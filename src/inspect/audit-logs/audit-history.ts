@@ -27,24 +27,24 @@ import { lockStateAfterWrite, type KnownLockState } from '../locks/seen-write.ts
 
 interface LockHistoryFromAuditLog {
   readonly lock: LockRef;
-  /** The lock's unique name, in the form `lease/NAMESPACE/NAME`. */
+  /** `lease/NAMESPACE/NAME` */
   readonly key: string;
   history: LockLeadershipHistory;
-  /** The lock's most recent leadership terms that have ended, oldest first. */
+  /** The latest terms that have ended, oldest first. */
   past: readonly LeadershipTerm[];
-  /** The lock's last known state, which is needed because the audit log may show only the changes that a patch made. */
+  /** Needed because the log may show only the changes of a patch. */
   state: KnownLockState | null;
 }
 
-/** One write from an audit log, together with the history of its lock, which already includes that write. */
+/** The history already includes the write. */
 interface AuditedWriteWithLockHistory {
   readonly followed: LockHistoryFromAuditLog;
   readonly write: LockWriteEvent;
 }
 
-/** LIMIT: histories are kept for as many locks as `lockwarden replay` tracks. Only each lock's latest leadership terms matter. */
+/** LIMIT: as many locks as `replay` tracks. Only their latest terms matter. */
 const [locksMax, pastMax] = [20_000, 32];
-/** LIMIT: a write that takes longer than this counts as slow, because a healthy API server needs only a few milliseconds. */
+/** LIMIT: a longer write counts as slow, because a healthy API server needs a few milliseconds. */
 const promptMs = 100;
 
 export class AuditLogLockHistories {
@@ -59,16 +59,13 @@ export class AuditLogLockHistories {
     return this.#locks.values();
   }
 
-  /** Returns the most recent leadership terms of a lock, oldest first, including the current term. */
+  /** Oldest first, including the current term. */
   termsOf(key: string): readonly LeadershipTerm[] {
     const { past = [], history = emptyLeadershipHistory } = this.#locks.get(key) ?? {};
     return [...past, ...termsOfPossibleLeaders(history)];
   }
 
-  /**
-   * Adds an audit event's writes to their locks' histories. An event that is passed twice in a row is added only once, because several
-   * callers share these histories.
-   */
+  /** An event that is passed twice in a row is added once, because several callers share these histories. */
   read(event: AuditEvent): readonly AuditedWriteWithLockHistory[] {
     if (event === this.#last?.event) return this.#last.steps;
     const writes = extractLockWritesFromAuditEvent(event);
@@ -91,7 +88,7 @@ export class AuditLogLockHistories {
       state: null,
     };
     const state = logged.shows === 'nothing' ? null : lockStateAfterWrite(logged, followed.state);
-    // A ConfigMap or Endpoints object is tracked only once it has a leader annotation, because nothing else shows that it is a lock.
+    // Only the leader annotation shows that a ConfigMap or Endpoints object is a lock.
     if (lock.kind !== 'Lease' && !this.#locks.has(key) && lockRecordOf(state?.state ?? null) === null)
       return null;
     const write = writeEventOf(event, logged, followed.state, state);
@@ -113,7 +110,7 @@ function writeEventOf(
   const { verb } = event;
   const isShown = logged.shows !== 'nothing';
   const client = clientOfAuditEvent(event);
-  // lockwarden patches a lock only to release it, so the effect of such a patch is known even if the audit log lacks the object.
+  // lockwarden patches a lock only to release it, so the effect is known even without the object.
   const isRelease = verb === 'patch' && classifyNonHolderFieldManager(client.agent) === 'lockwarden';
   const record =
     after === null && !isRelease ? null : (lockRecordOf(after?.state ?? null) ?? emptyLockRecord);
@@ -128,7 +125,7 @@ function writeEventOf(
     did: isDeletion ? 'deleted' : record === null ? 'wrote' : 'stored',
     record,
     atMs: storedMs(event, logged),
-    // If the write's `resourceVersion` precondition is not the last known version, the log lacks writes, such as another API server's.
+    // A precondition on another version shows that the log lacks writes, such as another API server's.
     isNext: basedOn === '' || version === '' || basedOn === version,
     client,
     pod: isOfPod ? `${pod.namespace}/${pod.name}` : null,
@@ -138,8 +135,8 @@ function writeEventOf(
 }
 
 /**
- * Estimates from an audit event the write's managedFields timestamp, which lockwarden's replicas take as the time of the write. The API
- * server sets it after the API Priority and Fairness queue and before admission, so a slow write is stored much later.
+ * Estimates the write's managedFields timestamp, which replicas take as its time. The API server sets it after the API Priority and
+ * Fairness queue and before admission, so a slow write is stored much later.
  */
 function storedMs(event: AuditEvent, logged: AuditLoggedLockWrite): number {
   const isShown = logged.shows !== 'nothing';
@@ -151,8 +148,7 @@ function storedMs(event: AuditEvent, logged: AuditLoggedLockWrite): number {
 }
 
 /**
- * Returns how many milliseconds a slow request has spent in one stage, such as etcd, according to the audit annotations
- * `apiserver.latency.k8s.io/STAGE`. Values below a second, which Go writes in other units, count as zero.
+ * The time that a slow request has spent in one stage, such as etcd. Values below a second, which Go writes in other units, count as zero.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/endpoints/request/webhook_duration.go
  */
 export function apiServerLatencyOfStageMs({ annotations }: AuditEvent, stage: string): number {
@@ -161,10 +157,7 @@ export function apiServerLatencyOfStageMs({ annotations }: AuditEvent, stage: st
   return 60_000 * Number(minutes) + 1_000 * Number(seconds) || 0;
 }
 
-/**
- * Returns who sent an audited request. A controller that impersonates a tenant is reported as its own ServiceAccount and pod, which only
- * the event's `user` field names.
- */
+/** A controller that impersonates a tenant is reported as its own ServiceAccount and pod, which only `user` names. */
 export function clientOfAuditEvent({
   impersonatedUser,
   user,

@@ -5,7 +5,7 @@
  */
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
-/** The fields of an audit event that are needed to filter and sort it without parsing its line. An absent field is an empty string. */
+/** Enough to filter and sort an event. An absent field is empty. */
 export interface AuditLineKeyFields extends AuditRequestFields {
   readonly level: string;
   readonly requestReceivedTimestamp: string;
@@ -18,7 +18,7 @@ export interface AuditRequestFields {
   readonly apiGroup: string;
   readonly resource: string;
   readonly subresource: string;
-  /** The HTTP status code of the response. NaN for an audit stage before the response, such as RequestReceived. */
+  /** NaN at a stage before the response, such as RequestReceived. */
   readonly code: number;
 }
 
@@ -28,19 +28,14 @@ const objectRef =
   /Ref":\{"resource":"([\w.-]+)"(?:,"namespace":"[^"]*")?(?:,"name":"[^"]*")?(?:,"uid":"[^"]*")?(?:,"apiGroup":"([\w.-]*)")?(?:,"apiVersion":"[^"]*")?(?:,"resourceVersion":"[^"]*")?(?:,"subresource":"([\w/.-]*)")?\},(?:"responseStatus":\{"metadata":\{\},(?:"status":"Success",)?"code":(\d+)\}|"requestReceivedTimestamp")/y;
 const times =
   /ReceivedTimestamp":"([\d-]{10}T[\d:]{8}\.\d{6}Z)","stageTimestamp":"([\d-]{10}T[\d:]{8}\.\d{6}Z)"(?:\}$|,"annotations":\{)/y;
-/**
- * Matches the ID key of a second audit event on one line. A crash can leave half an event before the next, and some exports join events.
- */
+/** A crash can leave half an event before the next, and some exports join events. */
 const anotherEvent = /auditID\\*"/g;
 
-/**
- * Extracts the main fields of an audit log line without parsing its JSON. Null unless the line is exactly one whole event about an object,
- * without a message in its response status. The caller must fully parse all other lines.
- */
+/** Null unless the line is exactly one whole event about an object, without a status message. The caller must parse all other lines. */
 export function scanAuditLineKeyFields(line: string): AuditLineKeyFields | null {
   const head = matchAt(start, line, 0);
   if (head === null || hasAnotherEvent(line, start.lastIndex)) return null;
-  // The search is for `Ref":{` instead of `"objectRef":{`, because a string search is fastest if it begins with a rare character.
+  // Not `"objectRef":{`, because a search is fastest if it begins with a rare character.
   const target = matchAt(objectRef, line, line.indexOf('Ref":{'));
   const tail = matchAt(times, line, line.lastIndexOf('ReceivedTimestamp":"'));
   if (target === null || tail === null) return null;

@@ -15,27 +15,25 @@ import { AuditLogFileReader, AuditLogReadStatistics } from './audit-reader.ts';
 import { maxLinesOutOfTimeOrder, type FilePathAndSize } from './audit-scan.ts';
 import type { AuditEvent } from './audit-check.ts';
 
-/** LIMIT: audit logs are read in chunks of this size, about 500 events. Smaller reads are slower, and larger ones gain nothing. */
+/** LIMIT: about 500 events. Smaller reads are slower, and larger ones gain nothing. */
 const highWaterMark = 2 ** 20;
 /**
- * LIMIT: this many writes to Leases are sampled before warning that the audit log has only the level Metadata. That includes every Lease of
- * a small cluster, which matters because an audit policy may give namespaces different levels.
+ * LIMIT: the writes to Leases that are sampled for `onMetadataOnly`. They include every Lease of a small cluster, whose namespaces may have
+ * different audit levels.
  */
 const sampleSize = 500;
 
 export interface AuditLogSource {
-  /** The paths of the audit logs to read; `-` is standard input. */
+  /** `-` is standard input. */
   readonly files: readonly string[];
   readonly stdin: () => AsyncIterable<Buffer>;
-  /** Shows the progress while the logs are read. `begin` receives a function that returns the current progress text. */
   readonly progress?: { begin(describe: () => string): void; end(): void };
-  /** Called once if the first writes to Leases all have the audit level Metadata, to warn early that the log lacks the written objects. */
+  /** Called once if the first writes to Leases all have the level Metadata, to warn early that the log lacks objects. */
   readonly onMetadataOnly?: () => void;
 }
 
 /**
- * Reads audit logs, and passes each event that matches the filter to `onEvent`, converted to the API server's own format. Events come in
- * the order in which their writes were stored, however the files are split or ordered.
+ * Passes on the matching events in the API server's own format, and in the order in which their writes were stored.
  *
  * @throws LockwardenError if a file cannot be read, or if none is an audit log
  */
@@ -79,7 +77,7 @@ async function* entriesOf(
   const levels: string[] = [];
   for (const { path: file, size } of work.files) {
     const reader = new AuditLogFileReader(counts, filter);
-    // If the files were found to be nearly in time order, each is read only up to its size then: lines added since may be in any order.
+    // Lines that were added after the order was measured may be in any order.
     const end = work.isStreamed ? size - 1 : Infinity;
     const chunks = file === '-' ? stdin() : createReadStream(file, { highWaterMark, end });
     for await (const pieces of splitLogIntoLinesOrObjects(streamLogAsUtf8(file, work.counted(chunks)))) {
@@ -108,8 +106,8 @@ function levelOfLeaseWrite(entry: AuditEventOrUnparsedLine): readonly string[] {
 }
 
 /**
- * Tracks how far the reading of audit logs has come, for the progress line. Logs that need a full sort have two phases: all files are read
- * first, because the last may be the oldest, and then their events are checked.
+ * Tracks the progress. A full sort has two phases: all files are read first, because the last may be the oldest, and then the events are
+ * checked.
  */
 class Work {
   readonly files: readonly FilePathAndSize[];
@@ -138,7 +136,7 @@ class Work {
     }
   }
 
-  /** Returns a text such as "read 5 of 20 MiB (25 %)". For a compressed file, the compressed bytes are counted. */
+  /** Of a compressed file, the compressed bytes are counted. */
   #describe(): string {
     const share = (part: number, whole: number): string => `(${Math.floor((100 * part) / whole)} %)`;
     if (this.checked > 0 && !this.isStreamed)
@@ -149,7 +147,7 @@ class Work {
   }
 }
 
-/** Returns the size of a file in bytes; NaN for standard input and pipes, whose size is unknown. */
+/** In bytes. NaN for standard input and pipes. */
 async function sizeOf(file: string): Promise<number> {
   if (file === '-') return NaN;
   const found = await stat(file).catch((error: unknown) => {

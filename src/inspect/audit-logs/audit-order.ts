@@ -1,4 +1,4 @@
-/** Sorts audit events into the order in which their writes were stored in etcd, and drops duplicate events. */
+/** Sorts audit events into the order in which their writes were stored in etcd, and drops duplicates. */
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { sortLines, sortNearlySorted } from '../../text/input/sort-lines.ts';
 import { asList, asText, isObject } from '../../core/locks/json.ts';
@@ -12,18 +12,15 @@ import { metadataOf } from '../../core/locks/fields.ts';
 import type { AuditRequestOrResponseBody, AuditEvent } from './audit-check.ts';
 
 /**
- * LIMIT: audit events are held back for this long in log time, so that writes to one object can be reordered by `resourceVersion`. That
- * exceeds both the clock skew between API servers and the delay between a write and its response.
+ * LIMIT: the log time for which events are held back for reordering. It exceeds both the skew between API servers and the delay between a
+ * write and its response.
  */
 const windowMs = 5_000;
-/**
- * LIMIT: at most this many audit events are held back for reordering. In the five seconds that they are held, 5,000 nodes renew their
- * Leases 2,500 times.
- */
+/** LIMIT: in those five seconds, 5,000 nodes renew their Leases 2,500 times. */
 const windowEventsMax = 4_096;
 const ringLength = windowEventsMax + 1;
 
-/** An audit log line with one event about a Lease. To save time, its JSON is parsed only after the lines are sorted. */
+/** A line with one event about a Lease. To save time, it is parsed only after sorting. */
 export class UnparsedAuditLine {
   readonly text: string;
   readonly outline: AuditLineKeyFields;
@@ -36,7 +33,7 @@ export class UnparsedAuditLine {
   }
 }
 
-/** An audit event to be sorted. If it is parsed, its timestamps must be in the API server's format, so that they sort as strings. */
+/** A parsed event's timestamps must be in the API server's format, so that they sort as strings. */
 export type AuditEventOrUnparsedLine = AuditEvent | UnparsedAuditLine;
 
 interface SortedAuditEventCallbacks {
@@ -46,8 +43,7 @@ interface SortedAuditEventCallbacks {
 }
 
 /**
- * Sorts audit events, and passes them to `onEvent` in the order in which their writes were stored. `reach` is the most lines by which an
- * event may be out of order, or null if that is unknown and a full sort is needed.
+ * `reach` is the most lines by which an event may be out of order, or null if a full sort is needed.
  *
  * @throws LockwardenError if the sort needs a temporary file and cannot use one
  */
@@ -72,16 +68,16 @@ export async function emitAuditEventsInStorageOrder(
 }
 
 /**
- * Detects duplicate audit events. Two audit backends may log one request at different levels, and the copy without the object must be
- * dropped, because it would make the lock's state unknown.
+ * Detects duplicates. Two audit backends may log one request at different levels, and the copy without the object would make the lock's
+ * state unknown.
  */
 class Copies {
   readonly #requests = new Map<string, { readonly rank: number; readonly versions: Set<ResourceVersion> }>();
   #times = '';
-  /** The first audit event with the latest timestamps. It is added to `#requests` only if a second event has the same, which is rare. */
+  /** The first event with the latest timestamps. It enters `#requests` only if a second has the same, which is rare. */
   #first: AuditEvent | null = null;
 
-  /** Whether an audit event is a duplicate. Events must come sorted by time, and then with the most detailed audit level first. */
+  /** Events must come sorted by time, and then with the most detailed level first. */
   isRepeated(event: AuditEvent, times: string): boolean {
     if (times !== this.#times || this.#requests.size >= windowEventsMax) {
       if (this.#requests.size > 0) this.#requests.clear();
@@ -93,9 +89,9 @@ class Copies {
     return !this.#add(event);
   }
 
-  /** Remembers an audit event, and returns false if it is a duplicate. */
+  /** Returns false for a duplicate. */
   #add(event: AuditEvent): boolean {
-    // A request is identified by more than its audit ID, because a client can choose that ID with the `Audit-ID` header.
+    // The audit ID is not enough, because a client can choose it with the `Audit-ID` header.
     const [pod] = event.user.extra[podNameKey] ?? [];
     const key = JSON.stringify([event.auditID, event.stage, event.verb, objectKeyOf(event), pod]);
     const first = this.#requests.get(key) ?? { rank: rankOf(event), versions: new Set() };
@@ -106,7 +102,7 @@ class Copies {
   }
 }
 
-/** Returns a one-digit sort key that is lower for more detailed audit levels, so that the most detailed duplicate comes first. */
+/** One digit, which is lower for more detailed levels. */
 function rankOf(event: AuditEvent): number {
   return rankOfLevel(isAuditEventTruncated(event) ? 'Metadata' : event.level);
 }
@@ -116,9 +112,8 @@ function rankOfLevel(level: string): number {
 }
 
 /**
- * Encodes audit events as sortable lines of the form `TIMES RANK POSITION#NUMBER{JSON}`. So events sort by their timestamps, then by audit
- * level (RANK), then by their position in the input. NUMBER is the line number in the log, and is present only if the JSON has not been
- * parsed yet.
+ * Encodes events as sortable lines: `TIMES RANK POSITION#NUMBER{JSON}`. NUMBER is the line number in the log, and is present only if the
+ * JSON has not been parsed yet.
  */
 async function* linesOf(
   batches: AsyncIterable<readonly AuditEventOrUnparsedLine[]>,
@@ -140,14 +135,14 @@ async function* linesOf(
     });
 }
 
-/** A ConfigMap's data is removed, because it is large and may be confidential, and sorting may write the event to a temporary file. */
+/** A ConfigMap's data is large and may be confidential, and sorting may write it to a temporary file. */
 function withoutData(object: AuditRequestOrResponseBody | null): AuditRequestOrResponseBody | null {
   if (object === null) return null;
   const items = 'items' in object ? asList(object.items).filter(isObject).map(withoutData) : undefined;
   return { ...object, data: undefined, binaryData: undefined, items };
 }
 
-/** Keeps only what identifies a write to an object that is no lock. It may be a Secret, and sorting may write it to a temporary file. */
+/** An object that is no lock may be a Secret, and sorting may write it to a temporary file. */
 function withoutContent(object: AuditRequestOrResponseBody | null): AuditRequestOrResponseBody | null {
   if (object === null) return null;
   const { name, resourceVersion } = metadataOf(object);
@@ -159,7 +154,7 @@ function objectKeyOf({ objectRef, responseObject }: AuditEvent): string {
   return `${resource}/${namespace}/${name || asText(responseObject?.metadata?.name)}`;
 }
 
-/** Returns the `resourceVersion` that an audited write has stored. Zero for other events, and if the log lacks the response. */
+/** Zero unless the event is a write whose response was logged. */
 function versionOf({ verb, responseObject }: AuditEvent): ResourceVersion {
   return verb === 'create' || verb === 'update' || verb === 'patch'
     ? (readResourceVersion(responseObject) ?? 0)
@@ -171,13 +166,13 @@ interface Slot {
   version: ResourceVersion;
   readonly key: string;
   readonly atMs: number;
-  /** The preceding write to the same Kubernetes object, as long as that write is still buffered for reordering by `resourceVersion`. */
+  /** The preceding write to the same object, while that is still held back. */
   previous: Slot | undefined;
 }
 
 /** Holds audit events back briefly, and reorders the writes to each object by `resourceVersion`. Timestamps only suggest the order. */
 class VersionWindow {
-  /** The audit events that are held back for reordering, in a ring buffer, because removing the first item of a long array is slow. */
+  /** A ring buffer, because removing the first item of a long array is slow. */
   readonly #slots: (Slot | undefined)[] = [];
   #added = 0;
   #taken = 0;
@@ -212,7 +207,7 @@ class VersionWindow {
       if (slot === undefined || !(slot.atMs < beforeMs || this.#added - this.#taken > keptMax)) return;
       this.#slots[this.#taken % ringLength] = undefined;
       if (this.#newest.get(slot.key) === slot) this.#newest.delete(slot.key);
-      // The event leaves the buffer, so its `resourceVersion` is set to zero here, which keeps later writes from swapping places with it.
+      // Keeps later writes from swapping places with an event that has left.
       slot.version = 0;
       slot.previous = undefined;
       this.#onLeave(slot.event);

@@ -1,6 +1,6 @@
 /**
- * Reads from an audit log which pod made which API request, with which result, and whether that pod held a lock at the time. `lockwarden
- * diagnose` and `lockwarden fence suggest` use it. Events must come in time order, and the audit level Metadata is enough. It never throws.
+ * Reads from an audit log which pod made which request, with which result, and whether it held a lock then. Events must come in time order,
+ * and the level Metadata is enough. It never throws.
  */
 import { describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
@@ -21,33 +21,24 @@ import type { AuditEvent } from './audit-check.ts';
 import { isDryRun, isWriteVerb, lockKindOfAuditEvent } from './audit-event.ts';
 import { clientOfAuditEvent, AuditLogLockHistories } from './audit-history.ts';
 
-/**
- * LIMIT: each request is held back for this long in log time, before deciding whether its pod was the leader. The slowest common leaders
- * renew twice in that time, which shows who held the lock when the request was made.
- */
+/** LIMIT: the log time for which a request is held back. The slowest common leaders renew twice in it, which shows who held the lock. */
 const lookAheadMs = 60_000;
-/**
- * LIMIT: at most this many requests, about 10 MiB, are buffered until later renewals show which pod was the leader when they were made. In
- * a busier audit log, requests leave the buffer earlier.
- */
+/** LIMIT: about 10 MiB. In a busier log, requests are held back for less time. */
 const waitingMax = 20_000;
-/** LIMIT: as many pods and users are tracked as `lockwarden replay` tracks locks. For each, only the locks it wrote last are kept. */
+/** LIMIT: as many pods and users as `replay` tracks locks. Each keeps only the locks that it wrote last. */
 const [writersMax, locksMax] = [20_000, 32];
 
 export class AuditLogPodRequestReader {
   readonly #onRequest: (request: PodRequestInAuditLog, role: () => PodElectionRole) => void;
   readonly #history: AuditLogLockHistories;
-  /** The locks that each writer has written, keyed both by the ID of the writer's pod and by its user name. */
+  /** The locks that each writer has written, both by pod ID and by user name. */
   readonly #locks = new Map<string, Map<string, true>>();
-  /** Caches the object that pairs a leadership term with its pod. Callers keep it with many requests, so sharing it saves memory. */
+  /** Callers keep these objects with many requests, so sharing them saves memory. */
   readonly #podTerms = new WeakMap<LeadershipTerm, LeadershipTermOfPod | null>();
   readonly #fencedMs = new Map<string, number>();
   #waiting: PodRequestInAuditLog[] = [];
 
-  /**
-   * `onRequest` receives each API request in order. Its argument `role` tells whether the requesting pod was the leader at that time, and
-   * may be called only until `onRequest` returns.
-   */
+  /** `onRequest` gets the requests in order. `role` may be called only until it returns. */
   constructor(
     onRequest: (request: PodRequestInAuditLog, role: () => PodElectionRole) => void,
     history = new AuditLogLockHistories(),
@@ -64,13 +55,13 @@ export class AuditLogPodRequestReader {
     if (pod !== null) for (const { followed } of steps) this.#index([pod.id, user], followed.key);
     if (result === 'fenced') setInLruMap(this.#fencedMs, fenceKeyOf(request), doneMs, writersMax);
     this.#waiting.push(request);
-    // The buffered requests go to `onRequest` in batches, because removing the first item of a long array is slow.
+    // In batches, because removing the first item of a long array is slow.
     if (this.#waiting.length >= waitingMax) this.#pass(waitingMax / 4);
     else if (doneMs - (this.#waiting[0]?.doneMs ?? doneMs) > 1.25 * lookAheadMs)
       this.#pass(this.#waiting.findIndex((each) => doneMs - each.doneMs <= lookAheadMs));
   }
 
-  /** Call this at the end of the audit log, to pass the requests that are still held back to `onRequest`. */
+  /** Passes on the requests that are still held back. */
   end(): void {
     this.#pass(Infinity);
   }

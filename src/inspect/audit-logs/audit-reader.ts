@@ -19,42 +19,38 @@ import { repairedAuditEvent, repairAuditRequestFields } from './audit-repair.ts'
 import { validateAuditRequestFields, type AuditEvent, type UnvalidatedAuditEvent } from './audit-check.ts';
 
 /**
- * The audit annotation in which the API server records a failed ValidatingAdmissionPolicy, such as a fence.
+ * Where the API server records a failed ValidatingAdmissionPolicy, such as a fence.
  * SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/
  */
 const failureAnnotation = 'validation.policy.admission.k8s.io/validation_failure';
-/** LIMIT: `withoutObjects` counts writes for at most this many pairs of resource and audit level, because a level may be any text. */
+/** LIMIT: the keys of `withoutObjects`, because a level may be any text. */
 const levelsMax = 32;
-/** LIMIT: this many requests that violated a fence, a few megabytes, are remembered. Beyond that, duplicate events count twice. */
+/** LIMIT: a few megabytes. Beyond that, duplicate events count twice. */
 const fencedMax = 50_000;
 
-/** Counts the audit log lines that were read, skipped or damaged. The readers of all files share one instance. */
+/** The readers of all files share one instance. */
 export class AuditLogReadStatistics {
-  /** The number of audit log lines that were read. One line may hold several events. */
+  /** One line may hold several events. */
   lines = 0;
-  /** The skipped lines and events of the audit log, by reason. `cut` counts incomplete last lines, as in a log that is still growing. */
+  /** `cut` counts incomplete last lines, as in a log that is still growing. */
   readonly skipped = { other: 0, unfinished: 0, notEvents: 0, tooLong: 0, cut: 0, repeated: 0 };
-  /**
-   * Counts the audit events that the command needs but that a log export has made unusable, and says what is wrong with the first.
-   * `skipped.notEvents` includes them.
-   */
+  /** Needed events that an export has made unusable, and what is wrong with the first. `skipped.notEvents` includes them. */
   readonly damaged = { count: 0, why: '' };
-  /** The number of failed writes to Leases, ConfigMaps and Endpoints, by cause. */
+  /** Failed writes to Leases, ConfigMaps and Endpoints. */
   readonly failed = { conflict: 0, refusedByLockwarden: 0, refusedByOthers: 0 };
-  /** The number of writes by former leaders, to any resource, that a fence has rejected, warned about or audited. */
+  /** Writes to any resource that a fence has rejected, warned about or audited. */
   fenced = 0;
-  /** The number of writes to locks that were logged without a usable object, by resource and audit level. */
+  /** Writes to locks without a usable object, by resource and audit level. */
   readonly withoutObjects = new Map<string, number>();
-  /** Whether the audit log has entries in the format of Google Cloud Logging, which means that it comes from GKE. */
   isFromGke = false;
   readonly wrongFiles: string[] = [];
   readonly #fencedRequests = new Set<string>();
   #firstDamagedLine = Infinity;
-  /** The times of the log's earliest and latest event, in the API server's format, so that they can be compared as strings. */
+  /** In the API server's format, so that they compare as strings. */
   #firstTime = '';
   #lastTime = '';
 
-  /** The period that the audit log covers, skipped events included, in Unix milliseconds. Null if no event has a timestamp. */
+  /** Includes skipped events. Null if no event has a timestamp. */
   get span(): { readonly fromMs: number; readonly toMs: number } | null {
     if (this.#lastTime === '') return null;
     return { fromMs: Date.parse(this.#firstTime), toMs: Date.parse(this.#lastTime) };
@@ -65,17 +61,14 @@ export class AuditLogReadStatistics {
     if (time < this.#firstTime || this.#firstTime === '') this.#firstTime = time;
   }
 
-  /**
-   * Counts a request that violated a fence, once even if it was logged twice. Duplicates are detected here, because most such requests are
-   * not writes to locks, and are filtered out before the general removal of duplicates.
-   */
+  /** Drops duplicates itself, because most fenced requests are not writes to locks, and are filtered out before sorting. */
   addFenced({ auditID, requestReceivedTimestamp }: UnvalidatedAuditEvent): void {
     const request = JSON.stringify([auditID, requestReceivedTimestamp]);
     if (!this.#fencedRequests.has(request)) this.fenced += 1;
     if (this.#fencedRequests.size < fencedMax) this.#fencedRequests.add(request);
   }
 
-  /** Counts an unusable audit event. Lines are parsed out of order, so the line number decides which event's reason is reported. */
+  /** Lines are parsed out of order, so the line number decides which reason is reported. */
   addDamaged(why: string, lineNumber: number): void {
     this.damaged.count += 1;
     if (lineNumber >= this.#firstDamagedLine) return;
@@ -86,17 +79,14 @@ export class AuditLogReadStatistics {
 
 const hasEventMarks = (line: string): boolean => line.includes('audit.k8s.io/') && line.includes('auditID');
 
-/**
- * Extracts `stageTimestamp` from an audit log line without parsing its JSON. The real key is escaped with as many backslashes as the key
- * `auditID`, which tells it from the same text inside a value.
- */
+/** The real key is escaped with as many backslashes as `auditID`, which tells it from the same text inside a value. */
 function stageTimeIn(line: string): string | undefined {
   const quote = /auditID(\\*")/.exec(line)?.[1] ?? '"';
   const keyAt = line.lastIndexOf(`stageTimestamp${quote}`);
   return keyAt === -1 ? undefined : line.slice(keyAt, keyAt + 100).split(quote)[2];
 }
 
-/** Turns the lines or JSON objects of one audit log file into audit events, whichever export format the file has. */
+/** Reads one file, in any export format. */
 export class AuditLogFileReader {
   readonly format = new WrongFileFormatDetector('an audit log of an API server');
   readonly #counts: AuditLogReadStatistics;
@@ -110,8 +100,8 @@ export class AuditLogFileReader {
   }
 
   /**
-   * Returns the relevant audit events in a log line, with a fast path for lines in the API server's own format. On that path, irrelevant
-   * lines are only counted, and lines about Leases are returned unparsed, because sorting needs them as text anyway.
+   * Has a fast path for the API server's own format: irrelevant lines are only counted, and lines about Leases stay unparsed, because
+   * sorting needs them as text.
    */
   entriesIn(piece: LogLineOrJsonObject): readonly AuditEventOrUnparsedLine[] {
     if ('tooLong' in piece || !piece.complete || !this.format.hasRecords) return this.eventsIn(piece);
@@ -119,7 +109,7 @@ export class AuditLogFileReader {
     const outline = text.includes(fenceRejectionSuffix) ? null : scanAuditLineKeyFields(text);
     if (outline === null) return this.#eventsInText(text, true);
     const isWanted = this.#filter.matches(outline);
-    // Events about other resources than Leases are parsed here, to remove confidential content before sorting writes them to disk.
+    // Other resources are parsed now, to remove confidential content before sorting writes them to disk.
     if (isWanted && outline.resource !== 'leases') return this.#eventsInText(text, true);
     this.#counts.addTime(outline.stageTimestamp);
     if (!isWanted) return this.#skipLine('other');
@@ -127,14 +117,14 @@ export class AuditLogFileReader {
     return [new UnparsedAuditLine(text, outline, this.#counts.lines)];
   }
 
-  /** Parses a line or JSON object of an audit log, and returns the events that match the filter, in the API server's own format. */
+  /** The events that match the filter, in the API server's own format. */
   eventsIn(piece: LogLineOrJsonObject): readonly AuditEvent[] {
     if (!('tooLong' in piece)) return this.#eventsInText(piece.bytes.toString('utf8'), piece.complete);
     this.format.skippedLongLine();
     return this.#skipLine('tooLong');
   }
 
-  /** Parses the audit events in a log line that the caller has already counted. */
+  /** For a line that the caller has already counted. */
   eventsInLine(text: string, lineNumber: number, complete = true): readonly AuditEvent[] {
     const events = this.#parse(text);
     if (typeof events === 'string') {
@@ -174,8 +164,8 @@ export class AuditLogFileReader {
   }
 
   /**
-   * Whether binary data begins in this line of a text log, as when a compressed or UTF-16 file was appended. NUL bytes count only between
-   * other characters, because log rotation or a crash can leave a run of them at the edge of a line.
+   * As when a compressed or UTF-16 file was appended. NUL bytes count only between other characters, because rotation or a crash can leave
+   * them at the edge of a line.
    */
   #beginsBinaryPart(text: string): boolean {
     if (this.#hasBinaryPart || !this.format.hasRecords) return false;
@@ -221,7 +211,7 @@ export class AuditLogFileReader {
   }
 }
 
-/** A faster `flatMap` for lists that nearly always have one item, like the events of one audit log line. */
+/** A faster `flatMap` for lists that nearly always have one item. */
 function flatMapped<Item, Result>(
   items: readonly Item[],
   map: (item: Item) => readonly Result[],
@@ -237,16 +227,13 @@ function brokenLine(text: string): string {
   return `the JSON is cut off or was changed (audit ID \`${id}\`); export it again, or remove that line`;
 }
 
-/**
- * Whether an audited request violated a fence, according to the event's audit annotations. Finding the fence's message anywhere in the line
- * is not enough, because a controller may quote that message in an Event or a status condition.
- */
+/** Only the annotations count, because a controller may quote the fence's message in an Event or a condition. */
 function isFenced({ annotations = '' }: UnvalidatedAuditEvent): boolean {
   const text = JSON.stringify(annotations);
   return text.includes(failureAnnotation) && text.includes(fenceRejectionSuffix);
 }
 
-/** Returns the writes to locks in an audit event. If none can be checked, the reason is counted in `counts`. */
+/** If the event has no write that can be checked, counts the reason. */
 export function extractLockWritesAndCountSkips(
   event: AuditEvent,
   counts: AuditLogReadStatistics,

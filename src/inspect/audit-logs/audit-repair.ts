@@ -23,10 +23,7 @@ import {
 type Repair = (value: unknown) => unknown;
 type Repairs<T> = Partial<Record<keyof T, Repair>>;
 
-/**
- * Builds a function that applies the given repairs to the fields of an object, and first parses the object if it was stored as a JSON
- * string. The object is copied only if a field changes, because few audit events need repair.
- */
+/** First parses an object that was stored as a JSON string. Copies it only if a field changes, because few events need repair. */
 function fields<T>(repairs: Repairs<T>): Repair {
   const entries = Object.entries(repairs as Record<string, Repair>).map(([key, repair]) => ({ key, repair }));
   return (given) => {
@@ -60,8 +57,8 @@ const secondTime: Repair = (value) =>
   hasLength(value, 20) ? value : (parseTimestampInAnyFormat(value)?.text.replace(/\.\d+/, '') ?? value);
 
 /**
- * Restores label-style keys such as `k8s_io/name`, in which log shippers have replaced the dots with underscores for Elasticsearch. That is
- * safe because the prefix of such a key is a DNS name, which has no underscores.
+ * Restores keys such as `k8s_io/name`, whose dots were replaced for Elasticsearch. That is safe because the prefix is a DNS name, which has
+ * no underscores.
  */
 const prefixedKeys =
   (repair: Repair): Repair =>
@@ -111,12 +108,12 @@ const withContentRepaired = fields<AuditEvent>({
   annotations: prefixedKeys(text),
 }) as (event: UnvalidatedAuditEvent) => UnvalidatedAuditEvent;
 
-/** The Kubernetes audit levels that produce events, from the least detailed to the most. */
+/** From the least detailed to the most. */
 export const auditLevels: readonly string[] = ['Metadata', 'Request', 'RequestResponse'];
 
 /**
- * Repairs and validates the objects, annotations and timestamps of an exported audit event that has passed the filter. Both timestamps are
- * then in the API server's format. If the event is unusable, returns the reason as text instead.
+ * Repairs and validates the rest of an event that has passed the filter, and puts its timestamps into the API server's format. If it is
+ * unusable, returns the reason.
  */
 export function repairedAuditEvent(
   given: UnvalidatedAuditEvent,
@@ -143,15 +140,15 @@ export function repairedAuditEvent(
   return { ...event, level, requestReceivedTimestamp: arrived.text, stageTimestamp };
 }
 
-/** Infers an event's audit level from its objects, because log shippers may overwrite `level` with their own severity. */
+/** Log shippers may overwrite `level` with their own severity. */
 function levelOf({ requestObject, responseObject }: AuditEvent): string {
   if (responseObject !== null) return 'RequestResponse';
   return requestObject !== null ? 'Request' : 'Metadata';
 }
 
 /**
- * Whether an audited write to a lock has its objects only as truncated JSON strings, which makes the event unusable. Truncated pods and
- * ordinary ConfigMaps do not count: they are common, and cannot hide a theft.
+ * Whether a write to a lock has its objects only as truncated JSON strings. Truncated pods and ordinary ConfigMaps are common, and cannot
+ * hide a theft.
  */
 function hasOnlyCutObjects(given: UnvalidatedAuditEvent, event: AuditEvent): boolean {
   const keys = ['requestObject', 'responseObject'] as const;
@@ -163,13 +160,10 @@ function hasOnlyCutObjects(given: UnvalidatedAuditEvent, event: AuditEvent): boo
   return isCut && isAuditEventOfLockWrite(event);
 }
 
-/**
- * LIMIT: an audit timestamp that differs from the managedFields times by more than this is taken to be in another time zone. The value is
- * less than any zone's offset from UTC, and more than any request takes.
- */
+/** LIMIT: less than any time zone's offset from UTC, and more than any request takes. */
 const zoneMsMin = 10 * 60_000;
 
-/** Whether an audit timestamp without a time zone must be local time, because it is far from all managedFields times, which are UTC. */
+/** A timestamp without a zone must be local time if it is far from all managedFields times, which are UTC. */
 function contradictsStamps(event: AuditEvent, time: string): boolean {
   const [sent, stored] = [metadataOf(event.requestObject), metadataOf(event.responseObject)];
   const [before, after] = [asText(sent.resourceVersion), asText(stored.resourceVersion)];

@@ -15,12 +15,12 @@ import type { AuditEvent } from './audit-check.ts';
 import { lockKindOfAuditEvent, extractLockWritesFromAuditEvent } from './audit-event.ts';
 import { clientOfAuditEvent, AuditLogLockHistories, apiServerLatencyOfStageMs } from './audit-history.ts';
 
-/** LIMIT: missing writes are noted for at most this many locks, as many as `lockwarden replay` tracks. */
+/** LIMIT: as many locks as `replay` tracks. */
 const locksMax = 20_000;
 
 export class AuditLogDiagnosisCollector {
   readonly locks: AuditLogEvidenceCollector;
-  /** The names of the locks for which the audit log lacks some writes, for example those that went to another API server. */
+  /** The locks of which the log lacks some writes, such as those that went to another API server. */
   readonly incomplete = new Set<string>();
   readonly #history: AuditLogLockHistories;
   #lastMs = 0;
@@ -42,14 +42,14 @@ export class AuditLogDiagnosisCollector {
     else if (typeof extractLockWritesFromAuditEvent(event) !== 'string') this.#wrote(event, doneMs);
   }
 
-  /** Returns the evidence on why leaders lost their locks. Call it at the log's end; `endMs` is the time of its last event of any kind. */
+  /** Call it at the log's end. `endMs` is the time of its last event of any kind. */
   evidence(endMs = 0): DiagnosisEvidence {
     return this.locks.evidence(Math.max(this.#lastMs, endMs));
   }
 
   #wrote(event: AuditEvent, doneMs: number): void {
     const steps = this.#history.read(event);
-    // The Leases of nodes and API servers are no elections, but writes to them still show that the API server worked at that time.
+    // The Leases of nodes and API servers are no elections, but show that the API server worked then.
     if (steps.length > 0 || lockKindOfAuditEvent(event) === 'Lease')
       this.locks.stored(timesOf(event, doneMs));
     for (const { followed, write } of steps) {

@@ -1,7 +1,4 @@
-/**
- * Checks whether each API server calls lockwarden's webhook, by trying to steal a test Lease (the canary) in dry runs on several new
- * connections. Also says whether the results mean that thefts can pass.
- */
+/** Checks whether each API server calls the webhook, by trying to steal the canary on several new connections. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import { canaryTakeoverIdentities } from '../../core/canary.ts';
@@ -18,9 +15,8 @@ import type { ApiServerHealthReport } from '../../webhook/heartbeat/server-repor
 import { describeFailedWebhookCall } from './failed-call.ts';
 
 /**
- * A fault that affects some of the cluster's API servers. Thefts pass if one does not call the webhook (`Uncalled`) or their clocks differ
- * (`ClocksDiffer`). It is unknown whether thefts pass if a replica's watch of Leases lags (`StaleView`) or not every server was seen to
- * call the webhook (`Unproven`).
+ * Thefts pass if an API server does not call the webhook (`Uncalled`), or the clocks differ. Whether they pass is unknown if a replica's
+ * watch lags (`StaleView`), or not every server was seen to call (`Unproven`).
  */
 export interface ApiServerFault {
   readonly kind: 'Uncalled' | 'ClocksDiffer' | 'StaleView' | 'Unproven';
@@ -28,20 +24,19 @@ export interface ApiServerFault {
 }
 
 /**
- * LIMIT: the command opens this many connections to reach every API server. A load balancer that chooses at random then misses a given one
- * of two servers once in 256 times. lockwarden's replicas search for longer.
+ * LIMIT: with this many, a load balancer that chooses at random misses a given one of two servers once in 256 times. Replicas search for
+ * longer.
  */
 const connections = 8;
 
 /**
- * The result of the command's check whether each API server calls the webhook: a report per server, or one of these values.
- * - `uncalled`: the webhook call failed on every connection.
+ * - `uncalled`: the call failed on every connection.
  * - `intermittent`: calls fail now and then regardless of the server, as when a replica hangs.
  * - Null: no result, as for a user who may not make the dry runs.
  */
 export type ApiServerWebhookCallResult = ApiServerHealthReport | 'uncalled' | 'intermittent' | null;
 
-/** Sends dry-run thefts of a test Lease on new connections, to see which API servers call the webhook. Throws no KubeError. */
+/** Throws no KubeError. */
 export async function checkApiServersCallWebhook(
   client: KubeClient,
   namespace: string,
@@ -92,12 +87,11 @@ async function ask(connection: ApiServerProbeConnection, attempt: CanaryLeaseThe
   const { name, offsetMs } = await connection.meet();
   if (name === null || offsetMs === null) return [];
   const first = await connection.probe(attempt);
-  // Retry a failed webhook call once, because a single call may have gone to a replica that has just stopped.
+  // A single call may have gone to a replica that has just stopped.
   const { outcome } = isFailedWebhookCall(first.outcome) ? await connection.probe(attempt) : first;
   return [{ connection, name, offsetMs, outcome }];
 }
 
-/** The worst fault in a report about the API servers. Null if it shows none, or if there is no report. Pure. */
 export function worstApiServerFaultOf(report: ApiServerHealthReport | null): ApiServerFault | null {
   if (report === null) return null;
   const { count, proven, uncalled, clockSkewMs, isViewStale } = report;

@@ -1,7 +1,4 @@
-/**
- * Turns the data read from a cluster into what all commands show: one table row per lock, the cluster's problems, and whether its locks are
- * protected against theft. Pure.
- */
+/** Turns a snapshot into what all commands show: the rows of the locks, the cluster's problems, and whether it is protected. Pure. */
 import { formatTimeSpan } from '../../core/span.ts';
 import type { ProtectionCounts } from '../../features/protection/protection.ts';
 import { countWithNoun } from '../../text/print/words.ts';
@@ -20,30 +17,24 @@ import type { ClusterSnapshot } from './snapshot.ts';
 import { countLocksByProtection, type LockCountsByProtection } from './survey.ts';
 
 export interface ProtectionVerdict extends LockCountsByProtection {
-  /**
-   * Whether the cluster is protected. `yes` only if every theft of every election lock is rejected, apart from locks that are excluded on
-   * purpose or have no lease duration.
-   */
+  /** `yes` only if every theft of every election lock is rejected, apart from locks that are excluded on purpose or have no duration. */
   readonly answer: IsProtectedAnswer;
   readonly sentence: string;
-  /** False if the protection of some lock is uncertain, because an object that it depends on could not be read. */
+  /** False if some lock's protection depends on an object that could not be read. */
   readonly isCertain: boolean;
-  /**
-   * Whether lockwarden's installation and policies let no theft pass. A single lock may still be open to theft because of the way its
-   * holder writes it.
-   */
+  /** The installation and policies let no theft pass. A single lock may still be open to theft by the way its holder writes it. */
   readonly isEnforced: boolean;
-  /** The change that would make lockwarden reject thefts by default. Null unless lockwarden runs and its default is known to be milder. */
+  /** How to reject thefts by default. Null unless lockwarden runs and its default is known to be milder. */
   readonly remedy: string | null;
 }
 
 export interface ClusterAssessment {
   readonly rows: readonly LockRow[];
   readonly lockedOut: readonly LockWithRejectedCandidates[];
-  /** The problems of the cluster, the worst first. */
+  /** The worst first. */
   readonly causes: readonly ClusterProblem[];
   readonly verdict: ProtectionVerdict;
-  /** The first line of `lockwarden status`: whether the cluster is protected, then the worst problem that is not about theft. */
+  /** The first line of `status`: whether the cluster is protected, then the worst problem that is not about theft. */
   readonly headline: string;
   readonly tone: 'good' | 'doubtful' | 'bad';
   readonly next: string;
@@ -83,7 +74,7 @@ export function assessCluster(
     lockedOut: evidence.lockedOut,
     causes,
     verdict,
-    // If lockwarden's rejections leave a lock without a leader, the headline says only that, so that nothing distracts from it.
+    // Nothing may distract from a lock that lockwarden leaves without a leader.
     headline: [notable?.kind === 'LockedOut' ? null : answer, notable?.headline]
       .filter((each) => each != null)
       .join(' '),
@@ -94,10 +85,7 @@ export function assessCluster(
 
 const graveKinds = ['LockedOut', 'Terminating', 'SharedIdentity'] as const;
 
-/**
- * The first line of `lockwarden status` for a protected cluster. It counts the unprotected locks and those with problems, so that the lines
- * below do not contradict it.
- */
+/** Counts the unprotected locks and those with problems, so that the lines below it in `status` do not contradict it. */
 function protectedSentence(
   { snapshot, survey, rows }: ClusterProblemInputs,
   notable: ClusterProblem | undefined,
@@ -117,7 +105,7 @@ function protectedSentence(
     .join(' ');
 }
 
-/** A caveat to print after the number of protected locks if a problem puts the protection of all locks in doubt, or else ''. */
+/** Follows the number of protected locks. */
 export function protectedLockCountCaveat(
   causes: readonly ClusterProblem[],
   counts: ProtectionCounts,
@@ -127,15 +115,12 @@ export function protectedLockCountCaveat(
     : '';
 }
 
-/** The worst problem of the cluster that lets no theft pass, but still belongs in the first line of `lockwarden status`. */
+/** Lets no theft pass, but still belongs in the first line of `status`. */
 export function worstNonTheftProblem(causes: readonly ClusterProblem[]): ClusterProblem | undefined {
   return causes.find(({ answer, headline }) => answer === null && headline !== null);
 }
 
-/**
- * The worst problem of the cluster that weakens the protection of all locks, or null. Problems of single locks are skipped, because
- * commands show them with each lock.
- */
+/** Skips the problems of single locks, because commands show them with each lock. */
 export function worstProblemAffectingAllLocks(causes: readonly ClusterProblem[]): ClusterProblem | null {
   return (
     causes.find(({ answer, kind }) => answer !== null && kind !== 'MildDefault' && kind !== 'Exposed') ?? null

@@ -47,17 +47,17 @@ export const protectionAnswerLabels: Readonly<Record<IsProtectedAnswer, string>>
 
 export interface ClusterProblem {
   readonly kind: keyof typeof ranking;
-  /** Whether the cluster is protected against theft if this is its worst problem. Null if the problem lets no theft pass. */
+  /** Whether the cluster is protected if this is its worst problem. Null if it lets no theft pass. */
   readonly answer: Exclude<IsProtectedAnswer, 'yes'> | null;
-  /** The sentence about this problem in the first line of a command's output. Null if the problem is too minor for that. */
+  /** For the first line of the output. Null if the problem is too minor for that. */
   readonly headline: string | null;
-  /** The details of the problem, as a clause for use in a sentence. */
+  /** A clause. */
   readonly why: string;
-  /** A sentence that tells the user what to do about the problem. */
+  /** A sentence. */
   readonly remedy: string;
-  /** When `lockwarden status` exits with code 1 because of this problem: always, only with --enforcing, or never. */
+  /** When it makes `status` exit with 1: always, only with --enforcing, or never. */
   readonly fails: 'always' | 'enforcing' | 'never';
-  /** The text that `status --wait` prints after "waiting for" while this problem lasts. Absent if it does not wait for it. */
+  /** What `status --wait` prints after "waiting for". Absent if it does not wait. */
   readonly awaited?: string;
 }
 
@@ -66,19 +66,13 @@ export interface ClusterProblemInputs {
   readonly rows: readonly LockRow[];
   readonly survey: LockCountsByProtection;
   readonly lockedOut: readonly LockWithRejectedCandidates[];
-  /**
-   * Whether lockwarden's certificates have a problem. Always false for commands other than `lockwarden status`, because they do not read
-   * the certificates.
-   */
+  /** Only `status` reads the certificates, so this is false for other commands. */
   readonly hasCertificateFindings: boolean;
 }
 
 type Found = (Pick<ClusterProblem, 'remedy'> & Partial<Omit<ClusterProblem, 'kind'>>) | null;
 
-/**
- * One check for each kind of cluster problem, the worst first. A problem that explains others comes before them, so that the user gets its
- * advice instead of theirs.
- */
+/** The worst first. A problem that explains others comes before them, so that the user gets its advice. */
 const ranking = {
   LockedOut: rejectedCandidatesProblem,
   Terminating: terminating,
@@ -141,7 +135,7 @@ export function rejectedCandidatesProblem({
   };
 }
 
-/** Reports that lockwarden's namespace is being deleted. Replicas can create nothing there, and nobody can stop the deletion. */
+/** Replicas can create nothing in a namespace that is being deleted, and nobody can stop the deletion. */
 function terminating({ snapshot: { objects, own } }: ClusterProblemInputs): Found {
   if (
     foundObjectOrNull(objects.namespaceObject)?.status?.phase !== 'Terminating' ||
@@ -201,7 +195,7 @@ function notCalled(evidence: ClusterProblemInputs): Found {
         }),
     why,
     fails: 'always',
-    // `status --wait` does not wait if RBAC has denied a read, because waiting will not grant the permission.
+    // Waiting will not grant a permission.
     ...((kind !== 'Unread' || doubt?.kind !== 'Denied') && { awaited: awaited + firstFailure(failures) }),
   };
 }
@@ -287,10 +281,7 @@ function serverLetsPass({ snapshot }: ClusterProblemInputs): Found {
   return { ...words, why: gap.why, fails: 'always' };
 }
 
-/**
- * Reports a lock that several pods hold under the same identity. Protection against theft does not prevent that split brain, so the first
- * line of `status` must not look as if all were well.
- */
+/** Protection against theft does not prevent this split brain, so `status` must not look as if all were well. */
 function sharedIdentity({ snapshot, rows }: ClusterProblemInputs): Found {
   const [first, ...others] = rows.filter(({ findings }) =>
     findings.some(({ code }) => code === 'shared-identity'),
@@ -325,7 +316,7 @@ function unread({ snapshot }: ClusterProblemInputs): Found {
   return { ...words, why: `an API server asks lockwarden, but ${doubt.why}`, fails: 'enforcing' };
 }
 
-/** Reports that the pods of holders could not be read. `status --enforcing` still passes, because the settings are known. */
+/** `status --enforcing` still passes, because the settings are known. */
 function holdersUnread({ snapshot, rows }: ClusterProblemInputs): Found {
   if (!isEnforcementStateKnown(snapshot) || rows.every(({ protection }) => protection !== null)) return null;
   const error = snapshot.context.limits.find(
@@ -357,7 +348,7 @@ function mildDefault({ snapshot, survey }: ClusterProblemInputs): Found {
   };
 }
 
-/** Says how to make lockwarden reject thefts by default. Null unless it runs, and its default is known to be milder. */
+/** Null unless lockwarden runs, and its default is known to be milder. */
 export function howToEnforceByDefault(
   { own, context, ownNamespace }: ClusterSnapshot,
   { byDefault }: LockCountsByProtection,
@@ -375,8 +366,7 @@ export function howToEnforceByDefault(
   if (inSource !== null) return printable(inSource);
   if (store.labelsOf(ownNamespace)[enforcementLabel] === undefined)
     return 'start the replicas without --enforcement (the Helm value auditOnly)';
-  // Print the command that removes the namespace's enforcement label, because a label that was set by hand survives applying other
-  // manifests.
+  // A label that was set by hand survives applying other manifests.
   return `kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
 }
 
@@ -410,16 +400,13 @@ function serverInDoubt({ snapshot }: ClusterProblemInputs, kind: 'StaleView' | '
   };
 }
 
-/**
- * Reports that the webhook answers, but no replica renews the heartbeat Lease. The stand-in takes that for an outage, and stays active
- * until the Lease is renewed.
- */
+/** The webhook answers, but no replica renews the heartbeat. The stand-in takes that for an outage. */
 function noHeartbeat({ snapshot }: ClusterProblemInputs): Found {
   const { obstacle, standIn, servers, failures, lastProof } = snapshot.own;
-  // A replica that is shutting down releases the heartbeat Lease, but answers admission requests for a few more seconds.
+  // A replica that shuts down releases the heartbeat, but answers for a few more seconds.
   const isReleased = lastProof?.replica === '';
-  // Do not report the heartbeat Lease as unrenewed if an API server skips the webhook, or has a different clock: those problems have their
-  // own reports. Replicas then release the Lease on purpose, or its renew time comes from another clock.
+  // API servers that skip the webhook or have different clocks are reported by themselves. Replicas then release the heartbeat on purpose,
+  // or its time comes from another clock.
   if (
     obstacle !== null ||
     faultLetsTheftsPass(worstApiServerFaultOf(servers)) ||
@@ -445,8 +432,7 @@ function exposed({ survey }: ClusterProblemInputs): Found {
   const stealable = [...new Set(survey.exposed.flatMap(({ locks }) => locks))];
   const [first] = stealable;
   if (first === undefined) return null;
-  // A lock that can be stolen because of the way its holder writes does not fail `status --enforcing`, because no setting of lockwarden
-  // would help.
+  // No setting helps against the way a holder writes, so that does not fail `status --enforcing`.
   const isByHolders = survey.exposed.every(({ cause }) => gapCausesInLockOrHolder.includes(cause));
   const clause = `${countWithNoun(stealable.length, 'lock')} can be stolen`;
   return {
@@ -457,23 +443,17 @@ function exposed({ survey }: ClusterProblemInputs): Found {
   };
 }
 
-/**
- * LIMIT: after a theft that never reached the webhook, the cluster counts as only partly protected for this long, so that the person on
- * call sees it.
- */
+/** LIMIT: after a bypass, the cluster counts as partly protected for this long, so that the person on call sees it. */
 const distrustMs = 600_000;
 
-/** The past hour's writes that ended an unexpired lease although no lockwarden replica had allowed them. Newest first. */
+/** The past hour's writes that ended an unexpired lease although no replica had allowed them. Newest first. */
 export function recentWebhookBypassesIn({
   objects: { bypasses, nowMs },
 }: ClusterSnapshot): readonly WriteThatBypassedWebhook[] {
   return bypasses.kind === 'found' ? recentWebhookBypasses(bypasses.object, nowMs) : [];
 }
 
-/**
- * Reports a write to a lock that bypassed lockwarden's webhook. Such a write outweighs successful test calls of the webhook, which may go
- * through another API server.
- */
+/** A bypass outweighs the canary's proofs, which may go through another API server. */
 function bypassed({ snapshot }: ClusterProblemInputs): Found {
   const [last] = recentWebhookBypassesIn(snapshot);
   if (last === undefined) return null;
@@ -493,8 +473,7 @@ function bypassesUnread({
 }
 
 /**
- * Reports an API server whose admission policies see an outdated cache of Leases, which breaks the stand-in and fences. The webhook still
- * rejects every theft, so the cluster stays protected, and the exit code is unchanged.
+ * An outdated cache of Leases breaks the stand-in and fences. The webhook still rejects every theft, so the answer and the exit code stay.
  */
 function frozenView({ snapshot: { own, objects } }: ClusterProblemInputs): Found {
   if (own.standIn !== 'Frozen' && own.standIn !== 'Stuck') return null;
@@ -512,7 +491,7 @@ function frozenView({ snapshot: { own, objects } }: ClusterProblemInputs): Found
   };
 }
 
-/** Advice on the most urgent minor problem, such as an invalid policy, for a cluster that has no worse one. */
+/** Advice on the most urgent minor problem. */
 function chore({ snapshot, rows, survey, hasCertificateFindings }: ClusterProblemInputs): Found {
   const { own, context, ownNamespace } = snapshot;
   const [policy] = invalidPoliciesIn(context.policies);

@@ -8,27 +8,21 @@ import { oneSecondIntervalFrom, serverMs, type Interval } from '../../core/time.
 import { readApiServerReportAnnotation } from '../../webhook/heartbeat/server-report.ts';
 import type { LockHistoryStore } from '../locks/lock-store.ts';
 
-/**
- * The range of times that the clocks of all API servers may show while the command's API server shows `own`. Null unless lockwarden's
- * replicas have reported that the clocks differ. Pure.
- */
+/** The times that all API servers may show while the command's shows `own`. Null unless replicas report that the clocks differ. */
 function allClocks(heartbeat: Lease | null, own: Interval): Interval | null {
   const report = readApiServerReportAnnotation(heartbeat, own.min);
   if (report?.clockSkewMs == null) return null;
   const skewMs = report.clockSkewMs.max;
-  // The timestamp of the replicas' report on clock skew comes from the slowest API server's clock, so no clock shows an earlier time.
+  // The report is dated by the slowest clock, so no clock shows an earlier time.
   return { min: Math.min(own.min, Math.max(own.min - skewMs, report.atMs)), max: own.max + skewMs };
 }
 
-/**
- * The time on the slowest API server's clock while the command's API server shows `ownMs`. lockwarden's replicas use the slowest clock for
- * the timestamps of their status reports.
- */
+/** Replicas date their reports by the slowest clock. `ownMs` is the time of the command's API server. */
 export function slowestApiServerTimeMs(heartbeat: Lease | null, ownMs: number): number {
   return allClocks(heartbeat, { min: ownMs, max: ownMs })?.min ?? ownMs;
 }
 
-/** Tells the lock store how far the API servers' clocks differ, because a fast clock would make healthy locks look expired. */
+/** Without the skew, a fast clock would make healthy locks look expired. */
 export function recordApiServerClockSkew(
   locks: LockHistoryStore,
   heartbeat: Lease | null,

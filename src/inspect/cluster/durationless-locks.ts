@@ -24,42 +24,37 @@ import { countWithNoun } from '../../text/print/words.ts';
 import { forEachListedObject, type ClientAndNamespaces } from './read.ts';
 import type { BestEffortClusterReader } from './reading.ts';
 
-/** The inputs, besides the lock object, for checking whether the holder of a lock without a lease duration still runs. */
 interface DurationlessLockInputs {
-  /** The pod that lockwarden's replicas saw acquire this Lease, or null. */
+  /** The pod that replicas saw acquire the lock. */
   holderPodOf(lock: LockRef): PodRef | null;
-  /** The API server's current time, in Unix milliseconds. */
+  /** The API server's time. */
   readonly nowMs: number;
 }
 
 interface Candidate {
   readonly lock: LockRef;
-  /** The object that may be a lock. A ConfigMap has only its metadata here until it has been fetched in full (`isWhole`). */
+  /** Of a ConfigMap only the metadata, until `isWhole`. */
   readonly object: LockObject;
   readonly isWhole: boolean;
 }
 
-/** LIMIT: at most this many locks without a lease duration are checked, because each takes up to two small requests. */
+/** LIMIT: each lock takes up to two small requests. */
 const locksMax = 200;
-/**
- * LIMIT: the pods of at most this many holders are read for one lock. A ConfigMap may hold several elections, one for each singleton of an
- * application.
- */
+/** LIMIT: for one lock. A ConfigMap may hold several elections, one for each singleton of an application. */
 const holdersMax = 20;
 /**
- * LIMIT: the holder of a Lease without a duration is reported as gone only if its pod has ended and the Lease was not written for this
- * long, because a new pod may continue under the same identity, which can be a network address. This is more than twice the usual interval
- * between the renewals of Apache Pekko, which uses such Leases.
+ * LIMIT: a holder whose pod has ended counts as gone only if its Lease was not written for this long, because a new pod may continue under
+ * the same identity, such as a network address. This is more than twice the usual renewal interval of Apache Pekko, which uses such Leases.
  */
 const quietMs = 30_000;
 
 export class DurationlessLockCollector {
   readonly #candidates = new Map<string, Candidate>();
-  /** The possible locks seen since the last complete list of their kind. After the next list, all others count as deleted. */
+  /** Seen since the last complete list of their kind. After the next list, all others count as deleted. */
   readonly #seen = new Set<string>();
   #found: ReadonlyMap<string, DurationlessLock> = new Map();
 
-  /** Remembers a listed or watched object if it may be a lock without a lease duration. ConfigMaps arrive as metadata only. */
+  /** ConfigMaps arrive as metadata only. */
   saw(lock: LockRef, object: LockObject, isWhole = !hasRecordInAnnotation(lock.kind)): void {
     if (mayBeDurationlessLock(lock.kind, object)) {
       this.#candidates.set(describeLock(lock), { lock, object, isWhole });
@@ -72,21 +67,18 @@ export class DurationlessLockCollector {
     this.#seen.delete(describeLock(lock));
   }
 
-  /** Call this when a list of one kind is complete. It forgets the known locks of that kind that the list did not contain. */
+  /** Forgets the locks that a complete list did not contain. */
   listed(kind: LockKind): void {
     for (const [key, { lock }] of this.#candidates)
       if (lock.kind === kind && !this.#seen.delete(key)) this.gone(lock);
   }
 
-  /** The locks without a lease duration, as of the last call of `read`, keyed by `KIND/NAMESPACE/NAME`. */
+  /** As of the last `read`, by `KIND/NAMESPACE/NAME`. */
   get found(): ReadonlyMap<string, DurationlessLock> {
     return this.#found;
   }
 
-  /**
-   * Reads the data of the collected locks that have no lease duration, and the pods of their holders. A failed request only causes a
-   * warning, so that ordinary locks are still shown.
-   */
+  /** A failed request only causes a warning, so that ordinary locks are still shown. */
   async read(reading: BestEffortClusterReader, context: DurationlessLockInputs): Promise<void> {
     const found = new Map<string, DurationlessLock>();
     const candidates = [...this.#candidates];
@@ -116,7 +108,7 @@ export class DurationlessLockCollector {
     if (beyond > 0) reading.note(tooMany);
   }
 
-  /** Fetches a lock's whole object by a list filtered by name, because the user has the permission `list`, but may lack `get`. */
+  /** Lists by name, because the user may lack the permission `get`. */
   async #whole({ client }: ClientAndNamespaces, candidate: Candidate): Promise<LockObject | null> {
     const { lock, object, isWhole } = candidate;
     if (isWhole) return object;
@@ -124,7 +116,7 @@ export class DurationlessLockCollector {
     const listed: LockObject[] = [];
     await forEachListedObject(client, resource, (each) => listed.push(each.object));
     const [whole = null] = listed;
-    // Keep the fetched object only if the watch has not delivered a newer version during the request.
+    // The watch may have delivered a newer version during the request.
     if (whole !== null && this.#candidates.get(describeLock(lock)) === candidate)
       this.#candidates.set(describeLock(lock), { lock, object: whole, isWhole: true });
     return whole;
@@ -132,7 +124,7 @@ export class DurationlessLockCollector {
 }
 
 interface Unread extends HolderWithPodState {
-  /** The uid of the holder's pod. Null if the lock names the pod, so that any pod of that name counts as the holder. */
+  /** Null if the lock names the pod, so that any pod of that name counts as the holder. */
   readonly uid: string | null;
 }
 
@@ -145,7 +137,7 @@ function withPod(holder: DurationlessLockHolder, { namespace }: LockRef, judged:
   return { ...unread, pod, uid: judged.uid };
 }
 
-/** Reads the pod of a lock's holder, and adds whether the pod still runs or how it has ended. @throws KubeError */
+/** @throws KubeError */
 async function withEnd(
   { client }: ClientAndNamespaces,
   holder: Unread,

@@ -1,7 +1,4 @@
-/**
- * Reads a cluster's ValidatingAdmissionPolicies, and the Leases, pods and namespaces from which `lockwarden explain` and `lockwarden fence
- * prove` find the weaknesses of a fence.
- */
+/** Reads the objects from which `explain` and `fence prove` find the weaknesses of a fence. */
 import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../kube-client/objects.ts';
 import {
   admissionPolicies,
@@ -33,7 +30,7 @@ interface AdmissionPolicies {
   readonly bindings: readonly AdmissionPolicyBinding[];
 }
 
-/** Lists the ValidatingAdmissionPolicies and their bindings. Null if the user may not list them. @throws KubeError */
+/** Null if the user may not list them. @throws KubeError */
 export async function readAdmissionPolicies(
   client: KubeClient,
   limits: { readonly timeoutMs?: number } = {},
@@ -45,12 +42,7 @@ export async function readAdmissionPolicies(
   return policies && bindings && { policies, bindings };
 }
 
-/**
- * Reads what is needed to find the weaknesses of a Lease's fence: the holder's pod, and the live Leases of the namespace. `unread` has a
- * message for each check that the user's permissions prevent.
- *
- * @throws KubeError
- */
+/** `unread` has a message for each check that the user's permissions prevent. @throws KubeError */
 export async function readLeaseInfoForFenceCheck(
   client: KubeClient,
   lock: LockRef,
@@ -85,12 +77,12 @@ export async function readLeaseInfoForFenceCheck(
   };
 }
 
-/** Finds out which of the namespaces that the fences list under `writes` do not exist. @throws KubeError */
+/** @throws KubeError */
 export async function findMissingFenceNamespaces(
   client: KubeClient,
   fences: readonly LockFence[],
 ): Promise<{ readonly lacksNamespace: (name: string) => boolean; readonly unread: readonly string[] }> {
-  // A fence's own namespace needs no check: the fence's lock is in it, so it exists.
+  // A fence's own namespace exists, because its lock is in it.
   const names = fences.flatMap(({ namespace, writes }) =>
     writes.flatMap((entry) => entry.namespaces?.filter((name) => name !== namespace) ?? []),
   );
@@ -105,12 +97,11 @@ export async function findMissingFenceNamespaces(
   return { lacksNamespace: (name) => missing.has(name), unread };
 }
 
-/** Maps each lock to its fences, such as `lockfence/team/operator (Deny)`. @throws KubeError */
+/** The values look like `lockfence/team/operator (Deny)`. @throws KubeError */
 export async function readFenceNamesByLock(
   client: KubeClient,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  // List all ValidatingAdmissionPolicyBindings instead of selecting the fences' by label, because a kustomization may have replaced the
-  // labels.
+  // Not selected by label, because a kustomization may have replaced the labels.
   const bindings = await listWithoutPaging(client, admissionPolicyBindings).catch(
     nullOnErrorKind('not-found'),
   );
@@ -121,7 +112,7 @@ export async function readFenceNamesByLock(
     const lock = describeLock({ kind: 'Lease', namespace, name });
     const fenceName = spec.policyName.replace(fencePolicyNamePrefix, '').replace('.', '/');
     const fence = `lockfence/${fenceName} (${String(spec.validationActions?.[0])})`;
-    // A fence may have several ValidatingAdmissionPolicyBindings, but is listed only once.
+    // A fence may have several bindings.
     fences.set(lock, [...new Set([...(fences.get(lock) ?? []), fence])]);
   }
   return fences;

@@ -1,7 +1,4 @@
-/**
- * Reads the Kubernetes objects that show lockwarden's health: whether API servers call the webhook, whether lockwarden is suspended,
- * whether its replicas work, and whether the stand-in is installed. All writes here are dry runs or access reviews.
- */
+/** Reads the objects that show lockwarden's health. All writes here are dry runs or access reviews. */
 import { configMaps, namespaces, subjectAccessReviews } from '../../kube-client/resources.ts';
 import { create, get } from '../../kube-client/requests.ts';
 import type { KubeClient, KubeRequest } from '../../kube-client/client.ts';
@@ -43,41 +40,32 @@ import { resultOrKubeError } from './read.ts';
 import type { BestEffortClusterReader } from './reading.ts';
 
 export interface LockwardenHealthObjects {
-  /** The namespace in which the command expects lockwarden to be installed. */
+  /** Where the command expects lockwarden to be installed. */
   readonly namespace: string;
-  /** The API server's time after the last of lockwarden's objects was read, in Unix milliseconds. */
+  /** The API server's time after the last read. */
   readonly nowMs: number;
   readonly namespaceObject: ObjectReadResult<Namespace>;
   readonly configuration: ObjectReadResult<WebhookConfiguration>;
   readonly suspension: ObjectReadResult<RoleBinding>;
   readonly standIn: readonly ObjectReadResult<AdmissionObject>[];
-  /**
-   * The three ConfigMaps in which lockwarden's replicas report their own status, the candidates that they keep rejecting, and the writes
-   * that bypassed the webhook.
-   */
+  /** The ConfigMap in which replicas report their status. */
   readonly roster: ObjectReadResult<ConfigMap>;
   readonly lockouts: ObjectReadResult<ConfigMap>;
   readonly bypasses: ObjectReadResult<ConfigMap>;
   readonly heartbeat: ObjectReadResult<Lease>;
   readonly installations: InstallationConflict | null;
-  /**
-   * The result of the command's own dry-run theft of lockwarden's test Lease, which shows whether the webhook is called, and the warnings
-   * in the response. Null if the user may not make that dry run.
-   */
+  /** The result of the command's own theft of the canary. Null if the user may not make that dry run. */
   readonly canary: 'proven' | CanaryCheckFailure | null;
   readonly canaryWarnings: readonly string[];
   readonly ownFindings: ApiServerWebhookCallResult;
-  /**
-   * True if nothing confirms that the stand-in sees the latest renewal of lockwarden's heartbeat Lease, by which it detects an outage. Only
-   * `lockwarden status` tests that.
-   */
+  /** Nothing confirms that the stand-in sees the latest heartbeat. Only `status` tests that. */
   readonly isStandInUnproven?: boolean;
-  /** Failures of lockwarden's replicas that the command has detected itself, such as lost permissions. */
+  /** Failures of replicas that the command has detected itself, such as lost permissions. */
   readonly foundFailures: readonly ReplicaTaskFailure[];
   readonly limits: readonly UnreadData[];
 }
 
-/** Call this after all other reads, because it reads lockwarden's heartbeat Lease, which expires within seconds. */
+/** Call this after all other reads, because the heartbeat expires within seconds. */
 export async function readLockwardenHealthObjects(
   reading: BestEffortClusterReader,
   ownFindings: ApiServerWebhookCallResult = null,
@@ -88,8 +76,7 @@ export async function readLockwardenHealthObjects(
   const readStandIn = (object: AdmissionObject) =>
     reading.object('whether the stand-in is in place is not known', admissionObjectPlaceOf(object));
   const objects = await allValues({
-    // A dry-run theft of lockwarden's test Lease shows whether the webhook is called right now. The heartbeat Lease shows only that it was
-    // called seconds ago.
+    // The canary shows that the webhook is called right now, and the heartbeat only that it was called seconds ago.
     canary: new CanaryLeaseClient(client, namespace).probe((each) => canaryWarnings.push(...each)),
     namespaceObject: resultOrKubeError(get(client, { ...namespaces, name: namespace })).then((read) =>
       toObjectReadResult(read),
@@ -123,7 +110,7 @@ async function allValues<T extends object>(reads: T): Promise<{ [Key in keyof T]
 
 const secondInstallation = 'whether there is a second installation is not known';
 
-/** Marks lockwarden's objects as unreadable while the API server does not answer, so that no old state is shown as current. */
+/** For when the API server does not answer, so that no old state is shown as current. */
 export function markHealthObjectsUnread(
   last: LockwardenHealthObjects,
   error: KubeError,
@@ -145,8 +132,7 @@ export function markHealthObjectsUnread(
 }
 
 /**
- * Detects that a second installation has taken over lockwarden's ClusterRoleBinding. The first installation's replicas notice that they
- * lack permissions, but cannot see why.
+ * Detects that a second installation has taken over the ClusterRoleBinding. The first one's replicas cannot see why they lack permissions.
  */
 async function findLostBinding(
   client: KubeClient,
@@ -158,7 +144,7 @@ async function findLostBinding(
     foundObjectOrNull(await readObjectIfPermitted(client, clusterRoleBindingApiLocation))?.subjects ?? [];
   const account = subjects.find((each) => each.kind === 'ServiceAccount');
   if (account === undefined || subjects.some((each) => each.namespace === serving)) return [];
-  // Ask the API server whether the replicas have really lost their permissions, because another ClusterRoleBinding may grant the same ones.
+  // Another ClusterRoleBinding may grant the same permissions.
   const spec = {
     user: `system:serviceaccount:${serving}:${account.name ?? ''}`,
     groups: ['system:serviceaccounts', `system:serviceaccounts:${serving}`, 'system:authenticated'],
@@ -171,8 +157,8 @@ async function findLostBinding(
 }
 
 /**
- * Tries, as a dry run, the ConfigMap write by which replicas report their status. If something blocks both that write and the webhook
- * calls, the replicas cannot report the cause, but this dry run may reveal it by failing in the same way.
+ * If something blocks both the replicas' reports and the webhook calls, they cannot report the cause. This dry run may reveal it by failing
+ * in the same way.
  */
 export async function dryRunReplicaStatusWrite(
   client: KubeClient,
@@ -188,7 +174,7 @@ export async function dryRunReplicaStatusWrite(
     return [];
   } catch (error) {
     if (!(error instanceof KubeError)) throw error;
-    // An RBAC denial is about the command's user, and says nothing about why the replicas cannot write.
+    // An RBAC denial is about the command's user, not about the replicas.
     const isCause =
       (error.kind === 'forbidden' && error.missing === null) || isRejectedByOtherAdmission(error.message);
     return isCause

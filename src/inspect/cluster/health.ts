@@ -1,6 +1,6 @@
 /**
- * Derives lockwarden's health from its own Kubernetes objects: whether API servers call the webhook, whether lockwarden is suspended, and
- * which tasks of its replicas fail. Pure.
+ * Derives lockwarden's health from its own objects: whether API servers call the webhook, whether it is suspended, and which tasks of its
+ * replicas fail. Pure.
  */
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { formatTimeSpan } from '../../core/span.ts';
@@ -53,42 +53,32 @@ import { describeUnreadData } from './limits.ts';
 import { ownNamespaceInWebhookSelector } from './own-namespace.ts';
 import { policiesUnreadMessage, type LoadedPolicies } from './policies.ts';
 
-/** The last time at which a replica confirmed, with a dry run, that an API server calls lockwarden's webhook. */
+/** The last proof by a replica that an API server calls the webhook. */
 export interface LastConfirmedWebhookCall {
   readonly at: string;
   readonly ageMs: number;
   readonly replica: string;
 }
 
-/**
- * The reason why no API server is known to call lockwarden's webhook. `why` explains it to the user, and `awaited` is the text that `status
- * --wait` prints after "waiting for".
- */
+/** Why no API server is known to call the webhook. `status --wait` prints `awaited` after "waiting for". */
 export interface WebhookNotCalledReason {
   readonly kind: 'NotInstalled' | 'TurnedOff' | 'Elsewhere' | 'Starting' | 'Down' | 'Unread';
   readonly why: string;
   readonly awaited: string;
-  /**
-   * Set if the only known failure is in the requests by which replicas test that the webhook is called. API servers may then be calling the
-   * webhook all the same.
-   */
+  /** Only the requests for the proof are known to fail, so API servers may be calling the webhook all the same. */
   readonly isUnprovable?: true;
 }
 
 /**
- * The state of the stand-in, the admission policy that rejects thefts while lockwarden is down.
- * - `Off`: the stand-in is turned off, or has nothing to reject.
- * - `Missing`: the stand-in is turned on, but its objects do not exist.
- * - `Frozen`: an API server's cache of Leases is not being updated, and the stand-in does nothing on that server.
- * - `Stuck`: the same outdated cache, but the stand-in is always active on that server.
+ * - `Off`: turned off, or it has nothing to reject.
+ * - `Missing`: turned on, but its objects do not exist.
+ * - `Frozen`: an API server's cache of Leases is not being updated, and the stand-in does nothing there.
+ * - `Stuck`: the same, but the stand-in is always active there.
  */
 export type StandInState =
   'Ready' | 'Unproven' | 'Awake' | 'Off' | 'Missing' | 'Frozen' | 'Stuck' | 'Unknown';
 
-/**
- * A reason why the protection that a command derives from lockwarden's objects may be wrong, such as a denied read. `Unreported`: no
- * replica has written a status report lately.
- */
+/** Why the derived protection may be wrong. `Unreported`: no replica has reported lately. */
 interface ProtectionUnknownReason {
   readonly kind: 'Denied' | 'ReadFailed' | 'Unreported' | 'ReplicaFails';
   readonly why: string;
@@ -97,17 +87,14 @@ interface ProtectionUnknownReason {
 export interface LockwardenHealth {
   readonly state: WebhookNotCalledReason['kind'] | 'Suspended' | 'Running';
   readonly installation: InstallationState;
-  /** Why no API server is known to call lockwarden's webhook. Null if at least one is known to call it. */
+  /** Null if at least one API server is known to call the webhook. */
   readonly obstacle: WebhookNotCalledReason | null;
   readonly lastProof: LastConfirmedWebhookCall | null;
-  /**
-   * The report on which API servers call the webhook, and whether their clocks agree. Null if there is no such report, or no API server is
-   * known to call the webhook.
-   */
+  /** Null if there is no report, or no API server is known to call the webhook. */
   readonly servers: ApiServerHealthReport | null;
   readonly suspension: Suspension | null;
   readonly standIn: StandInState;
-  /** The failing tasks of lockwarden's replicas, with one item per replica and task. */
+  /** One item for each replica and task. */
   readonly failures: readonly ReplicaTaskFailure[];
   readonly doubt: ProtectionUnknownReason | null;
 }
@@ -118,8 +105,7 @@ export function lockwardenHealthOf(
 ): LockwardenHealth {
   const { nowMs } = objects;
   const facts = guardFactsOf(objects, policies.store);
-  // The webhook counts as called if at least one API server calls it. API servers that do not call it are reported separately, as weakening
-  // the protection.
+  // One API server that calls the webhook is enough here. The others are reported separately.
   const { webhook } = installationStateOf({ ...facts, servers: null });
   const isCalled = webhook === 'called';
   const failures = failuresOf(objects, isCalled);
@@ -151,17 +137,16 @@ function guardFactsOf(objects: LockwardenHealthObjects, store: PolicyStore): Ins
     configuration: configuration.kind === 'unread' ? 'unread' : foundObjectOrNull(configuration),
     heartbeat: record,
     notedSkewMs: annotatedClockSkewMs(heartbeat),
-    // A report that lists API servers which skip the webhook also proves that another one calls it: otherwise the report would not exist.
-    // The command's own dry run may have failed only because it reached a server that skips the webhook.
+    // A report of API servers that skip the webhook exists only if another one calls it. The command's own dry run may have reached one
+    // that skips it.
     isProven:
       canary === 'proven' || ownReport !== null || hasUncalled ? true : failedCallIn(objects) && false,
-    // If a particular API server is known not to call the webhook, report it instead of the vaguer "calls fail intermittently".
+    // A particular API server that does not call is the more precise report.
     isIntermittent:
       !hasUncalled && (ownFindings === 'intermittent' || hasIntermittentCallFailures(heartbeat, nowMs)),
     isUncalledEverywhere: ownFindings === 'uncalled',
     isSuspended: objects.suspension.kind === 'found' && installedIn(objects) === objects.namespace,
-    // The stand-in gives no protection if its parameter object, the heartbeat Lease, is missing. Nor does it if one API server's cache of
-    // that Lease is outdated, because a thief can choose that server.
+    // The stand-in needs the heartbeat as its parameter. One frozen view also defeats it, because a thief can choose that API server.
     standIn:
       record === null || readFrozenLeaseViewsAnnotation(heartbeat).length > 0
         ? null
@@ -176,7 +161,7 @@ function installedIn({ configuration, namespace }: LockwardenHealthObjects): str
   return ownNamespaceInWebhookSelector(foundObjectOrNull(configuration)) ?? namespace;
 }
 
-/** Why the webhook did not answer the command's dry-run theft. Null if it did, or if the failure says nothing about it. */
+/** Null if the webhook answered the command's canary, or if the failure says nothing about it. */
 function failedCallIn({ canary }: LockwardenHealthObjects): CanaryCheckFailure | null {
   return canary !== null && canary !== 'proven' && provesWebhookIsNotWorking(canary) ? canary : null;
 }
@@ -186,7 +171,7 @@ export function reportsOfLiveReplicas({
   heartbeat,
   nowMs,
 }: LockwardenHealthObjects): readonly ReplicaReport[] {
-  // Subtract the skew between the API servers' clocks, because the timestamps of the replicas' status reports come from the slowest clock.
+  // The reports are dated by the slowest API server's clock.
   return recentlyReportingReplicas(
     readReplicaReports(foundObjectOrNull(roster)),
     nowMs - annotatedClockSkewMs(foundObjectOrNull(heartbeat)),
@@ -203,10 +188,7 @@ function failuresOf(objects: LockwardenHealthObjects, isCalled: boolean): readon
   return [...new Map(all.map((each) => [`${each.replica} ${each.task}`, each])).values()];
 }
 
-/**
- * Reports a failure if another admission controller has rejected the command's dry run on lockwarden's test Lease, because that controller
- * usually rejects the replicas' dry runs too.
- */
+/** Another admission controller that rejects the command's canary usually rejects the replicas' too. */
 function rejectionOf(attempt: CanaryCheckFailure | 'proven' | null): readonly ReplicaTaskFailure[] {
   if (attempt === null || attempt === 'proven' || !isRejectedByOtherAdmission(attempt.detail)) return [];
   return [{ replica: replicaNameForCommandDryRun, task: 'Canary', reason: attempt.detail }];
@@ -223,7 +205,7 @@ function standInState(
   { standIn: objects, heartbeat, isStandInUnproven }: LockwardenHealthObjects,
   isAsleep: boolean,
 ): StandInState {
-  // A missing heartbeat Lease means that the stand-in is turned off: replicas keep that Lease only for the stand-in.
+  // Replicas keep the heartbeat only for the stand-in.
   if (heartbeat.kind === 'missing') return 'Off';
   if ([heartbeat, ...objects].some(({ kind }) => kind === 'unread')) return 'Unknown';
   const found = objects.map(foundObjectOrNull).filter((each) => each !== null);
@@ -254,10 +236,7 @@ function doubtIfUnread(question: string, read: ObjectReadResult<unknown>): Prote
   };
 }
 
-/**
- * Says why lockwarden's state is uncertain if the heartbeat Lease, the suspension or the webhook configuration could not be read. A fresh
- * heartbeat alone proves little, because replicas also renew it while the webhook configuration is deleted.
- */
+/** A fresh heartbeat alone proves little, because replicas also renew it while the webhook configuration is deleted. */
 function doubtOfObjects({
   heartbeat,
   suspension,
@@ -280,8 +259,7 @@ function doubtOfReplicas(
   const why = whySettingsMayBeStale(failures);
   if (why !== null) return { kind: 'ReplicaFails', why };
   if (canary === 'proven' || reportsOfLiveReplicas(objects).length > 0) return null;
-  // Do not doubt the protection just because no replica has ever written a status report: a lockwarden process that runs without leader
-  // election writes none.
+  // A process that runs without leader election never writes a report.
   if (readReplicaReports(foundObjectOrNull(roster)).length === 0)
     return doubtIfUnread('whether the replicas work', roster);
   return {
@@ -310,8 +288,7 @@ function obstacleOf(
       why: `lockwarden is installed in \`${installedIn(objects)}\`, not in \`${namespace}\``,
     };
   const isEmpty = heartbeat.kind === 'missing';
-  // A tenant may not read the webhook configuration, which says where lockwarden is installed. But a namespace that has none of
-  // lockwarden's objects must be the wrong one.
+  // A tenant may not read the webhook configuration, but a namespace with none of lockwarden's objects must be the wrong one.
   if (
     isEmpty &&
     objects.roster.kind === 'missing' &&

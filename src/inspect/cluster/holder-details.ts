@@ -61,7 +61,7 @@ export async function readHolderDetails(
   return { process, report, olderKind, fencing };
 }
 
-/** The holder's process as lockwarden's replicas would see it. If the user may not read its pod, it is assumed to run. */
+/** As the replicas would see it. If the user may not read the pod, it is assumed to run. */
 async function processForReplicas(
   reading: BestEffortClusterReader,
   { holderPod: pod, holderProcess }: LockWithHolderProcess,

@@ -25,9 +25,8 @@ export const impersonationUnknownMessage =
   'whether its ServiceAccount may impersonate, which no fence covers, is not known, because the roles and bindings of the cluster could not be listed';
 
 /**
- * Whether the fenced ServiceAccount may impersonate other users; null if that is not known. The result is false only if the cluster's roles
- * and bindings could be listed, because only they show permissions for single names in any namespace. If they could not, and `config` is
- * given, a SelfSubjectRulesReview is sent as the ServiceAccount.
+ * Null if unknown. False needs the cluster's roles and bindings, because only they show permissions for single names in any namespace.
+ * Without them, `config` is used to send a SelfSubjectRulesReview as the ServiceAccount.
  */
 export async function canFencedAccountImpersonate(
   client: KubeClient,
@@ -36,14 +35,14 @@ export async function canFencedAccountImpersonate(
 ): Promise<boolean | null> {
   const byRoles = await isGrantedByRoles(client, fence).catch(unanswered);
   if (byRoles === true) return true;
-  // Send SubjectAccessReviews too, because an authorizer other than RBAC may grant the permission to impersonate.
+  // An authorizer other than RBAC may grant the permission.
   const byReview = await checkImpersonationPermission(client, fence).catch(unanswered);
   if (byReview === true) return true;
   if (byRoles === false || config === undefined) return byRoles;
   return (await isInOwnRules(config, fence).catch(unanswered)) === true ? true : null;
 }
 
-/** Turns a failed request into null ("not known"), so that the other weaknesses of the fence are still reported. */
+/** A failed request must not hide the fence's other weaknesses. */
 function unanswered(error: unknown): null {
   if (error instanceof KubeError) return null;
   throw error;
@@ -82,7 +81,7 @@ async function isInOwnRules(config: KubeConfig, fence: FencedServiceAccount): Pr
   try {
     for (const namespace of namespacesOfFence(fence)) {
       const { status } = await create(client, selfSubjectRulesReviews, { spec: { namespace } });
-      // Treat each rule as cluster-wide, because a SelfSubjectRulesReview does not say which binding grants a rule.
+      // A SelfSubjectRulesReview does not say which binding grants a rule, so each counts as cluster-wide.
       if (status?.resourceRules?.some((rule) => allowsImpersonation(rule, 'cluster')) === true) return true;
     }
     return false;

@@ -13,7 +13,7 @@ import { replicasConfigMapName } from '../../webhook/replica/presence.ts';
 import { slowestApiServerTimeMs } from './clocks.ts';
 import { resultOrKubeError } from './read.ts';
 
-/** The result of reading one Kubernetes object. `failure` is set if the request failed for a reason other than RBAC. */
+/** `failure` is set if the request failed for a reason other than RBAC. */
 export type ObjectReadResult<T> =
   | { readonly kind: 'found'; readonly object: T }
   | { readonly kind: 'missing' }
@@ -21,18 +21,13 @@ export type ObjectReadResult<T> =
 
 export interface InstallationCertObjects {
   readonly namespace: string;
-  /**
-   * The API server's time, in Unix milliseconds. If the API servers' clocks differ, this is the slowest clock's time, which lockwarden's
-   * replicas use too.
-   */
+  /** By the slowest API server's clock, which replicas use too. */
   readonly nowMs: number;
   readonly namespaceExists: boolean;
   readonly configuration: ObjectReadResult<WebhookConfiguration>;
-  /** The Secret with lockwarden's CA and serving certificate. */
   readonly secret: ObjectReadResult<Secret>;
-  /** The ConfigMap in which each of lockwarden's replicas reports its status. */
   readonly replicas: ObjectReadResult<ConfigMap>;
-  /** The Lease by which lockwarden's replicas elect their leader. */
+  /** The replicas' own election. */
   readonly lease: ObjectReadResult<Lease>;
 }
 
@@ -82,7 +77,7 @@ export function heartbeatLeaseApiLocation(namespace: string): ObjectApiLocation<
   return { ...leases, namespace, name: heartbeatLeaseName };
 }
 
-/** Reads the API server's time from the Date header of `/version`, which every user may request. */
+/** Every user may request `/version`. */
 export async function readServerTimeMs(client: KubeClient): Promise<number> {
   const { dateMs } = await client.request({ method: 'GET', path: '/version' });
   if (dateMs === null) throw missingDateHeaderError();

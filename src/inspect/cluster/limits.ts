@@ -1,25 +1,25 @@
-/** Formats the warnings about data that a command could not read from the cluster. Pure. */
+/** Formats *limits*: the warnings about data that a command could not read from the cluster. Pure. */
 import type { KubeError, MissingPermission } from '../../kube-client/errors.ts';
 import { joinAsEnglishList } from '../../text/print/words.ts';
 
 export interface UnreadData {
-  /** The consequence of the failed read for the command's answer, as a clause such as "fences are not known". */
+  /** A clause such as "fences are not known". */
   readonly consequence: string;
-  /** The error of the denied or failed request. Null if no request failed, and `consequence` gives the reason itself. */
+  /** Null if no request failed, and `consequence` gives the reason itself. */
   readonly error: KubeError | null;
 }
 
-/** One sentence about data that a command could not read, as it appears in JSON output. */
+/** As it appears in JSON output. */
 export function describeUnreadData({ consequence, error }: UnreadData): string {
   return error === null ? consequence : `${consequence}: ${error.message}`;
 }
 
-/** Removes duplicate warnings. Many requests can fail with the same consequence, as when the user may read no pod. */
+/** Many requests can fail with the same consequence, as when the user may read no pod. */
 export function distinctUnreadData(limits: readonly UnreadData[]): readonly UnreadData[] {
   return firstOfEach(limits, ({ consequence, error }) => `${consequence} ${error?.missing?.resource ?? ''}`);
 }
 
-/** Formats warnings about unreadable data as text: one line for all missing permissions, and one for each other error. */
+/** One line for all missing permissions, and one for each other error. */
 export function unreadDataWarningLines(limits: readonly UnreadData[]): readonly string[] {
   const byReason = firstOfEach(limits, ({ consequence, error }) => error?.message ?? consequence);
   const permissions = byReason.flatMap(({ error }) => error?.missing ?? []);

@@ -1,4 +1,4 @@
-/** Loads a cluster's locks, and the pods of their holders. Every command that shows locks uses this loader. */
+/** Loads a cluster's locks and the pods of their holders, for every command that shows locks. */
 import { KubeError } from '../../kube-client/errors.ts';
 import { listPages } from '../../kube-client/list.ts';
 import { lockApiLocation, lockResources, type LockObject } from '../../kube-client/lock-resources.ts';
@@ -31,8 +31,8 @@ export class LockLoader {
   readonly leaseless = new DurationlessLockCollector();
   readonly pods = new HolderPodLoader();
   /**
-   * For each kind of lock, the moment up to which the loader has seen all writes.
-   * INVARIANT: expiry is evaluated as of that moment, so that no lock seems to expire during slow reads or a lost connection.
+   * Up to when all writes were seen. INVARIANT: expiry is evaluated as of then, so that no lock seems to expire during slow reads or a lost
+   * connection.
    */
   readonly seenAt: Record<LockKind, MonotonicMs>;
   unlisted: readonly LockKind[] = [];
@@ -44,7 +44,7 @@ export class LockLoader {
     locks.addClockSample(reading.time());
   }
 
-  /** Bounds on the API server's time at the last moment when the loaded Leases were known to be current. */
+  /** The API server's time when the loaded Leases were last known to be current. */
   now(): Interval {
     const now = this.locks.serverTimeAt(this.seenAt.Lease);
     if (now === null) throw missingDateHeaderError();
@@ -55,7 +55,7 @@ export class LockLoader {
     return currentHoldersOfLocks(this.locks, this.now());
   }
 
-  /** Lists the locks of all kinds. Resolves to the first error if no kind can be listed, and otherwise to null. */
+  /** Resolves to the first error if no kind can be listed. */
   async list(reading: BestEffortClusterReader): Promise<KubeError | null> {
     const results = await Promise.all(
       lockKinds.map((kind) => reading.settle(lockKindNotListedMessage(kind), this.listKind(reading, kind))),
@@ -64,7 +64,7 @@ export class LockLoader {
     return this.unlisted.length === lockKinds.length ? (results[0] ?? null) : null;
   }
 
-  /** Lists the locks of one kind, and adds them to the lock store. @throws KubeError */
+  /** @throws KubeError */
   async listKind(
     { client, clock, namespace: scope }: ClientAndNamespaces,
     kind: LockKind,
@@ -81,45 +81,38 @@ export class LockLoader {
     this.leaseless.listed(kind);
   }
 
-  /** Loads one object by name, even if it is not a lock, so that the user needs no permission to list. @throws KubeError */
+  /** Needs no permission to list, and also loads an object that is not a lock. @throws KubeError */
   async get({ client, clock }: ClientAndNamespaces, lock: LockRef): Promise<void> {
     const object = await get(client, lockApiLocation(lock));
-    // Add the lock to the store even if it does not exist, because replicas may still remember the holder of a deleted lock.
+    // Replicas may still remember the holder of a deleted lock.
     this.locks.open(lock);
     if (object === null) return;
     this.locks.found(lock, object, clock.monotonicMs());
     this.leaseless.saw(lock, object, true);
   }
 
-  /** Adds what lockwarden's replicas have recorded about the locks, such as which pod acquired which lock. @throws KubeError */
+  /** Adds the shared facts. @throws KubeError */
   async addFacts(scope: ClientAndNamespaces, only?: LockRef): Promise<void> {
     const at = scope.clock.monotonicMs();
     for (const { lock, facts } of await readLockFactsFromConfigMaps(scope, only))
       this.locks.applyFacts(lock, facts, at);
   }
 
-  /** Finds the pods that hold the locks. Call this after loading the locks, so that the pod of a new holder is listed too. */
+  /** Call this after loading the locks, so that the pod of a new holder is listed too. */
   async findPods(reading: BestEffortClusterReader, holders = this.holders()): Promise<void> {
-    // Do not list pods again while they are watched: a new list, which may cover more namespaces, would replace the pod index that the
-    // watch keeps up to date.
+    // A new list, which may cover more namespaces, would replace the index that the watch keeps up to date.
     await (this.pods.isWatched ? this.pods.readNodes(reading, holders) : this.pods.find(reading, holders));
     if (this.pods.error !== null) reading.note('whether pods run is not known', this.pods.error);
   }
 
-  /**
-   * Loads the locks that have no lease duration. Call this after `addFacts`, because for some of these locks only the records of
-   * lockwarden's replicas name the holder's pod.
-   */
+  /** Call this after `addFacts`, because for some of these locks only the shared facts name the holder's pod. */
   async addLeaseless(reading: BestEffortClusterReader): Promise<void> {
     const holderPodOf = (lock: LockRef) => this.locks.holderPod(lock);
     await this.leaseless.read(reading, { nowMs: this.now().min, holderPodOf });
   }
 }
 
-/**
- * Reads what lockwarden's replicas have recorded about locks in their shared ConfigMaps, such as which pod acquired which lock. With
- * `only`, reads just the ConfigMap that covers that lock.
- */
+/** Reads the shared facts: what replicas have recorded about locks. With `only`, reads just the ConfigMap that covers that lock. */
 export async function readLockFactsFromConfigMaps(
   scope: ClientAndNamespaces,
   only?: LockRef,

@@ -23,16 +23,14 @@ export const silentLogger: Logger = { info: () => undefined, warn: () => undefin
 const catchUpMs = 2_000;
 
 interface LockWatchEventReceiver {
-  /** The store that receives the listed locks, and samples of the API server's time. */
   readonly locks: LockHistoryStore;
-  /** The collector for locks that have no lease duration. Absent if the caller does not need those locks. */
   readonly leaseless?: DurationlessLockCollector;
-  /** Called for each write that the watch shows. The receiver must apply it to its lock store, because the watch does not. */
+  /** The receiver must apply the write to its store, because the watch does not. */
   wrote(seen: ObservedLockWrite): void;
 }
 
 export class LockStoreWatches {
-  /** A promise that rejects with a KubeError when the watches of all kinds of lock have failed for good. */
+  /** Rejects with a KubeError when the watches of all kinds have failed for good. */
   readonly failed: Promise<never>;
   readonly #samples: ServerTimeSampler;
   readonly #watches: readonly KindWatch[];
@@ -45,11 +43,11 @@ export class LockStoreWatches {
     this.failed = Promise.all(this.#watches.map(({ ended }) => ended.promise)).then(([error]) => {
       throw error ?? new RangeError('there is no kind of lock');
     });
-    // Prevent an unhandled rejection: the watches may fail or be stopped while nobody awaits the promise `failed`.
+    // The watches may fail or be stopped while nobody awaits `failed`.
     this.failed.catch(() => undefined);
   }
 
-  /** The kinds of lock that were listed and are still being watched, including those whose watch is interrupted at present. */
+  /** Includes the kinds whose watch is interrupted at present. */
   get kinds(): readonly LockKind[] {
     return this.#watches.filter(({ isListed, isEnded }) => isListed && !isEnded).map(({ kind }) => kind);
   }
@@ -58,7 +56,6 @@ export class LockStoreWatches {
     return this.#watches.some(({ error, isEnded }) => error !== null && !isEnded);
   }
 
-  /** One warning for each kind of lock that cannot be watched at present. */
   get limits(): readonly UnreadData[] {
     return this.#watches.flatMap(({ kind, error, isEnded }) =>
       error === null
@@ -72,7 +69,7 @@ export class LockStoreWatches {
     );
   }
 
-  /** One sentence for each kind of lock whose watch may have missed writes, because it was interrupted or never finished its list. */
+  /** One sentence for each kind whose watch may have missed writes. */
   get gaps(): readonly string[] {
     return this.#watches.flatMap(({ kind, isListed, isEnded, interruptions }) => {
       if (isEnded || (isListed && interruptions === 0)) return [];
@@ -81,7 +78,7 @@ export class LockStoreWatches {
     });
   }
 
-  /** The kinds of lock whose watches have delivered all writes up to `at`, provided that the API server was reachable then. */
+  /** The kinds whose watches have delivered all writes up to `at`, provided that the API server was reachable then. */
   currentAt(at: MonotonicMs): readonly LockKind[] {
     return this.#watches
       .filter(({ watch, error }) => {
@@ -98,14 +95,14 @@ export class LockStoreWatches {
   }
 }
 
-/** Watches one kind of lock. A missing permission ends the watch, as does any error before the first list. Other errors are retried. */
+/** A missing permission ends the watch, as does any error before the first list. Other errors are retried. */
 class KindWatch {
   readonly kind: LockKind;
   readonly watch: Watch<LockObject>;
   readonly ended = Promise.withResolvers<KubeError>();
   isListed = false;
   isEnded = false;
-  /** The error that has disconnected the watch; null while it is connected. */
+  /** Null while the watch is connected. */
   error: KubeError | null = null;
   interruptions = 0;
 
@@ -132,7 +129,7 @@ class KindWatch {
     receiver: LockWatchEventReceiver,
   ): WatchEventHandler<LockObject> {
     const { locks, leaseless } = receiver;
-    /** The lock store must also be told of a known lock whose leader annotation has just been removed. */
+    /** A known lock may just have lost its leader annotation. */
     const isForStore = (lock: LockRef, object: LockObject): boolean =>
       mayBeLock(kind, object) || locks.get(lock) !== null;
     const wrote = (
@@ -172,7 +169,7 @@ class KindWatch {
         if (this.isListed && error.kind !== 'forbidden') return;
         this.isEnded = true;
         this.ended.resolve(error);
-        // Do not await `stop` here: it waits for the watch, which is running this callback.
+        // Not awaited: `stop` waits for the watch, which is running this callback.
         void this.watch.stop();
       },
     };

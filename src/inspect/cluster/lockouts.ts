@@ -8,13 +8,13 @@ import type { ClusterSnapshot } from './snapshot.ts';
 export interface LockWithRejectedCandidates {
   readonly lock: string;
   readonly message: string;
-  /** Advice for the user, as a sentence that ends with the command that lets the rejected candidates take the lock again. */
+  /** A sentence that ends with the command that lets the candidates take the lock again. */
   readonly remedy: string;
 }
 
 /**
- * The locks that have no leader because their candidates are rejected: by lockwarden's replicas, which report such candidates, or by the
- * API server, if the webhook is down and the lock's policy has `failurePolicy: Fail`.
+ * The rejections come from replicas, which report them, or from the API server, if the webhook is down and the policy has `failurePolicy:
+ * Fail`.
  */
 export function locksWithRejectedCandidates(
   snapshot: ClusterSnapshot,
@@ -30,8 +30,7 @@ export function locksWithRejectedCandidates(
       message: `lockwarden rejects its candidate ${each.requester} (${each.reason}, ${each.policy})${describeLockoutOrigin(each.reason)}`,
       remedy: lockoutRemedy(each),
     }));
-  // Assume that a candidate uses an API server that cannot reach the webhook, even if another server can. A candidate stays connected to
-  // one server, so with `failurePolicy: Fail` it would keep being rejected.
+  // A candidate stays connected to one API server, so assume one that cannot reach the webhook.
   const uncalled = {
     ...snapshot,
     own: { ...snapshot.own, installation: { ...installation, isPartlyCalled: false } },
@@ -51,7 +50,7 @@ export function locksWithRejectedCandidates(
   return [...rejected, ...closed];
 }
 
-/** The locks whose candidates lockwarden rejects, in one namespace, or in all if `namespace` is null. */
+/** A `namespace` of null means all. */
 export function locksWithRejectedCandidatesIn(
   snapshot: ClusterSnapshot,
   rows: readonly LockRow[],
@@ -62,13 +61,10 @@ export function locksWithRejectedCandidatesIn(
   );
 }
 
-/** LIMIT: the margin for comparing the times of a renewal and a rejection, which are each known only to a second or two. */
+/** LIMIT: the times of a renewal and a rejection are each known only to a second or two. */
 const impreciseMs = 3_000;
 
-/**
- * Whether a lock was renewed after a candidate's last reported rejection, and so has a leader again. The report may be outdated, because
- * the replica that wrote it may have stopped.
- */
+/** The report of a lockout may be outdated, because the replica that wrote it may have stopped. */
 function wasRenewedSince({ refusedAtMs }: Lockout, live: LockRow | undefined, nowMs: number): boolean {
   return live !== undefined && (live.renewedAgoMs?.min ?? 0) <= nowMs - refusedAtMs + impreciseMs;
 }

@@ -1,4 +1,4 @@
-/** Reads one lock, what lockwarden's replicas have recorded about it, and the API server's time. */
+/** Reads one lock, its shared facts, and the API server's time. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { HolderProcessChecker } from '../../kube-client/holder-processes.ts';
 import { lockApiLocation, type LockObject } from '../../kube-client/lock-resources.ts';
@@ -31,36 +31,32 @@ import { readLockFactsFromConfigMaps } from './lock-loader.ts';
 import { warningIfForbidden, type ClientAndNamespaces } from './read.ts';
 
 export interface FetchedLockWithHolder {
-  /** The lock's object as the API server sent it; null if it does not exist. */
+  /** Null if it does not exist. */
   readonly object: LockObject | null;
   readonly state: LockState | null;
-  /** The lock's state as a lockwarden replica would know it right after starting, without having watched any renewal. */
+  /** As a replica would know it right after starting, without having watched a renewal. */
   readonly memory: LockMemory;
   /** The pod that lockwarden saw acquire the lock, even if the lock was deleted since. Null if unknown. */
   readonly holderPod: PodRef | null;
   readonly holderProcess: HolderProcessState;
-  /** The status of the holder's pod. Null if it is not known. */
+  /** Null if unknown. */
   readonly holderReport?: PodProcessStatus | null;
-  /**
-   * The remembered last holder of a deleted or released lock, whose lease lockwarden keeps protecting. Null if lockwarden remembers no
-   * such holder.
-   */
+  /** The last holder of a deleted or released lock, whose lease is still protected. */
   readonly tombstone: LeaseTombstone | null;
-  /** Bounds on the API server's time when the lock was read, in Unix milliseconds. */
+  /** The API server's time when the lock was read. */
   readonly now: Interval;
-  /** A warning if the user may not read what lockwarden's replicas have recorded about the lock; otherwise null. */
+  /** Set if the user may not read the shared facts. */
   readonly caveat: string | null;
 }
 
-/** Reads one lock, and whether its holder's process runs, for a command that is about to write the lock. @throws KubeError */
+/** For a command that is about to write the lock. @throws KubeError */
 export async function fetchLockWithHolder(
   scope: ClientAndNamespaces,
   lock: LockRef,
 ): Promise<FetchedLockWithHolder> {
   const { client, clock } = scope;
   const locks = new LockHistoryStore();
-  // Send all reads at once, because `lockwarden release` writes the lock next: each round trip gives the holder more time for a renewal
-  // that would make that write conflict.
+  // All reads go at once, because each round trip gives the holder time for a renewal that makes the write of `release` conflict.
   const readingFacts = readLockFactsFromConfigMaps(scope, lock);
   const [object, [caveat = null], sample, heartbeat] = await Promise.all([
     get(client, lockApiLocation(lock)),
@@ -84,7 +80,7 @@ export async function fetchLockWithHolder(
 
 export type LockWithHolderProcess = Omit<FetchedLockWithHolder, 'object' | 'now' | 'caveat'>;
 
-/** Looks up the pod that holds a lock, or held it before the lock was deleted, and whether the holder's process still runs. */
+/** Also finds the pod that held the lock before it was deleted. */
 export async function lookUpHolderProcess(
   client: KubeClient,
   locks: LockHistoryStore,
@@ -93,7 +89,7 @@ export async function lookUpHolderProcess(
 ): Promise<LockWithHolderProcess> {
   const history = locks.open(lock);
   const state = history.last?.state ?? null;
-  // The lock store returns the last holder of a deleted lock only when it is asked about a write, so make up a write that changes nothing.
+  // The store gives the last holder of a deleted lock only for a write, so make up one that changes nothing.
   const operation = state === null ? 'CREATE' : 'UPDATE';
   const write: LockWrite = {
     operation,
@@ -116,8 +112,8 @@ export async function lookUpHolderProcess(
 }
 
 /**
- * Finds out whether a Lease's holder also holds a ConfigMap or Endpoints lock of the same name, as client-go's multi-locks do, and returns
- * that kind. A lock that cannot be read counts as absent.
+ * The kind of the ConfigMap or Endpoints lock of the same name that a Lease's holder also holds, as with client-go's multi-locks. A lock
+ * that cannot be read counts as absent.
  */
 export async function findLegacyKindOfMultiLock(
   client: KubeClient,

@@ -16,8 +16,7 @@ import { isNamespaceMissing } from './read.ts';
 export const clusterRoleBindingApiLocation = { ...clusterRoleBindings, name: 'lockwarden' };
 
 /**
- * Finds the namespace in which lockwarden is installed. Resolves to null if it is not installed, or the user may not read the objects that
- * name the namespace.
+ * Null if lockwarden is not installed, or the user may not read the objects that name its namespace.
  *
  * INVARIANT: only objects that tenants cannot write are trusted. A search for Deployments or Services by label would let a tenant redirect
  * the commands to its own pods, and collect the tokens that `review --live` sends.
@@ -28,33 +27,25 @@ export async function findOwnNamespace(client: KubeClient): Promise<string | nul
   const { registered, bound } = await readNamespaces(client);
   const conflict = await conflictOf(client, { registered, bound });
   if (conflict?.isRegisteredGone === true) return conflict.bound;
-  // Prefer the namespace in the webhook configuration, because only the replicas there can reject writes. The ClusterRoleBinding is the
-  // fallback: it exists before the first replica starts, and after the webhook configuration is deleted in an emergency.
+  // Only the registered replicas can reject writes. But the ClusterRoleBinding exists before the first replica starts, and after the
+  // webhook configuration is deleted in an emergency.
   return registered ?? bound[0] ?? null;
 }
 
-/** The namespace of the Service that the webhook configuration calls; null if it calls none. */
 export function namespaceOfWebhookService(configuration: WebhookConfiguration | null): string | null {
   return configuration?.webhooks?.[0]?.clientConfig?.service?.namespace ?? null;
 }
 
-/**
- * Two installations of lockwarden in different namespaces. The second one takes over the ClusterRoleBinding, but its replicas leave the
- * webhook configuration to the first.
- */
+/** A second installation takes over the ClusterRoleBinding, but its replicas leave the webhook configuration to the first. */
 export interface InstallationConflict {
-  /** The namespace of the installation that the webhook configuration points to. */
+  /** The namespace in the webhook configuration. */
   readonly registered: string;
-  /** The namespace of the ServiceAccount that lockwarden's ClusterRoleBinding names. */
+  /** The namespace in the ClusterRoleBinding. */
   readonly bound: string;
-  /** Whether the namespace that the webhook configuration points to has been deleted. */
   readonly isRegisteredGone: boolean;
 }
 
-/**
- * Detects a second installation of lockwarden. Resolves to null if the webhook configuration and the ClusterRoleBinding name the same
- * namespace, or the user may not read both. @throws KubeError
- */
+/** Null also if the user may not read both objects. @throws KubeError */
 export async function findInstallationConflict(client: KubeClient): Promise<InstallationConflict | null> {
   return conflictOf(client, await readNamespaces(client));
 }
@@ -84,19 +75,16 @@ async function conflictOf(
   return { registered, bound: bound[0], isRegisteredGone: await isNamespaceMissing(client, registered) };
 }
 
-/**
- * Reads lockwarden's namespace from the namespaceSelector of the webhook for its test Lease. This also works for a process that runs
- * outside the cluster, which has neither a Service nor a ClusterRoleBinding.
- */
+/** Also works for a process outside the cluster, which has neither a Service nor a ClusterRoleBinding. */
 export function ownNamespaceInWebhookSelector(configuration: WebhookConfiguration | null): string | null {
   const entry = configuration?.webhooks?.find(({ name }) => name === canaryLeaseWebhookName);
   return entry?.namespaceSelector?.matchExpressions?.[0]?.values?.[0] ?? null;
 }
 
 /**
- * Finds lockwarden's namespace for a command. Resolves to null if the cluster is not usable, so that the command can report the failure in its own way.
+ * Null if the cluster is not usable, so that the command can report that in its own way.
  *
- * @throws KubeError if the API server is overloaded: the command's next request may succeed, and must not go to a guessed namespace
+ * @throws KubeError if the API server is overloaded: the next request may succeed, and must not go to a guessed namespace
  */
 export async function findOwnNamespaceIfReachable(flags: KubeconfigFlags): Promise<string | null> {
   try {
@@ -111,10 +99,9 @@ export async function findOwnNamespaceIfReachable(flags: KubeconfigFlags): Promi
 const overloads: readonly KubeError['kind'][] = ['timeout', 'throttled', 'server-error'];
 
 /**
- * Checks that `namespace` is lockwarden's, before a command writes into it. Users easily give a wrong one, because in other commands `-n`
- * names the namespace of a lock.
+ * Users easily give a wrong namespace, because in other commands `-n` names that of a lock.
  *
- * @throws LockwardenError `UsageInvalid` if lockwarden is known to be installed in another namespace
+ * @throws LockwardenError `UsageInvalid` if lockwarden is known to be installed elsewhere
  */
 export async function requireOwnNamespace(client: KubeClient, namespace: string): Promise<void> {
   const found = await findOwnNamespace(client);

@@ -25,7 +25,7 @@ import { forEachListedObject, resultOrKubeError, type ClientAndNamespaces } from
 export interface LoadedPolicies {
   readonly store: PolicyStore;
   readonly statuses: readonly ReportedPolicyStatus[];
-  /** The errors of denied or failed requests for policies and namespace labels. If there are any, `store` may be incomplete. */
+  /** If there are any, `store` may be incomplete. */
   readonly errors: readonly KubeError[];
   /** The tool that sets the default enforcement, with the label or else with the flag. */
   readonly defaultOwner?: Owner | null;
@@ -33,12 +33,12 @@ export interface LoadedPolicies {
 
 export const policiesUnreadMessage = 'what policies say is not complete';
 
-/** @param isOfOneNamespace whether only the labels of the command's namespace matter. Then no permission to list namespaces is needed. */
+/** With `isOfOneNamespace`, no permission to list namespaces is needed. */
 export async function readPoliciesCollectingErrors(
   { client, namespace, ownNamespace }: Omit<ClientAndNamespaces, 'clock'>,
   isOfOneNamespace = false,
 ): Promise<LoadedPolicies> {
-  // The webhook configuration records the `--enforcement` flag of lockwarden's replicas, which is the default of policies.
+  // The webhook configuration records the replicas' `--enforcement`, which is the default of policies.
   const configuration = toObjectReadResult(await resultOrKubeError(get(client, webhookConfigurationPlace)));
   const store = new PolicyStore(ownNamespace, enforcementFlagOf(foundObjectOrNull(configuration)));
   const statuses: ReportedPolicyStatus[] = [];
@@ -56,7 +56,7 @@ export async function readPoliciesCollectingErrors(
   const all = { ...namespaces, metadataOnly: true };
   const reads = [
     ...listPolicies(client, namespace, store, statuses),
-    // Read the labels of lockwarden's own namespace too, because one of them sets the cluster's default enforcement.
+    // A label of lockwarden's own namespace sets the default enforcement.
     ...(isOfOneNamespace && namespace !== null
       ? [namespace, ownNamespace].map(readLabels)
       : [forEachListedObject(client, all, ({ name, object }) => putNamespace(name, object))]),
@@ -74,15 +74,14 @@ export async function readPoliciesCollectingErrors(
   };
 }
 
-/** The policies to report on. Leaves out the copies that `lockwarden test --cluster` has made, which affect no real lock. */
+/** Leaves out the copies that `lockwarden test --cluster` has made, which affect no real lock. */
 export function realPoliciesIn(store: PolicyStore): readonly StoredPolicy[] {
   const ofTests = [...store.namespaces].filter((name) => store.standsFor(name) !== null);
   return [...store.policies].filter(({ ref }) => !ofTests.some((name) => isPolicyOfTest(ref, name)));
 }
 
 /**
- * Returns the loaded policies, or throws if a request for them has failed: a result based on only some policies would be wrong, and the
- * user can try again.
+ * A result based on only some policies would be wrong, and the user can try again.
  *
  * @throws KubeError for any failure other than an RBAC denial
  */
@@ -92,10 +91,7 @@ export function throwIfPolicyReadFailed(policies: LoadedPolicies): LoadedPolicie
   return policies;
 }
 
-/**
- * Reads the policies that RBAC lets the user read. `caveats` has a warning for each denied request. @throws KubeError if a request fails
- * for another reason
- */
+/** `caveats` has a warning for each denied request. @throws KubeError for other failures */
 export async function readPolicies(
   client: KubeClient,
   namespace: string | null,
@@ -129,7 +125,7 @@ export function policyToEdit({ statuses }: Pick<LoadedPolicies, 'statuses'>, pol
   return owner === null ? policy : `${policy} (in ${sourceOf(owner)})`;
 }
 
-/** A policy whose status condition `LocksOut` says that a lock's present holder could not acquire its lock again. */
+/** Its condition `LocksOut` says that a present holder could not acquire its lock again. */
 export interface PolicyRejectingCurrentHolder {
   readonly policy: string;
   readonly message: string;
@@ -159,10 +155,7 @@ export function invalidPoliciesIn({ store }: LoadedPolicies): readonly InvalidPo
     }));
 }
 
-/**
- * Whether lockwarden lacks the RBAC permission to release the locks of dead holders in a namespace. Only lockwarden can check its own
- * permissions, so it reports this in the status of policies.
- */
+/** Only lockwarden can check its own permissions, so it reports this in the status of policies. */
 export function lacksPermissionToReleaseLocks({ statuses }: LoadedPolicies, namespace: string): boolean {
   return statuses.some(({ releaseDeniedIn }) => releaseDeniedIn.includes(namespace));
 }

@@ -34,27 +34,18 @@ import {
 
 type SnapshotLockDetails = Pick<ClusterSnapshot, 'lockLimits' | 'context' | 'findings'>;
 
-/**
- * LIMIT: the ServiceAccounts of at most this many holders are read, because each takes a request. For further locks, any exempt
- * ServiceAccount of the namespace is assumed to be the holder's.
- */
+/** LIMIT: each takes a request. For further locks, any exempt ServiceAccount of the namespace counts as the holder's. */
 const accountsMax = 200;
-/**
- * LIMIT: for at most this many namespaces, the command reads whether the early release of dead holders' locks has been stopped, because
- * each takes a request. For further namespaces, it does not predict an early release.
- */
+/** LIMIT: each namespace takes a request. For further ones, no early release is predicted. */
 const releaseStopsMax = 100;
 
 export interface SnapshotWithLockLoader {
   readonly snapshot: ClusterSnapshot;
-  /** The loader that has read the snapshot's locks. A watch can use it to keep them up to date. */
+  /** A watch can use it to keep the locks up to date. */
   readonly loader: LockLoader;
 }
 
-/**
- * Reads a full snapshot of a cluster, including the costly search for problems of locks. @throws KubeError if no kind of lock can be
- * listed, or a request for policies fails
- */
+/** Includes the costly search for problems. @throws KubeError if no kind of lock can be listed, or a request for policies fails */
 export async function readClusterSnapshot(scope: ClientAndNamespaces): Promise<SnapshotWithLockLoader> {
   const reading = await BestEffortClusterReader.begin(scope);
   const { client, namespace } = reading;
@@ -68,7 +59,7 @@ export async function readClusterSnapshot(scope: ClientAndNamespaces): Promise<S
   return { snapshot: await completeSnapshotWithHealth(reading, loader, parts), loader };
 }
 
-/** Reads the policies, fences, holders and signs of problems for the loaded locks. Set `only` if the command is about one lock. */
+/** Set `only` if the command is about one lock. */
 export async function readSnapshotLockDetails(
   reading: BestEffortClusterReader,
   loader: LockLoader,
@@ -84,7 +75,7 @@ export async function readSnapshotLockDetails(
   };
 }
 
-/** Completes a snapshot with lockwarden's own objects. They are read last, because the heartbeat Lease expires in seconds. */
+/** lockwarden's own objects come last, because the heartbeat expires in seconds. */
 export async function completeSnapshotWithHealth(
   reading: BestEffortClusterReader,
   loader: LockLoader,
@@ -104,11 +95,7 @@ export async function completeSnapshotWithHealth(
   return snapshotWithHealthObjects({ ...loaded, ...parts, ownNamespace: reading.ownNamespace }, objects);
 }
 
-/**
- * Reads a snapshot with only lockwarden's health, without locks and policies, for commands that poll.
- *
- * @throws KubeError if a request fails, so that the polling command keeps waiting for the API server
- */
+/** For commands that poll. @throws KubeError if a request fails, so that they keep waiting for the API server */
 export async function readHealthOnlySnapshot(scope: ClientAndNamespaces): Promise<ClusterSnapshot> {
   const reading = await BestEffortClusterReader.begin(scope);
   const parts = {
@@ -153,10 +140,7 @@ export async function readPoliciesFencesAndHolders(
 const accountsUnread = 'the ServiceAccounts of holders are not known';
 const stopsUnread = 'whether early releases are stopped is not known';
 
-/**
- * Reads the ServiceAccounts of the holders' pods where they matter: if a policy exempts a ServiceAccount, or to print the exemption that
- * Apache Camel's election needs. @throws KubeError
- */
+/** A holder's ServiceAccount matters only if a policy exempts one, or for the exemption that Apache Camel needs. @throws KubeError */
 async function readAccounts(
   { client }: BestEffortClusterReader,
   loader: LockLoader,
@@ -174,11 +158,10 @@ async function readAccounts(
   const accounts = new Map<string, Requester>();
   for (const holder of loader.holders().filter(matters).slice(0, accountsMax)) {
     const listed = loader.pods.index.resolve(holder);
-    // Ignore a pod that was found only by its name in another namespace. It may be another team's, and the command may suggest a policy
-    // that exempts the pod's ServiceAccount.
+    // A pod guessed in another namespace may be another team's, and the command may suggest exempting its ServiceAccount.
     const isKnown = listed !== null && !isPodGuessedAcrossNamespaces(listed, holder.lock.namespace);
     const known = holder.judged?.pod ?? (isKnown ? { ...listed, uid: '' } : null);
-    // If pods could not be listed, guess the pod's name from the holder's identity: the user may still have the permission `get`.
+    // A user who may not list pods may still get one by its guessed name.
     const pod = resolveHolderPod(holder.lock, holder.identity, known);
     const account = pod && (await fetchServiceAccountUserOfPod(client, pod));
     if (account !== null) accounts.set(describeLock(holder.lock), account);
@@ -186,10 +169,7 @@ async function readAccounts(
   return accounts;
 }
 
-/**
- * Reads whether and why the early release of dead holders' locks has been stopped, in each namespace where a policy turns that release on.
- * @throws KubeError
- */
+/** Reads why early releases have been stopped, in each namespace where a policy turns them on. @throws KubeError */
 async function readReleaseStops(
   { client, ownNamespace }: BestEffortClusterReader,
   loader: LockLoader,

@@ -13,7 +13,7 @@ import { replicaSelector } from '../../webhook/replica/names.ts';
 export interface ClientAndNamespaces {
   readonly client: KubeClient;
   readonly clock: Clock;
-  /** The namespace whose locks the command is about; null means all namespaces. */
+  /** The namespace of the locks. Null means all. */
   readonly namespace: string | null;
   readonly ownNamespace: string;
 }
@@ -25,13 +25,13 @@ export function resultOrKubeError<T>(read: Promise<T>): Promise<T | KubeError> {
   });
 }
 
-/** Resolves to null if the request is denied or fails. Meant for optional data that only adds a hint to the output. */
+/** For optional data that only adds a hint to the output. */
 export async function nullOnKubeError<T>(read: Promise<T>): Promise<T | null> {
   const result = await resultOrKubeError(read);
   return result instanceof KubeError ? null : result;
 }
 
-/** Lists a resource page by page. A resource that the API server does not serve counts as empty. @throws KubeError */
+/** A resource that the API server does not serve counts as empty. @throws KubeError */
 export async function forEachListedObject<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
@@ -44,7 +44,6 @@ export async function forEachListedObject<T>(
   }
 }
 
-/** Resolves to one warning, which starts with `consequence`, if RBAC denies the request, and to none if it succeeds. */
 export async function warningIfForbidden(
   consequence: string,
   read: Promise<unknown>,
@@ -58,14 +57,14 @@ export async function warningIfForbidden(
   }
 }
 
-/** Whether the API server says that the namespace does not exist. A failed request gives false, as this only feeds a hint. */
+/** A failed request gives false, as this only feeds a hint. */
 export async function isNamespaceMissing(client: KubeClient, namespace: string): Promise<boolean> {
   return isObjectNotFoundError(
     await resultOrKubeError(getOrThrow(client, { ...namespaces, name: namespace })),
   );
 }
 
-/** Reads the Lease of a pod's node. Null if the pod has no node, or the Lease does not exist. @throws KubeError */
+/** @throws KubeError */
 export async function readNodeLease(client: KubeClient, pod: Pod | null | undefined): Promise<Lease | null> {
   const name = pod?.spec?.nodeName;
   return name ? get(client, { ...leases, namespace: nodeLeaseNamespace, name }) : null;

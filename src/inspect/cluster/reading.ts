@@ -1,6 +1,6 @@
 /**
- * One best-effort pass of reads from a cluster. It fetches each object at most once, and turns a denied or failed request into a warning
- * for the user instead of an exception.
+ * One pass of reads from a cluster. It fetches each object at most once, and turns a denied or failed request into a warning, with the
+ * given `consequence`.
  */
 import { get } from '../../kube-client/requests.ts';
 import type { KubeClient, KubeResponse } from '../../kube-client/client.ts';
@@ -16,17 +16,14 @@ import { resultOrKubeError, type ClientAndNamespaces } from './read.ts';
 export class BestEffortClusterReader implements ClientAndNamespaces {
   readonly client: KubeClient;
   readonly clock: Clock;
-  /** The namespace whose locks are read; null means all. `status` narrows it for a user who may not list all locks. */
+  /** Null means all. `status` narrows it for a user who may not list all locks. */
   namespace: string | null;
   readonly ownNamespace: string;
   readonly #time: ServerTimeSample;
-  /** One slot per request for its warning, in the order of sending, so that two runs print their warnings in the same order. */
+  /** In the order of sending, so that two runs print their warnings in the same order. */
   readonly #attempts: { limit?: UnreadData }[] = [];
 
-  /**
-   * Starts a pass of reads by asking the API server for its time, which every user may do. @throws KubeError if the API server does not
-   * answer
-   */
+  /** @throws KubeError if the API server does not answer */
   static async begin({
     client,
     clock,
@@ -47,7 +44,7 @@ export class BestEffortClusterReader implements ClientAndNamespaces {
     this.#time = time;
   }
 
-  /** Estimates the API server's current time: the time in its first response, plus the time that has passed since. */
+  /** The API server's time in its first response, plus the time that has passed since. */
   time(): ServerTimeSample {
     const { sentAt, receivedAt, dateMs } = this.#time;
     const now = this.clock.monotonicMs();
@@ -55,13 +52,11 @@ export class BestEffortClusterReader implements ClientAndNamespaces {
     return { sentAt: monotonicMs(sentAt + passedMs), receivedAt: now, dateMs: Math.floor(dateMs + passedMs) };
   }
 
-  /** Awaits a request. If it is denied or fails, resolves to null, and records `consequence` as a warning for the user. */
   async attempt<T>(consequence: string, read: Promise<T>): Promise<T | null> {
     const result = await this.settle(consequence, read);
     return result instanceof KubeError ? null : result;
   }
 
-  /** Awaits a request. If it is denied or fails, resolves to the KubeError, and records `consequence` as a warning for the user. */
   async settle<T>(consequence: string, read: Promise<T>): Promise<T | KubeError> {
     const slot: { limit?: UnreadData } = {};
     this.#attempts.push(slot);
@@ -79,15 +74,15 @@ export class BestEffortClusterReader implements ClientAndNamespaces {
   }
 
   /**
-   * Returns and clears the warnings about unreadable data since the last call. Each part of a snapshot keeps its own warnings, because a
-   * watching command refreshes the parts at different times.
+   * Returns and clears the warnings. Each part of a snapshot keeps its own, because a watching command refreshes the parts at different
+   * times.
    */
   takeLimits(): readonly UnreadData[] {
     return distinctUnreadData(this.#attempts.splice(0).flatMap(({ limit }) => limit ?? []));
   }
 }
 
-/** Makes repeated GETs of one path reuse the first response, except those with a query, whose lists may be large. */
+/** Repeated GETs reuse the first response, except those with a query, whose lists may be large. */
 function askingOnce(client: KubeClient): KubeClient {
   const answers = new Map<string, Promise<KubeResponse>>();
   return {

@@ -1,6 +1,6 @@
 /**
- * A snapshot of all that a command has read from a cluster: each object, or the reason why it could not be read. Pure functions compute the
- * command's output from the snapshot.
+ * All that a command has read from a cluster: each object, or why it could not be read. Pure functions compute the output from it. Maps of
+ * locks are keyed by `KIND/NAMESPACE/NAME`.
  */
 import type { KubeError } from '../../kube-client/errors.ts';
 import type { LockKind, Requester } from '../../core/lock.ts';
@@ -21,43 +21,33 @@ import type { LoadedPolicies } from './policies.ts';
 export interface ClusterSnapshot {
   readonly ownNamespace: string;
   readonly locks: LockHistoryStore;
-  /** For each kind of lock, the moment up to which the snapshot has seen all writes. Expiry is evaluated as of that moment. */
+  /** Up to when all writes were seen. Expiry is evaluated as of then. */
   readonly seenAt: Readonly<Record<LockKind, MonotonicMs>>;
-  /** Whether the command could list all kinds of lock, in all namespaces that it was asked about. */
+  /** All kinds could be listed, in all namespaces that were asked for. */
   readonly hasAllLocks: boolean;
   readonly pods: PodIndex;
-  /** Whether the snapshot's pods are up to date. False while the watch of pods is interrupted. */
+  /** False while the watch of pods is interrupted. */
   readonly arePodsCurrent: boolean;
   readonly context: PoliciesFencesAndHolders;
   readonly findings: EvidenceForLockFindings;
   readonly objects: LockwardenHealthObjects;
   readonly own: LockwardenHealth;
-  /** Warnings about locks that could not be listed or watched. `unreadDataOfSnapshot` adds those of the snapshot's other parts. */
+  /** Only about locks that could not be listed or watched. The other parts have their own. */
   readonly lockLimits: readonly UnreadData[];
 }
 
-/**
- * The data besides the lock objects that is needed to describe locks: policies, fences, and details of holders. Maps of locks are keyed by
- * `KIND/NAMESPACE/NAME`.
- */
 export interface PoliciesFencesAndHolders {
   readonly policies: LoadedPolicies;
-  /**
-   * Whether the command could read the ConfigMaps in which replicas record which pod acquired which lock. Without them, lockwarden would
-   * wrongly seem to know the pod of no holder.
-   */
+  /** Whether the shared facts could be read. Without them, lockwarden would wrongly seem to know no holder's pod. */
   readonly hasFacts: boolean;
-  /** The names of the fences of each lock. Null if fences could not be read. */
+  /** Null if fences could not be read. */
   readonly fences: ReadonlyMap<string, readonly string[]> | null;
   readonly leaseless: ReadonlyMap<string, DurationlessLock>;
-  /** For each lock, the Kubernetes user that its holder writes as. Read only where it matters, as for a policy's exemption. */
+  /** The user that each lock's holder writes as. Read only where it matters, as for an exemption. */
   readonly accounts: ReadonlyMap<string, Requester>;
-  /**
-   * For each namespace, why the early release of dead holders' locks has been stopped, or null if it has not. A namespace is absent if that
-   * was not read.
-   */
+  /** Why early releases have been stopped in a namespace, or null if they have not. Absent if that was not read. */
   readonly releaseStops: ReadonlyMap<string, string | null>;
-  /** Whether a holder's process runs. Absent for a lock whose holder's pod is listed, unless the command is about that lock. */
+  /** Absent for a lock whose holder's pod is listed, unless the command is about that lock. */
   readonly holderDetails?: ReadonlyMap<string, HolderProcessDetails>;
   readonly limits: readonly UnreadData[];
 }
@@ -69,19 +59,18 @@ export interface HolderProcessDetails extends Pick<
   readonly process: HolderProcessState;
 }
 
-/** The problems of locks that were found in Events, pods and other webhooks. The maps are keyed by `KIND/NAMESPACE/NAME`. */
 export interface EvidenceForLockFindings {
   readonly diagnosed: ReadonlyMap<string, LockDiagnosis>;
-  /** For each lock that seems abandoned, the reason, such as a deleted workload. */
+  /** Why each lock seems abandoned, such as a deleted workload. */
   readonly abandoned: ReadonlyMap<string, string>;
   readonly hazards: ReadonlyMap<string, readonly LockFinding[]>;
-  /** The risks to elections that the API does not reveal, such as webhooks loaded from files, each as a clause of a sentence. */
+  /** Clauses about the risks that the API does not reveal, such as webhooks loaded from files. */
   readonly blindSpots: readonly string[];
   readonly limits: readonly UnreadData[];
 }
 
 export interface LockDiagnosis {
-  /** The diagnosed losses of this lock's leader after which no new leader has taken over. */
+  /** The losses after which no new leader has taken over. */
   readonly open: readonly LockLossIncident[];
   readonly restarts: string | null;
 }
@@ -109,7 +98,7 @@ export function unreadDataOfSnapshot({
   return distinctUnreadData([...lockLimits, ...context.limits, ...findings.limits, ...objects.limits]);
 }
 
-/** Sets lockwarden's own objects in a snapshot, and derives its health from them again, so that the two always agree. */
+/** Derives the health again, so that it always agrees with the objects. */
 export function snapshotWithHealthObjects(
   snapshot: Omit<ClusterSnapshot, 'objects' | 'own'>,
   objects: LockwardenHealthObjects,
@@ -117,7 +106,7 @@ export function snapshotWithHealthObjects(
   return { ...snapshot, objects, own: lockwardenHealthOf(objects, snapshot.context.policies) };
 }
 
-/** The first error other than an RBAC denial from reading the policies or lockwarden's own objects, or null. */
+/** Only from reading the policies or lockwarden's own objects. */
 export function firstNonRbacReadError({ objects, context }: ClusterSnapshot): KubeError | null {
   const errors = [...objects.limits.map(({ error }) => error), ...context.policies.errors];
   return errors.find((error) => error !== null && error.kind !== 'forbidden') ?? null;

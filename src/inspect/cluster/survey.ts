@@ -18,26 +18,23 @@ import { builtInSettings } from '../../policy/built-in.ts';
 import type { LockRow } from './rows/lock-rows.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
-/** A group of locks that can all be stolen for the same reason. Its text is worded for the first lock of the group. */
+/** Locks that can be stolen for the same reason. The text is worded for the first. */
 interface StealableLockGroup extends ProtectionGapDescription {
   readonly cause: ProtectionGap['cause'];
   readonly locks: readonly string[];
 }
 
 export interface LockCountsByProtection {
-  /** The cluster's default protection: that of a Lease that no policy selects by name or namespace. */
+  /** For a Lease that no policy selects by name or namespace. */
   readonly byDefault: ProtectionState;
   readonly locks: ProtectionCounts;
-  /** The number of locks that the built-in defaults exclude on purpose, by protection state. The field `locks` counts them too. */
+  /** Excluded on purpose by the built-in defaults. `locks` counts them too. */
   readonly leftOut: ProtectionCounts;
-  /** The names of the excluded locks that belong to add-ons in `kube-system`, and that a policy could protect. */
+  /** The excluded locks of add-ons in `kube-system` that a policy could protect. */
   readonly addOns: readonly string[];
-  /** The number of locks that have no lease duration or renew time, and so nothing to enforce. The field `locks` counts them too. */
+  /** Without a duration or renew time, and so with nothing to enforce. `locks` counts them too. */
   readonly leaseless: ProtectionCounts;
-  /**
-   * The locks that can be stolen, grouped by the reason. Empty while lockwarden is suspended or its webhook is not called, because that one
-   * reason then applies to all locks.
-   */
+  /** Empty while lockwarden is suspended or not called, because that one reason then applies to all locks. */
   readonly exposed: readonly StealableLockGroup[];
 }
 
@@ -82,12 +79,12 @@ export function countLocksByProtection(
   };
 }
 
-/** A made-up Lease for finding the default protection. No namespace can have this name, so only policies for all namespaces cover it. */
+/** No namespace can have this name, so only policies for all namespaces cover it. */
 const anyLock = { kind: 'Lease', namespace: '-', name: '-' } as const;
 
 function defaultIn({ own: { installation }, context }: ClusterSnapshot): ProtectionState {
-  // To find the default protection, pretend that the webhook matches the made-up Lease and that no replica fails. A provider may restrict
-  // webhooks to namespaces with some label, which the made-up namespace lacks.
+  // Pretend that the webhook matches, and that no replica fails. A provider may restrict webhooks to namespaces with a label that the
+  // made-up one lacks.
   const selectsAll = {
     ...installation,
     failures: [],

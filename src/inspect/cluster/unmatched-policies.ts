@@ -9,7 +9,7 @@ import type { ClusterSnapshot } from './snapshot.ts';
 
 export interface UnmatchedPolicy {
   readonly policy: string;
-  /** An existing lock whose name or namespace is close to one in the policy, which suggests a typo. Null if there is none. */
+  /** A lock whose name or namespace is close to one in the policy. */
   readonly nearest: string | null;
 }
 
@@ -21,8 +21,7 @@ export function unmatchedPoliciesIn(
 ): readonly UnmatchedPolicy[] {
   if (!hasAllLocks || listed.evictions > 0) return [];
   const { store, errors } = context.policies;
-  // Check ClusterLockPolicies only if the locks and labels of all namespaces were read, because such a policy may match a lock anywhere,
-  // and select by namespace labels.
+  // A ClusterLockPolicy may match a lock anywhere, and select by namespace labels.
   const seesCluster = namespace === null && errors.length === 0;
   const byNamespace = Map.groupBy(locks, (lock) => lock.namespace);
   return realPoliciesIn(store).flatMap(({ ref, inForce }) => {

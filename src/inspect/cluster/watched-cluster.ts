@@ -1,7 +1,4 @@
-/**
- * Keeps a snapshot of a cluster up to date, for `lockwarden locks --watch` and the web page of `lockwarden ui`. Locks and pods are watched,
- * and everything else is polled.
- */
+/** Keeps a snapshot up to date, for `locks --watch` and `ui`. Locks and pods are watched, and everything else is polled. */
 import { isTransientError, KubeError } from '../../kube-client/errors.ts';
 import type { Pod } from '../../kube-client/objects.ts';
 import { timerSleep } from '../../runtime/ports.ts';
@@ -29,17 +26,17 @@ import {
 } from './snapshot.ts';
 import { describeLock } from '../../core/lock.ts';
 
-/** LIMIT: how often policies, fences and the replicas' records are read again. That takes few requests, and they rarely change. */
+/** LIMIT: policies, fences and shared facts take few requests, and rarely change. */
 const contextEveryMs = 10_000;
-/** LIMIT: how often the search for problems of locks is repeated. It lists Events, which is too costly for every redraw. */
+/** LIMIT: the search for problems lists Events, which is too costly for every redraw. */
 const findingsEveryMs = 30_000;
 /** LIMIT: after a lease has expired, the search must tell an outage from an abandoned lock before `expired` is reported. */
 const afterExpiryMs = 3_000;
 
 interface ClusterWatchOptions {
-  /** How often to read again the objects that show lockwarden's health. */
+  /** How often to read lockwarden's health. */
   readonly objectsEveryMs: number;
-  /** Called for each write to a lock. It must apply the write to the snapshot's lock store, because the watch does not. */
+  /** Must apply the write to the snapshot's store, because the watch does not. */
   readonly wrote: (seen: ObservedLockWrite) => void;
 }
 
@@ -77,20 +74,20 @@ export class WatchedCluster {
     this.#watches = new LockStoreWatches(scope, { locks: loader.locks, leaseless: loader.leaseless, wrote });
   }
 
-  /** A promise that rejects when the watches of all kinds of lock have failed for good. */
+  /** Rejects when the watches of all kinds have failed for good. */
   get failed(): Promise<never> {
     return this.#watches.failed;
   }
 
-  /** Whether the snapshot is up to date. While the connection to the API server is lost, it shows the locks as they were last seen. */
+  /** While this is false, the snapshot shows the locks as they were last seen. */
   get isLive(): boolean {
     return this.#isAnswered && !this.#watches.isInterrupted;
   }
 
-  /** Returns an up-to-date snapshot of the cluster. Never rejects with a KubeError. Calls must not overlap. */
+  /** Never rejects with a KubeError. Calls must not overlap. */
   async next(): Promise<ClusterSnapshot> {
     const at = this.#scope.clock.monotonicMs();
-    // Send a request to test the connection, because a broken watch can stay silent for a long time before it fails.
+    // This also tests the connection, because a broken watch can stay silent for a long time.
     const reading = await resultOrKubeError(BestEffortClusterReader.begin(this.#scope));
     this.#isAnswered = !(reading instanceof KubeError);
     const read =
@@ -111,8 +108,7 @@ export class WatchedCluster {
   }
 
   #withoutAnswer(error: KubeError): ClusterSnapshot {
-    // After a request has timed out, the watches may be hanging too. Reconnect, so that the snapshot's locks count as up to date again only
-    // once the watches have delivered the missed events.
+    // The watches may be hanging too. After reconnecting, the locks count as current only once the missed events have arrived.
     if (error.kind === 'timeout') this.#scope.client.reconnect?.(error);
     this.#readAt.objects = -Infinity;
     return snapshotWithHealthObjects(this.#snapshot, markHealthObjectsUnread(this.#snapshot.objects, error));
@@ -140,8 +136,8 @@ export class WatchedCluster {
   }
 
   /**
-   * After a transient error, the previous policies are kept and marked as uncertain, because a lock without its policies would be reported
-   * with false problems.
+   * After a transient error, the previous policies are kept and marked as uncertain, because a lock without its policies would show false
+   * problems.
    */
   async #readContext(reading: BestEffortClusterReader): Promise<PoliciesFencesAndHolders> {
     const context = await readPoliciesFencesAndHolders(reading, this.#loader);
@@ -167,7 +163,7 @@ export class WatchedCluster {
       pods.remove(pod);
       workloads?.remove(pod);
     };
-    // The watch's first list replaces the pods that were listed earlier, because some of those may be gone by now.
+    // The watch's first list replaces the pods that were listed earlier, which may be gone by now.
     let firstList: PodRef[] | null = [];
     return {
       listed: (page) => {

@@ -1,6 +1,6 @@
 /**
- * Identifies the leader-election library that writes a lock, by its user agent and by the format of the lock's fields. The result is used
- * only in reports, never to admit or reject a write. The known formats come from the recorded client traffic in test/fixtures/wire.
+ * Identifies the leader-election library that writes a lock. It is used only in reports, never for a verdict. The known formats come from
+ * the recordings in test/fixtures/wire.
  */
 import { asText, parseJson, asUnchecked, type JsonObject, type Unchecked } from '../../core/locks/json.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
@@ -9,45 +9,40 @@ import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { annotationOf, labelOf, specOf, type ElectionRecordFields } from '../../core/locks/fields.ts';
 
 /**
- * How a client library decides that a lease has expired: by the time since it observed the last change, as client-go does; by comparing
- * `renewTime` with its own clock; or by other rules. Null if unknown.
+ * How a library decides that a lease has expired: by the time since it observed the last change, as client-go does, or by comparing
+ * `renewTime` with its own clock. Null if unknown.
  */
 type JudgesBy = 'what it observed' | 'the recorded time' | 'other rules' | null;
 
 export interface DetectedElectionClient {
   readonly name: string;
-  /**
-   * How the client library was identified. `name`: by its user agent or field manager. `form`: guessed from the format of the lock's
-   * fields, which other libraries may write alike.
-   */
+  /** `name`: by the user agent or field manager. `form`: guessed from the lock's fields, which other libraries may write alike. */
   readonly by: 'name' | 'form';
   readonly judgesBy: JudgesBy;
 }
 
 export interface ElectionClientEvidence {
   readonly lock: LockRef;
-  /** The lock's Kubernetes object, as last seen while the lock had a holder. */
+  /** As last seen while the lock had a holder. */
   readonly object: JsonObject;
   readonly record: LockRecord;
-  /** The user agents and field managers of the clients that took or renewed the lock. */
+  /** The user agents and field managers of its holders. */
   readonly agents: Iterable<string>;
-  /** Whether several `renewTime` values were seen, all with only millisecond precision, which is typical of the official Java client. */
+  /** Several `renewTime` values all had millisecond precision, which is typical of the official Java client. */
   readonly onlyMilliseconds: boolean;
 }
 
-/** Patterns that match both a library's user agent and its field manager, which the API server derives from the user agent. */
+/** These also match the field manager, which the API server derives from the user agent. */
 const knownAgents: readonly { agent: RegExp; name: string; judgesBy: JudgesBy }[] = [
   { agent: /^fabric8-kubernetes-client/, name: 'fabric8 (Java)', judgesBy: 'the recorded time' },
   { agent: /^Kubernetes Java Client/, name: 'official Java client', judgesBy: 'what it observed' },
   { agent: /^OpenAPI-Generator/, name: 'official Python client', judgesBy: 'what it observed' },
   { agent: /^kube-lease-manager-/, name: 'kube-lease-manager (Rust)', judgesBy: 'the recorded time' },
   { agent: /^controller-runtime(\/|$)/, name: 'controller-runtime', judgesBy: 'what it observed' },
-  // SOURCE: the format of client-go's default user agent is in https://github.com/kubernetes/client-go/blob/master/rest/config.go
-  // (buildUserAgent)
+  // SOURCE: https://github.com/kubernetes/client-go/blob/master/rest/config.go (buildUserAgent)
   { agent: /^[^/]+\/\S+ \([^)]*\) kubernetes\/\S+/, name: 'client-go', judgesBy: 'what it observed' },
 ];
 
-/** Identifies the leader-election library that writes a lock. Null if the observations match no known library. */
 export function detectElectionClientLibrary(traits: ElectionClientEvidence): DetectedElectionClient | null {
   const special = specialForm(traits);
   if (special !== null) return special;
@@ -58,7 +53,7 @@ export function detectElectionClientLibrary(traits: ElectionClientEvidence): Det
   return byRecord(traits);
 }
 
-/** Anybody who may write a Lease can set Apache Camel's label on it, so the label is used only for advice, never to allow a takeover. */
+/** Any writer can set this label, so it is used only for advice, never to allow a takeover. */
 export function hasApacheCamelLabel(object: unknown): boolean {
   return labelOf(object, 'provider') === 'camel';
 }
@@ -67,7 +62,7 @@ function form(name: string, judgesBy: JudgesBy = 'other rules'): DetectedElectio
   return { name, by: 'form', judgesBy };
 }
 
-/** Recognises programs that use locks by their own rules, whichever library they use, such as Istio and the kubelet. Null for others. */
+/** Recognises programs that use locks by their own rules, whichever library they use. */
 function specialForm({ lock, object, record }: ElectionClientEvidence): DetectedElectionClient | null {
   if (asText(specOf(object).strategy) !== '') return form('coordinated leader election', 'the recorded time');
   const istio =
@@ -77,8 +72,7 @@ function specialForm({ lock, object, record }: ElectionClientEvidence): Detected
   if (hasApacheCamelLabel(object)) return form('Apache Camel');
   if (lock.namespace === nodeLeaseNamespace && record.holder === lock.name)
     return form('kubelet heartbeat', null);
-  // SOURCE: the label of the API servers' identity Leases is in
-  // https://github.com/kubernetes/kubernetes/blob/master/pkg/controlplane/instance.go (IdentityLeaseComponentLabelKey)
+  // SOURCE: https://github.com/kubernetes/kubernetes/blob/master/pkg/controlplane/instance.go (IdentityLeaseComponentLabelKey)
   if (labelOf(object, 'apiserver.kubernetes.io/identity') !== '') return form('API server heartbeat', null);
   return null;
 }

@@ -1,7 +1,4 @@
-/**
- * Builds the narrowest policy that would let the rejected writers of one lock pass, without any I/O. The commands `preflight`, `review`,
- * `locks` and `explain` suggest such policies.
- */
+/** Builds the narrowest policy that would let the rejected writers of one lock pass, for commands to suggest. Pure. */
 import { createHash } from 'node:crypto';
 import { isExempt } from '../../core/identity.ts';
 import type { LockRef, Requester } from '../../core/lock.ts';
@@ -24,11 +21,11 @@ export type PolicyExceptionSettings = Pick<ClusterLockPolicySpec, 'exempt' | 'ru
 export interface ExceptionPolicy {
   readonly ref: PolicyRef;
   readonly spec: ClusterLockPolicySpec;
-  /** Sentences that say what the suggested policy allows. They are printed as YAML comments above it. */
+  /** Say what the policy allows. They are printed as YAML comments above it. */
   readonly comments: readonly string[];
 }
 
-/** The rules about the values that a writer puts into the lock. A write that breaks only these takes nothing from another holder. */
+/** The rules about written values. A write that breaks only these takes nothing from another holder. */
 const harmless: readonly ViolationReason[] = [
   'StaleRenewTime',
   'RenewTimeSkewed',
@@ -47,11 +44,10 @@ function isServiceAccount(user: string): boolean {
 }
 
 /**
- * Returns the policy settings that let the given rejected writers pass, by exempting their users or by relaxing rules to warnings. All
- * candidates usually share one ServiceAccount, so exempting it would let them steal the lock from each other. If a ServiceAccount only
- * writes odd values, such as a skewed `renewTime`, the rules about those values are therefore relaxed instead.
+ * All candidates usually share one ServiceAccount, so exempting it would let them steal from each other. If it only writes odd values, such
+ * as a skewed `renewTime`, the rules about those are relaxed instead.
  *
- * @param kept existing settings that the result must include, because the new policy replaces them
+ * @param kept existing settings to include, because the new policy replaces them
  */
 export function settingsToAllowRejectedWriters(
   writers: readonly RejectedWriter[],
@@ -90,8 +86,7 @@ export function describeExceptionRisks({ exempt, rules = [] }: PolicyExceptionSe
 const nameMax = 243;
 
 /**
- * Returns the kind, namespace and name for a suggested policy that makes an exception for one lock. The name depends only on the lock and
- * the purpose, so that applying a later suggestion replaces the earlier one instead of conflicting with it.
+ * The name depends only on the lock and the purpose, so that a later suggestion replaces the earlier one instead of conflicting with it.
  */
 export function exceptionPolicyRefForLock(
   kind: PolicyRef['kind'],
@@ -99,7 +94,7 @@ export function exceptionPolicyRefForLock(
   purpose = 'allow',
 ): PolicyRef {
   const isLocal = kind === 'LockPolicy';
-  // Namespace names have no dots, so with a dot between namespace and lock, two locks never get the same policy name.
+  // Namespace names have no dots, so two locks never get the same name.
   const name = `${purpose}-${lock.kind.toLowerCase()}-${isLocal ? '' : `${lock.namespace}.`}${lock.name}`;
   const hash = createHash('sha256').update(name).digest('hex').slice(0, 9);
   return {
@@ -123,15 +118,14 @@ export function exceptionPolicyForLock(
 }
 
 /**
- * The sentence that explains why Apache Camel's locks need a policy. Camel takes a lock before the lease has expired, which is safe because
- * its new holder waits for a whole lease before it acts. lockwarden cannot allow that by default, because only a label, which any writer
- * can set, tells it from a theft.
+ * Camel's early takeover is safe, because its new holder waits for a whole lease before it acts. It cannot be allowed by default, because
+ * only a label, which any writer can set, tells it from a theft.
  * SOURCE: https://github.com/apache/camel/tree/camel-4.18.0/components/camel-kubernetes (KubernetesLeadershipController.java)
  */
 export const apacheCamelTakeoverExplanation =
   'Apache Camel takes the lock as soon as its holder’s pod is not ready';
 
-/** Settings that only audit early takeovers, suggested if the candidates' ServiceAccount is unknown and so cannot be exempted. */
+/** Suggested if the candidates' ServiceAccount is unknown, and so cannot be exempted. */
 export const auditOnlyTakeoverSettings: PolicyExceptionSettings = {
   rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }],
 };
@@ -139,11 +133,7 @@ export const auditOnlyTakeoverSettings: PolicyExceptionSettings = {
 export const policyAppliesToEveryWriterNote =
   'This applies to every writer, because the holder’s ServiceAccount is not known. While a holder’s pod runs, `lockwarden locks` prints a narrower policy.';
 
-/**
- * Whether a Lease belongs to Apache Camel, which takes locks early by design, and the lock's settings would reject such a takeover.
- *
- * @param holder the holder's user, or null if it is unknown. Any exempt ServiceAccount of the namespace then counts as the holder's
- */
+/** If `holder` is null, any exempt ServiceAccount of the namespace counts as the holder's. */
 export function wouldRejectApacheCamelTakeover(
   lock: LockRef,
   object: unknown,
@@ -163,10 +153,7 @@ export function wouldRejectApacheCamelTakeover(
   return !isExempt(anyAccount, exempt) && !exempt.usernames.some((each) => each.startsWith(accounts));
 }
 
-/**
- * Returns a policy that lets Apache Camel take its lock before the lease expires, as it does by design. Null if the lock is not Camel's, or
- * if such takeovers are already allowed.
- */
+/** Null if the lock is not Camel's, or if its early takeovers are already allowed. */
 export function policyYamlForApacheCamelLock(
   lock: LockRef,
   object: unknown,
@@ -181,7 +168,7 @@ export function policyYamlForApacheCamelLock(
     holder === null
       ? auditOnlyTakeoverSettings
       : settingsToAllowRejectedWriters([{ user: holder.username, reasons: ['PrematureTakeover'] }], kept);
-  // If a LockPolicy already covers the lock, it would override a ClusterLockPolicy, so the suggested policy must be a LockPolicy too.
+  // An existing LockPolicy would override a ClusterLockPolicy.
   const isLocal = effective.policies.some(({ kind }) => kind === 'LockPolicy');
   const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
   const why = holder === null ? [policyAppliesToEveryWriterNote] : [];

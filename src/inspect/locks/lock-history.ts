@@ -1,6 +1,6 @@
 /**
- * Tracks one lock for the commands: its last state, what a lockwarden replica would remember about it, its current leadership term, and
- * statistics about its clients. Memory use does not grow with the number of writes.
+ * Tracks one lock for the commands: its last state, what a replica would remember, its current term, and statistics about its clients.
+ * Memory use does not grow with the number of writes.
  */
 import type { PodRef } from '../../core/facts.ts';
 import {
@@ -36,19 +36,16 @@ import type { AuditedRequest, KnownLockState, ObservedLockWrite } from './seen-w
 import { ViolationCounts } from './verdicts.ts';
 import { isLostToOther } from '../../features/history/change.ts';
 
-/** LIMIT: this many user agents per lock are enough, because a program's replicas share one, and few programs share a lock. */
+/** LIMIT: a program's replicas share one user agent, and few programs share a lock. */
 const agentsMax = 8;
 /**
- * LIMIT: a client counts as having a millisecond clock after this many `renewTime` values that end in 000 microseconds. A single value does
- * so by chance once in a thousand times.
+ * LIMIT: the `renewTime` values that must end in 000 microseconds to show a millisecond clock. One does so by chance once in a thousand
+ * times.
  */
 const renewTimesMin = 3;
-/** LIMIT: this many changes of holder are kept for each lock, which is more than enough to detect flapping leadership. */
+/** LIMIT: more than enough to detect flapping. */
 const changesMax = 64;
-/**
- * LIMIT: a client is assumed to read its clock for `renewTime` at most this long before its request reaches the API server. On a healthy
- * network, the delay is far less than a second.
- */
+/** LIMIT: the assumed time from a client's reading of its clock to the arrival of its request. On a healthy network it is far less. */
 const latencyMs = 1_000;
 
 export class LockHistory {
@@ -56,28 +53,28 @@ export class LockHistory {
   readonly renewals = new LockRenewalStatistics();
   readonly offset = new HolderClockOffsetEstimator();
   readonly verdicts = new ViolationCounts();
-  /** The user agents and field managers of the lock's holders, by which their client library is identified. */
+  /** The user agents and field managers of the holders. */
   readonly agents = new Set<string>();
-  /** The lock's last observed state. Null if the lock was deleted, or if its last write was missed. */
+  /** Null if the lock was deleted, or its last write was missed. */
   last: KnownLockState | null = null;
-  /** The lock's last renewal, if it came on time and broke no rule. Further such renewals by the same client skip the rules. */
+  /** The last renewal, if it came on time and broke no rule. Further such renewals by the same client skip the rules. */
   routine: OnTimeRenewal | null = null;
-  /** The lock's last on-time renewal, if `entry` already knows the pod that sent it. The next such renewal then only updates the time. */
+  /** The last on-time renewal, if `entry` already knows its pod. The next one then only updates the time. */
   settled: OnTimeRenewal | null = null;
-  /** The lock's last state with a holder. Reports take the client library and the lease duration from it, even if the lock is free. */
+  /** Reports take the client library and the lease duration from it, even if the lock is free. */
   lastHeld: Pick<ElectionClientEvidence, 'object' | 'record'> | null = null;
   writes = 0;
   deletions = 0;
   holderChanges = 0;
-  /** The most recent terms that were lost to another holder, for detecting flapping. */
+  /** The latest terms that were lost to another holder. */
   losses: readonly { readonly at: MonotonicMs; readonly holder: string }[] = [];
-  /** How many times the watch or the audit log has missed writes to this lock, or may have. */
+  /** How often writes were missed, or may have been. */
   unseen = 0;
-  /** The lock's leadership terms: who held it when. Null if the command reports only rule violations, and so does not track terms. */
+  /** Null if the command reports only violations. */
   #terms;
   /**
-   * Whether the holder's last write came from a watch or an audit log, and not from a list call. Only then is the time until its next write
-   * a renewal interval.
+   * The holder's last write came from a watch or an audit log, not from a list. Only then is the time until its next write a renewal
+   * interval.
    */
   #isFollowed = false;
   #renewTimes = 0;
@@ -100,10 +97,7 @@ export class LockHistory {
     return this.last && lockRecordOf(this.last.state);
   }
 
-  /**
-   * Records a state of the lock whose predecessor is unknown, because it comes from a list call or follows writes that were missed.
-   * `request` is the audited request that wrote the state, if that is known.
-   */
+  /** Records a state whose predecessor is unknown, because it was listed or follows missed writes. */
   found(listed: KnownLockState, at: MonotonicMs, request: AuditedRequest | null = null): void {
     const { state } = listed;
     const { before, after } = this.entry.apply({ kind: 'shown', state, source: 'list', at, serverNow: null });
@@ -148,7 +142,7 @@ export class LockHistory {
     else if (stamp?.at != null) this.#sampleClock(holder, renewTime, oneSecondIntervalFrom(stamp.at));
   }
 
-  /** Records that the lock no longer exists. `state` is its last state, if that is known. */
+  /** `state` is the lock's last state, if that is known. */
   gone(state: LockState | null, at: MonotonicMs, serverNow: Interval | null): void {
     this.entry.apply({ kind: 'gone', state, at, serverNow });
     this.last = null;
@@ -156,7 +150,7 @@ export class LockHistory {
     this.#follow({ did: 'deleted', record: null, atMs, isNext: true, client: null, pod: null }, at);
   }
 
-  /** Forgets the lock's last state, after a write whose content the watch or the audit log does not show. */
+  /** For a write whose content is not shown. */
   missedWrite(): void {
     if (this.last !== null) this.unseen += 1;
     this.last = null;
@@ -171,9 +165,8 @@ export class LockHistory {
   }
 
   /**
-   * Returns the bounds of the holder's clock minus the API server's clock. If no renewal was observed, the lock's `renewTime` is compared
-   * with the holder's last managedFields timestamp. If that timestamp is from a later write than the renewal, the holder's clock wrongly
-   * appears to be behind.
+   * If no renewal was observed, compares `renewTime` with the holder's last managedFields timestamp. If that is from a later write, the
+   * holder's clock wrongly appears to be behind.
    */
   clockOffset(): Interval | null {
     const { last, record } = this;
@@ -186,13 +179,13 @@ export class LockHistory {
       : record.renewTime && clockOffsetFromOneRenewal(record.renewTime, oneSecondIntervalFrom(stamp));
   }
 
-  /** Returns the holder's pod, if a lockwarden replica saw that pod take the lock and has published that. Otherwise null. */
+  /** Known only from the shared facts. */
   holderPod(): PodRef | null {
     const { stored, known } = this.memory;
     return stored && holderPodOf(stored, known.asserted);
   }
 
-  /** Returns the leadership term that a write has begun or renewed. Null for a release, and for an edit such as a new label. */
+  /** Returns the term that the write has begun or renewed. Null for a release, and for an edit such as a new label. */
   #follow(event: LockWriteEvent | null, at: MonotonicMs): LeadershipTerm | null {
     if (event === null || this.#terms === null) return null;
     const earlier = mostRecentlyRenewedTerm(this.#terms);
@@ -214,7 +207,7 @@ export class LockHistory {
 
   #recordHolder({ object, state }: KnownLockState, agent: string): void {
     const record = lockRecordOf(state);
-    // A released lock may still name a holder, because some clients release a lock only by shortening its lease.
+    // Some clients release a lock only by shortening its lease, so it still names a holder.
     if (record?.holder == null || this.#terms?.term?.release !== null) return;
     if (agent !== '' && this.agents.size < agentsMax) this.agents.add(agent);
     this.lastHeld = { object, record };
@@ -234,8 +227,8 @@ function isKubectl(writer: string): boolean {
 }
 
 /**
- * Converts a change that a watch has shown into an event for the lock's history. A watch may lag, so a write without a managedFields
- * timestamp is dated by its `renewTime`. A wrong clock of the holder does no harm, because only the intervals between renewals are used.
+ * A watch may lag, so a write without a managedFields timestamp is dated by its `renewTime`. A wrong clock does no harm, because only
+ * intervals are used.
  */
 function watchedEvent(
   { stored: before }: LockMemory,

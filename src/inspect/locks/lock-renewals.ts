@@ -25,15 +25,12 @@ const shownMs = { 'near-miss': 3_600_000, 'shared-identity': sharedIdentityEvide
 
 export class LockRenewalStatistics {
   count = 0;
-  /** The longest interval between two renewals, ignoring intervals in which writes may have been missed. Null if none was measured. */
+  /** Ignores intervals in which writes may have been missed. Null if none was measured. */
   longestMs: number | null = null;
   #found: readonly { readonly finding: LockFinding; readonly untilMs: number }[] = [];
-  /**
-   * The leadership term from which the lock's usual renewal interval is computed. A new term replaces it only after a few renewals, because
-   * a new holder's first renewal may come immediately.
-   */
+  /** The term that gives the usual interval. A new one replaces it only after a few renewals, because its first may come immediately. */
   #paced: Pick<LeadershipTerm, 'gapsMs'> = { gapsMs: [] };
-  /** An interval between two renewals that used up most of the lease. It is reported only if later renewals show that it is unusual. */
+  /** An interval that used up most of the lease. It is reported only if later renewals show that it is unusual. */
   #suspect: IntervalBetweenRenewals | null = null;
   #lastAtMs: number | null = null;
   #sharing = new SharedIdentityDetector();
@@ -46,7 +43,7 @@ export class LockRenewalStatistics {
     return this.#found.flatMap(({ finding, untilMs }) => (atMs < untilMs ? finding : []));
   }
 
-  /** Restarts the measurement of renewal intervals, because the holder has changed at `atMs`, or renewals were missed. */
+  /** For when the holder has changed at `atMs`, or renewals were missed. */
   restart(atMs: number | null = null): void {
     this.#suspect = null;
     this.#lastAtMs = atMs;
@@ -66,7 +63,7 @@ export class LockRenewalStatistics {
     );
     this.#lastAtMs = atMs;
     if (gap !== null) this.#addGap(gap, term, atMs);
-    // Whether pods share one holder identity is guessed from the timing of renewals only if no audit log names the writing pod.
+    // Guess from the timing only if no audit log names the writing pod.
     const sign = client?.pod == null ? this.#sharing.stored(before, after, atMs) : null;
     if (sign !== null) this.#note('shared-identity', sign.message, atMs);
   }

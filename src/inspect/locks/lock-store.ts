@@ -12,17 +12,17 @@ import {
   type ObservedLockWrite,
 } from './seen-write.ts';
 
-/** LIMIT: by default a command tracks as many locks as a lockwarden replica remembers. A cluster of 5,000 nodes has fewer. */
+/** LIMIT: as many locks as a replica remembers. A cluster of 5,000 nodes has fewer. */
 const locksMaxDefault = 100_000;
 
 export class LockHistoryStore extends LockTable<LockHistory> {
-  /** How many times a lock that still exists was forgotten, because the maximum number of tracked locks was reached. */
+  /** How often a lock that still exists was forgotten for lack of room. */
   evictions = 0;
-  /** The locks that the current list call has returned so far. When it ends, the known locks not in this set are marked as deleted. */
+  /** The locks that the current list has returned so far. */
   readonly #found = new Set<string>();
   readonly #hasTerms: boolean;
 
-  /** If `hasTerms` is false, no leadership terms and renewal statistics are tracked. `lockwarden replay` saves time that way. */
+  /** Without `hasTerms`, no terms and renewal statistics are tracked, which saves `replay` time. */
   constructor(locksMax = locksMaxDefault, hasTerms = true) {
     super(locksMax);
     this.#hasTerms = hasTerms;
@@ -36,7 +36,6 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     return this.entryOf(lock)?.notes ?? null;
   }
 
-  /** Adds what lockwarden's replicas have published about a lock, such as the pod of its holder. */
   applyFacts(lock: LockRef, facts: SharedLockFacts, at: MonotonicMs): void {
     this.entryOf(lock)?.apply({ kind: 'shared', facts, at });
   }
@@ -46,7 +45,7 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     this.open(lock).found(lockStateFromStoredObject(lock, object), at);
   }
 
-  /** Call this when all locks of one kind have been listed. Known locks of that kind that were not listed are marked as deleted. */
+  /** Marks as deleted the locks that a complete list did not contain. */
   listed(kind: LockKind, at: MonotonicMs): void {
     for (const { lock, last } of this.all())
       if (lock.kind === kind && !this.#found.delete(describeLock(lock)) && last !== null)
@@ -57,7 +56,7 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     for (const { lock } of this.all()) if (!isWanted(lock)) this.forget(lock);
   }
 
-  /** Records that a lock has been deleted, although the watch or the audit log did not show the deletion itself. */
+  /** For a deletion that was not seen itself. */
   vanished(lock: LockRef, at: MonotonicMs): void {
     const history = this.get(lock);
     if (history === null) return;
@@ -65,7 +64,7 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     history.gone(null, at, this.serverTimeAt(at));
   }
 
-  /** Records a write to a lock. A caller that already has the new state passes it as `after`, so that the object is parsed only once. */
+  /** Passing `after` saves parsing the object again. */
   wrote(seen: ObservedLockWrite, after = lockStateAfterWrite(seen, this.get(seen.lock)?.last ?? null)): void {
     const { lock, shows, storedAt } = seen;
     const history = this.open(lock);
@@ -81,14 +80,14 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     else history.wrote(previous, after, seen);
   }
 
-  /** Forgets a lock's state after a write with unknown content. An empty name means every lock of that kind in the namespace. */
+  /** An empty name means every lock of that kind in the namespace. */
   missedWrite(lock: LockRef): void {
     for (const history of lock.name === '' ? this.all() : [this.get(lock)])
       if (history?.lock.kind === lock.kind && history.lock.namespace === lock.namespace)
         history.missedWrite();
   }
 
-  /** Gets or creates a lock's history, and marks it as recently used. If too many locks are tracked, the least recently used is evicted. */
+  /** Gets or creates a lock's history, and may evict the least recently used. */
   open(lock: LockRef): LockHistory {
     const entry = this.touch(lock);
     const quietest = this.surplus();

@@ -1,4 +1,4 @@
-/** Builds the policy that is suggested if a lock's pods share one holder identity: it lets only one of them renew. It does no I/O. */
+/** Builds the policy that is suggested for a shared identity: it lets only one of the pods renew. Pure. */
 import type { LockRef } from '../../core/lock.ts';
 import { addOnNamespace, isControlPlaneLock, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
 import type { ClusterLockPolicySpec } from '../../policy/api.ts';
@@ -17,9 +17,9 @@ const comments = [
   'One pod keeps the lock, and the others are rejected. Every renewal of this lock then goes through lockwarden.',
 ];
 
-/** Returns a policy that rejects a second pod with the holder's identity. Null if one already applies, or would have no effect. */
+/** Null if such a policy already applies, or would have no effect. */
 export function onePodPerIdentityPolicyYaml(lock: LockRef, store: PolicyStore): string | null {
-  // The control plane gets no such policy: it does not write with pod-bound tokens, so lockwarden cannot tell its instances apart.
+  // The control plane has no pod-bound tokens, so lockwarden cannot tell its instances apart.
   if (isControlPlaneLock(lock) || rejectsSecondPod(store.effectiveFor(lock))) return null;
   for (const kind of ['LockPolicy', 'ClusterLockPolicy'] as const) {
     const ref = exceptionPolicyRefForLock(kind, lock, 'one-pod');

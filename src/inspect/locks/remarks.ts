@@ -6,10 +6,7 @@ import { serverTimestampResolutionMs } from '../../core/time.ts';
 import type { LockHistory } from './lock-history.ts';
 import type { LockRenewalStatistics } from './lock-renewals.ts';
 
-/**
- * LIMIT: a holder's clock is reported as wrong only if it is certainly off by more than this. The estimate from one renewal already allows
- * for a second of uncertainty, and request latency cannot explain a further second.
- */
+/** LIMIT: the estimate already allows for a second of uncertainty, and latency cannot explain a further second. */
 const clockOffMs = 1_000;
 
 export function unreadableLockWarning({ last }: LockHistory): string | null {
@@ -17,13 +14,11 @@ export function unreadableLockWarning({ last }: LockHistory): string | null {
   return `its record cannot be read (${last.state.reading.why}), so there is no promise to protect`;
 }
 
-/** Warns about a lock that is held without a renew time or a lease duration, because lockwarden cannot protect it. */
 export function missingLeaseTimingWarning(held: LockRecord | null): string | null {
   if (held === null || (held.renewTime !== null && held.leaseDurationMs !== null)) return null;
   return `it is held without ${held.leaseDurationMs === null ? 'a duration' : 'a renew time'}, so it promises no time: takeovers of it pass, and no setting of lockwarden changes that`;
 }
 
-/** A short lease cannot be protected, because lockwarden always allows takeovers in the last moments of a lease (the tolerance). */
 export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: number): string | null {
   const leaseDurationMs = held?.leaseDurationMs ?? null;
   if (held?.renewTime == null || leaseDurationMs === null) return null;
@@ -34,7 +29,6 @@ export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: numbe
   return null;
 }
 
-/** Warns about a very long lease, because candidates would wait that long to replace a dead holder. */
 export function leaseTooLongWarning(held: LockRecord | null): string | null {
   const leaseMs = held?.leaseDurationMs ?? 0;
   if (leaseMs <= protectedLeaseDurationMaxMs) return null;
@@ -51,10 +45,7 @@ export function renewalAfterExpiryWarning(
     : `once its holder did not renew for ${formatDurationInSeconds(longestMs)}, longer than its lease of ${formatDurationInSeconds(leaseMs)}: anybody might have taken it`;
 }
 
-/**
- * Returns a warning if the holder's clock is ahead of or behind the API server's. `hint` is appended if the clock seems to be behind, but
- * no renewal was observed that could confirm it.
- */
+/** `hint` is appended if the clock seems to be behind, but no observed renewal confirms that. */
 export function holderClockSkewWarning(history: LockHistory, hint = ''): string | null {
   const { min, max } = history.clockOffset() ?? { min: 0, max: 0 };
   if (min > clockOffMs)

@@ -1,7 +1,6 @@
 /**
- * Recognises renewals for which `lockwarden replay` need not evaluate the rules again. For a renewal, the rules only ask who sends it and
- * whether its clock is right. So an on-time renewal gets the same decision as the previous one, if both come from the same client. It does
- * no I/O.
+ * Recognises renewals for which `replay` need not evaluate the rules again. The rules only ask who sends a renewal and whether its clock is
+ * right, so an on-time renewal gets the same decision as the same client's previous one. Pure.
  */
 import type { Decision, WriteEffectOnLockMemory } from '../../core/decision.ts';
 import type { LockState, Requester } from '../../core/lock.ts';
@@ -11,20 +10,16 @@ import { serverTimeOfLastRenewal, lockRecordOf, managedFieldsEntryOfWrite } from
 import { isPlainRenewal } from '../../core/locks/renewal.ts';
 import type { LockStateChange, ObservedLockWrite } from './seen-write.ts';
 
-/** A renewal that came well before the lease expired and broke no rule, with its sender and the lock's resulting state. */
+/** It came well before the lease expired, and broke no rule. */
 export interface OnTimeRenewal {
   readonly state: LockState;
   readonly requester: Requester;
   readonly effect: Extract<WriteEffectOnLockMemory, { kind: 'asserted' }>;
 }
 
-/**
- * LIMIT: a repeated renewal goes unchecked only if its `renewTime` is this close to the API server's time, which is half the clock skew
- * that causes a warning.
- */
+/** LIMIT: how far `renewTime` may be from the API server's time: half the skew that causes a warning. */
 const punctualMaxMs = 30_000;
 
-/** Describes a checked write if it is an on-time renewal that broke no rule, so that the next renewals can skip the rules. Else null. */
 export function onTimeRenewalWithoutViolation(
   seen: ObservedLockWrite,
   change: LockStateChange,
@@ -35,7 +30,7 @@ export function onTimeRenewalWithoutViolation(
   return effect?.kind === 'asserted' ? punctual(seen, change, effect) : null;
 }
 
-/** Describes a write if it is another on-time renewal by the same client. Null if the write must be checked against the rules. */
+/** Null if the write must be checked against the rules. */
 export function nextOnTimeRenewalBySameWriter(
   routine: OnTimeRenewal | null,
   seen: ObservedLockWrite,

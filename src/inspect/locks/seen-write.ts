@@ -1,4 +1,4 @@
-/** One write to a lock as a watch or an audit log shows it, and the lock's state before and after that write. It does no I/O. */
+/** One write to a lock as a watch or an audit log shows it, and the lock's state before and after. Pure. */
 import {
   hasRecordInAnnotation,
   type LockRef,
@@ -18,18 +18,18 @@ export interface ObservedLockWrite {
   readonly lock: LockRef;
   readonly operation: LockWrite['operation'];
   /**
-   * Says what the write's `object` field contains.
+   * What `object` is:
    * - `stored`: the object as the API server stored it.
    * - `sent`: the request body, without the API server's additions.
    * - `patch`: only the changes.
-   * - `deleted`: the object that was deleted, or null if the watch or the audit log does not show it.
+   * - `deleted`: the deleted object, or null if it is not shown.
    */
   readonly shows: 'stored' | 'sent' | 'patch' | 'deleted';
   readonly object: JsonObject | null;
-  /** When the write reached the API server and when it was stored, on the same clock. A watch gives the same time for both. */
+  /** A watch gives the same time for `arrivedAt` and `storedAt`. */
   readonly arrivedAt: MonotonicMs;
   readonly storedAt: MonotonicMs;
-  /** The API request that made the write, from the audit log. Null for a watch, which shows only the resulting object. */
+  /** Null for a watch, which shows only the result. */
   readonly request: AuditedRequest | null;
 }
 
@@ -37,7 +37,7 @@ export interface AuditedRequest {
   readonly auditId: string;
   readonly requester: Requester;
   readonly agent: string;
-  /** The `resourceVersion` that the client sent as the precondition of its write. Empty if it sent none. */
+  /** The `resourceVersion` that the client sent as a precondition, or empty. */
   readonly basedOn: string;
   readonly dryRun: boolean;
 }
@@ -53,21 +53,21 @@ export function lockWriteFromWatchEvent(
 }
 
 export interface KnownLockState {
-  /** The lock's object, reduced to its metadata and, for a Lease, its spec. */
+  /** Only the metadata and, for a Lease, the spec. */
   readonly object: JsonObject;
   readonly state: LockState;
-  /** Whether this state of the lock comes from a request body. Such a state has no managedFields and no `resourceVersion`. */
+  /** It comes from a request body, and so has no managedFields and no `resourceVersion`. */
   readonly isSent: boolean;
 }
 
 export interface LockStateChange {
-  /** The lock's state before the write. Null if the write created the lock. */
+  /** Null if the write created the lock. */
   readonly before: KnownLockState | null;
-  /** The lock's state after the write. Null if the lock was deleted or its new state is unknown. */
+  /** Null if the lock was deleted or its new state is unknown. */
   readonly after: KnownLockState | null;
 }
 
-/** Of a ConfigMap or Endpoints lock only the metadata is kept, because a ConfigMap may hold a mebibyte of data. */
+/** Keeps no data, of which a ConfigMap may hold a mebibyte. */
 export function lockStateFromStoredObject({ kind }: LockRef, object: JsonObject): KnownLockState {
   if (kind === 'Lease') return leaseState(object);
   const { metadata, spec } = asUnchecked<LockObjectFields>(object);
@@ -81,7 +81,7 @@ const leaseState = memoizeLast((object: JsonObject): KnownLockState => {
   return { object: kept, state: readLock('Lease', object), isSent: false };
 });
 
-/** Whether a write has a lower `resourceVersion` than the lock's known state. Merged logs of several API servers may be out of order. */
+/** Merged logs of several API servers may be out of order. */
 export function isWriteOlderThanKnownState(
   { shows, object }: ObservedLockWrite,
   known: KnownLockState | null,
@@ -89,7 +89,7 @@ export function isWriteOlderThanKnownState(
   return shows === 'stored' && (readResourceVersion(object) ?? Infinity) < (known?.state.version ?? 0);
 }
 
-/** Returns a lock's state before a write: null for a create, and `unknown` if the watch or the audit log has missed that state. */
+/** Null for a create, and `unknown` if that state was missed. */
 export function lockStateBeforeWrite(
   seen: ObservedLockWrite,
   known: KnownLockState | null,
@@ -112,7 +112,7 @@ export function lockStateAfterWrite(
   const whole = shows === 'sent' ? object : known && mergePatch(known.object, object);
   if (whole === null) return null;
   const sent = lockStateFromStoredObject(lock, whole);
-  // A request body's managedFields and `resourceVersion` are dropped, because they describe the object that the client had read.
+  // A request body's managedFields and `resourceVersion` describe the object that the client had read.
   const state = { ...withoutStamps(sent.state), uid: (known ?? sent).state.uid, version: null };
   return { ...sent, state, isSent: true };
 }
@@ -123,8 +123,7 @@ export function lockWriteAsWebhookWouldSee(
   { lock, operation, request }: ObservedLockWrite,
   { before, after }: LockStateChange,
 ): LockWrite {
-  // If the old or the new state lacks managedFields because it comes from a request body, they are dropped from both. Otherwise the writer
-  // would seem to have removed or forged them.
+  // If one state lacks managedFields, both must, or the writer would seem to have removed or forged them.
   const lacksStamps = before?.isSent === true || after?.isSent === true;
   const stateOf = (known: KnownLockState | null): LockState | null =>
     known && (lacksStamps ? withoutStamps(known.state) : known.state);
@@ -132,7 +131,7 @@ export function lockWriteAsWebhookWouldSee(
     operation,
     lock,
     before: stateOf(before),
-    // The admission request of a DELETE has no new state, even if finalizers keep the object in the cluster.
+    // The admission request of a DELETE has no new state, even if finalizers keep the object.
     after: operation === 'DELETE' ? null : stateOf(after),
     requester: request?.requester ?? unknownRequester,
     dryRun: request?.dryRun ?? false,

@@ -9,39 +9,36 @@ export interface RuleViolations {
   readonly rule: SpecClauseId;
   readonly reason: ViolationReason;
   readonly count: number;
-  /** The error message for the first write that broke this rule. */
+  /** Of the first write. */
   readonly message: string;
-  /** The clients that broke this rule, the most frequent first: user and pod, or the field manager if a watch showed the writes. */
+  /** The most frequent first: user and pod, or the field manager if a watch showed the writes. */
   readonly by: readonly string[];
-  /** The users that broke this rule. Null if the writes come from a watch, which shows no users, or if there are too many. */
+  /** Null for a watch, which shows no users, or if there are too many. */
   readonly users: readonly string[] | null;
-  /** The times of the first and the last write that broke this rule, in RFC 3339. */
+  /** In RFC 3339. */
   readonly firstAt: string;
   readonly lastAt: string;
-  /** How many writes that broke this rule would have been rejected only if the holder's pod still ran, which nobody can tell afterwards. */
+  /** The writes that would have been rejected only if the holder's pod still ran, which nobody can tell afterwards. */
   readonly onlyIfPodRan: number;
-  /** How long before the lease's expiry the most premature takeover came. Null for other rules than `PrematureTakeover`. */
+  /** How long before the expiry the most premature takeover came. Null for other rules. */
   readonly earlyMs: number | null;
 }
 
-/** LIMIT: the report has room for this many clients per violated rule. Once lockwarden is installed, its log shows the others. */
+/** LIMIT: the report has room for this many clients per rule. Once lockwarden is installed, its log shows the others. */
 const writersMax = 5;
 
 export class ViolationCounts {
-  /** The number of writes to the lock that could not be checked, because the write before them was missed, or they came out of order. */
+  /** The writes that could not be checked, because the one before was missed, or they came out of order. */
   unjudged = 0;
-  /**
-   * The number of writes to the lock that would be rejected. Writes by a second pod with the holder's identity are not counted, because a
-   * policy has asked for their rejection.
-   */
+  /** Without the writes of a second pod with the holder's identity, because a policy has asked for their rejection. */
   denied = 0;
   deniedByDefaults = 0;
   deniedByStrict = 0;
-  /** `renewals` counts the lock's sampled renewals, and `asked` those of them that the API server would send to the webhook. */
+  /** The sampled renewals, and those of them that the API server would send to the webhook. */
   readonly calls = { renewals: 0, asked: 0 };
   readonly #offences = new Map<string, Omit<RuleViolations, 'by'> & { readonly by: Map<string, number> }>();
 
-  /** The lock's violations, grouped by rule: the most severe enforcement level first, then the most frequent rule. */
+  /** The most severe enforcement first, then the most frequent rule. */
   get offences(): readonly RuleViolations[] {
     return [...this.#offences.values()]
       .map((each) => ({ ...each, by: [...each.by].sort(([, a], [, b]) => b - a).map(([who]) => who) }))
@@ -51,7 +48,7 @@ export class ViolationCounts {
       );
   }
 
-  /** Counts one write's rule violations. If the decision has a `question`, it rests on the assumption that the holder's pod was running. */
+  /** A decision with a `question` assumes that the holder's pod was running. */
   add(
     { outcome, violations, expiry, question }: Decision,
     writer: string,
@@ -68,8 +65,7 @@ export class ViolationCounts {
       const by = known?.by ?? new Map<string, number>();
       if (by.has(writer) || by.size < writersMax) by.set(writer, (by.get(writer) ?? 0) + 1);
       const isConditional = outcome === 'Deny' && enforcement === 'Deny' && question !== null;
-      // How early the takeover came is computed from the lease's lowest possible age, so that a suggested `tolerance` covers the worst
-      // case.
+      // By the lease's lowest possible age, so that a suggested `tolerance` covers the worst case.
       const earlyMs =
         reason === 'PrematureTakeover' && isLeaseWithDurationAndTime(expiry)
           ? expiry.leaseDurationMs - expiry.ageMs.min

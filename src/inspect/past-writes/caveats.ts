@@ -4,10 +4,10 @@ import { printable } from '../../text/print/text.ts';
 import type { AuditLogReadStatistics } from '../audit-logs/audit-reader.ts';
 import type { PastWriteChecker } from './past-write-checker.ts';
 
-/** LIMIT: an audit level is cut to this length in messages, because it comes from the log, and may be any text. */
+/** LIMIT: an audit level comes from the log, and may be any text. */
 const levelMax = 256;
 
-/** Returns the caveats that apply to both a watch and an audit log, for example that there were too many locks to track. */
+/** These apply to both a watch and an audit log. */
 export function caveatsOfPastWriteChecker({
   counts,
   locks,
@@ -66,7 +66,7 @@ const leftOutReasons = {
   unguarded: 'to locks that are excluded',
 } as const;
 
-/** The words that follow each count of unchecked writes in a report, as in "3 that were logged out of order". */
+/** These follow a count, as in "3 that were logged out of order". */
 export const uncheckedWriteReasonTexts = {
   ...leftOutReasons,
   withoutObjects: 'that were logged without their objects (locks or not)',
@@ -75,7 +75,7 @@ export const uncheckedWriteReasonTexts = {
   refusedByOthers: 'that the API server or another webhook had rejected',
 } as const;
 
-/** Says how many successful writes could not be checked, and why; null if all were. Failed writes changed nothing, and do not count. */
+/** Null if all successful writes were checked. Failed writes changed nothing, and do not count. */
 export function describeUncheckedWrites(
   read: AuditLogReadStatistics,
   { notJudged }: PastWriteChecker,
@@ -98,7 +98,6 @@ const policyAdvice =
 export const managedClusterAuditLogAdvice =
   'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and manifests/overlays/audit-only checks every write without rejecting any';
 
-/** Returns why an audit log is of no use for checking writes to locks, and what to do about it. Null if the log is usable. */
 export function whyAuditLogIsUnusable(
   read: AuditLogReadStatistics,
   { counts, notJudged }: PastWriteChecker,
@@ -113,8 +112,8 @@ export function whyAuditLogIsUnusable(
 }
 
 /**
- * Returns why an audit log is too incomplete for `--fail-on` to pass in CI; null if it is good enough. One damaged event is enough to fail,
- * because a faulty export tends to damage all events of one kind, which may be the thefts.
+ * For `--fail-on`. One damaged event is enough to fail, because a faulty export tends to damage all events of one kind, which may be the
+ * thefts.
  */
 export function whyAuditLogCannotPassCiCheck(
   read: AuditLogReadStatistics,

@@ -11,8 +11,7 @@ import { AuditLogDiagnosisCollector } from '../audit-logs/incident-audit.ts';
 import type { AuditEvent } from '../audit-logs/audit-check.ts';
 
 /**
- * Checks the writes in audit logs against the policies, and returns the occasions on which leaders lost their locks, without voluntary
- * handovers.
+ * The incidents leave out voluntary handovers.
  *
  * @throws LockwardenError if the logs cannot be read, or contain no write that can be checked
  */
@@ -40,11 +39,7 @@ export async function checkAndDiagnoseAuditLogs(
   return { read, incidents: lockLossIncidentsInEvidence(audit.evidence(read.span?.toMs)).filter(isShown) };
 }
 
-/**
- * Throws if the audit logs prove nothing, so that a CI check with `--fail-on` cannot pass by mistake.
- *
- * @throws LockwardenError if no write could be checked, or if audit events were damaged
- */
+/** Keeps `--fail-on` from passing by mistake. @throws LockwardenError if no write could be checked, or events were damaged */
 export function throwIfAuditLogIsInconclusive(
   files: readonly string[],
   read: AuditLogReadStatistics,

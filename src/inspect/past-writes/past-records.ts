@@ -5,19 +5,19 @@ import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 
 export type PastViolationRecord = RejectionRecord & {
-  /** The user agent of the client that sent the violating write; empty if it is unknown. */
+  /** The writer's user agent; empty if unknown. */
   readonly agent: string;
-  /** The field manager of the violating write, taken from managedFields; empty if it is unknown. */
+  /** The write's field manager; empty if unknown. */
   readonly manager: string;
 };
 
-/** Violations found in past writes are logged under this replica name, because no real replica checked those writes. */
+/** No real replica has checked past writes. */
 export const replicaNameInReplayRecords = 'replay';
 
 export class PastViolationRecords {
-  /** The number of writes that broke a rule, by the enforcement level of each write's most severe violation. */
+  /** Counted by each write's most severe violation. */
   readonly writes: Record<Enforcement, number> = { Deny: 0, Warn: 0, Audit: 0 };
-  /** How many violation records were dropped to bound memory use, and how many writes those records represented. */
+  /** Dropped to bound memory use. */
   readonly dropped = { records: 0, writes: 0 };
   readonly #records = new Map<string, PastViolationRecord>();
   readonly #max: number;

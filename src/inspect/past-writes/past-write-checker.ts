@@ -1,9 +1,9 @@
 /**
- * The engine of `lockwarden preflight` and `lockwarden replay`. It checks past writes to locks, from a watch or an audit log, with the same
- * code that the webhook uses to decide and to remember locks. It has no clock and does no I/O: all times come from the writes.
+ * The engine of `preflight` and `replay`. It checks past writes to locks, from a watch or an audit log, with the webhook's own code. It has
+ * no clock and does no I/O: all times come from the writes.
  *
- * INVARIANT: every checked write really happened, even if lockwarden would have rejected it. So such a write still updates the lock's
- * state, and later writes are checked against the state that lockwarden would have with `enforcement: Audit`.
+ * INVARIANT: every checked write really happened, even if lockwarden would have rejected it. So later writes are checked against the state
+ * that lockwarden would have with `enforcement: Audit`.
  */
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
@@ -41,37 +41,30 @@ import { dryRunHolderIdentity } from '../../core/canary.ts';
 import { specOf } from '../../core/locks/fields.ts';
 
 export interface PastWriteCheckerOptions {
-  /** The policies against which the writes are checked, and the namespace labels by which those policies select locks. */
   readonly store: PolicyStore;
   readonly ownNamespace: string;
-  /** The only namespace whose writes are checked. Null means all namespaces. */
+  /** Null means all. */
   readonly namespace: string | null;
-  /**
-   * Whether to save time by collecting no statistics, which only `preflight` needs, and by not checking a client's repeated on-time
-   * renewals against the rules. False by default.
-   */
+  /** Saves time: collects no statistics, which only `preflight` needs, and skips the rules for repeated on-time renewals. */
   readonly onlyViolations?: boolean;
   readonly locksMax?: number;
   readonly recordsMax?: number;
 }
 
-/**
- * LIMIT: only this many renewals of each lock are tested against the webhook's `matchConditions`, because each test takes milliseconds, and
- * the renewals of one lock are all alike.
- */
+/** LIMIT: testing a renewal against the `matchConditions` takes milliseconds, and those of one lock are all alike. */
 const sampledRenewalsMax = 16;
-/** LIMIT: by default this many locks are tracked, at about 8 KiB each. 5,000 nodes have 5,000 Leases, and far fewer elections. */
+/** LIMIT: a lock takes about 8 KiB. 5,000 nodes have 5,000 Leases, and far fewer elections. */
 const locksMaxDefault = 20_000;
-/** LIMIT: by default at most this many distinct rule violations are kept for the report, at about 2 KiB each. Nobody reads more. */
+/** LIMIT: a record takes about 2 KiB. Nobody reads more. */
 const recordsMaxDefault = 10_000;
-/** LIMIT: user agents and field managers are cut to this length, which is enough for a program's name, version and platform. */
+/** LIMIT: enough for a program's name, version and platform. */
 const agentMax = 256;
 
 const auditAll = Object.fromEntries(
   Object.keys(strictEnforcementProfile).map((reason) => [reason, 'Audit']),
 ) as Settings['enforcement'];
 
-/** Turns off the rules about who may write a lock. A watch does not show the user, so every watched write would violate them. */
+/** A watch does not show the user, so every watched write would break the rules about who may write. */
 const anyRequester: Partial<Settings> = {
   deletion: 'Tombstone',
   candidates: { usernames: null, holder: 'Any', holderCondition: null },
@@ -90,29 +83,28 @@ export class PastWriteChecker {
   readonly locks: LockHistoryStore;
   readonly records: PastViolationRecords;
   readonly counts = {
-    /** The number of writes to locks that were seen, whether or not they could be checked. */
+    /** Whether or not they could be checked. */
     writes: 0,
-    /** The number of writes to locks that were ignored, because they are outside the namespace that the user asked for. */
+    /** The writes outside the namespace that the user asked for. */
     elsewhere: 0,
-    /** The number of writes that were checked against the policies, including ordinary renewals and dry runs. */
+    /** Includes ordinary renewals and dry runs. */
     judged: 0,
     dryRuns: 0,
-    /** The number of checked writes whose object had no managedFields in the audit log. */
+    /** The checked writes whose object had no managedFields. */
     withoutStamps: 0,
-    /** The number of checked writes for which the audit log has only the request body, and not the stored object. */
+    /** The checked writes of which the log has only the request body. */
     sentOnly: 0,
-    /** The number of writes for which the webhook would have looked up whether the holder's pod was still running. */
+    /** How often the webhook would have asked whether the holder's pod still ran. */
     podLookups: 0,
   };
   /**
-   * The number of writes that could not be checked, by reason.
-   * - `firstSeen`: it is the first write seen for its lock, so the state before it is unknown.
+   * - `firstSeen`: the state before a lock's first write is unknown.
    * - `gap`: the write before it is missing.
-   * - `late`: a newer state of the lock was seen first.
-   * - `unguarded`: lockwarden excludes the lock from its checks.
+   * - `late`: a newer state was seen first.
+   * - `unguarded`: the lock is excluded.
    */
   readonly notJudged = { firstSeen: 0, gap: 0, late: 0, unguarded: 0 };
-  /** The times of the first and the last write to a lock, in Unix milliseconds. Null before the first write. */
+  /** The first and the last write, in Unix milliseconds. */
   readonly span: { from: number | null; to: number | null } = { from: null, to: null };
   readonly #webhooks: ReturnType<typeof webhooksForPolicies>;
 
@@ -123,7 +115,7 @@ export class PastWriteChecker {
     this.#webhooks = webhooksForPolicies(options.store, options.ownNamespace);
   }
 
-  /** Checks a write to a lock from an audit log. The event's timestamp also serves as a reading of the API server's clock. */
+  /** Checks a write from an audit log, whose timestamp also serves as a reading of the API server's clock. */
   logged(write: AuditLoggedLockWrite): void {
     if (write.shows !== 'nothing') {
       const at = write.arrivedAt;
@@ -132,10 +124,10 @@ export class PastWriteChecker {
     } else if (write.lock !== null) this.locks.missedWrite(write.lock);
   }
 
-  /** Checks a write to a lock, and updates the lock's history. Writes should come in the order in which they were stored. */
+  /** Writes should come in the order in which they were stored. */
   wrote(seen: ObservedLockWrite): void {
     const { lock, object, shows, request } = seen;
-    // The dry-run thefts with which `lockwarden suspend` and `resume` test the webhook are ignored, because they are deliberate.
+    // `suspend` and `resume` test the webhook with these deliberate thefts.
     if (request?.dryRun === true && specOf(object).holderIdentity === dryRunHolderIdentity) return;
     const followed = this.locks.get(lock);
     const known = followed?.last ?? null;
@@ -167,7 +159,7 @@ export class PastWriteChecker {
     if (isWriteOlderThanKnownState(seen, known))
       return store.effectiveFor(lock)?.settings == null ? 'unguarded' : 'late';
     const isStored = request?.dryRun !== true;
-    // If a lock that is believed to exist is created again, the watch or the audit log has missed its deletion.
+    // The lock's deletion was missed.
     if (isStored && operation === 'CREATE' && known !== null) this.locks.vanished(lock, arrivedAt);
     const before = lockStateBeforeWrite(seen, known);
     const after = lockStateAfterWrite(seen, known);
@@ -185,7 +177,7 @@ export class PastWriteChecker {
     return known === null ? 'firstSeen' : 'gap';
   }
 
-  /** The fast path for a further on-time renewal by the same client, which skips the rules. Returns false for any other write. */
+  /** The fast path for a further on-time renewal by the same client. Returns false for any other write. */
   #takeRoutine(seen: ObservedLockWrite, change: LockStateChange, earlier: OnTimeRenewal | null): boolean {
     const routine = nextOnTimeRenewalBySameWriter(earlier, seen, change);
     if (routine === null) return false;
@@ -217,7 +209,7 @@ export class PastWriteChecker {
     const isPlain = isNotable && this.#isPlainRenewal(write, change);
     this.#count(seen, write);
 
-    // The sender of the write is remembered, as in the webhook, because later decisions depend on which pod holds the lock.
+    // Later decisions depend on which pod holds the lock, so remember the sender, as the webhook does.
     if (seen.request !== null) {
       const { effect } =
         isDenied && !isPlain
@@ -240,8 +232,7 @@ export class PastWriteChecker {
       verdicts.calls.renewals += 1;
       if (this.#reachesWebhook(write.lock, change)) verdicts.calls.asked += 1;
     }
-    // Even renewals that normally never reach the webhook are tested against the Strict profile. A policy may turn on `inspectRenewals`,
-    // and Strict is recommended only if it would reject nothing.
+    // Even plain renewals count, because a policy may turn on `inspectRenewals`, and Strict is recommended only if it would reject nothing.
     if (
       decision.outcome !== 'Deny' &&
       decide(write, facts, { ...settings, enforcement: strictEnforcementProfile }).outcome === 'Deny'
@@ -275,26 +266,19 @@ export class PastWriteChecker {
     this.records.add({ ...record, agent: printable(agent, agentMax), manager: printable(manager, agentMax) });
   }
 
-  /**
-   * Whether a write is an ordinary renewal that the webhook's `matchConditions` filter out. lockwarden would not see such a write, so no
-   * violation is reported for it.
-   */
+  /** The `matchConditions` keep such a write from lockwarden, so no violation is reported for it. */
   #isPlainRenewal(write: LockWrite, change: LockStateChange): boolean {
     const { lock, before, after } = write;
     if (before === null || after === null || !['renew', 'unchanged'].includes(lockWriteKindOf(write)))
       return false;
     if (after.stamps.count > 0) return !this.#reachesWebhook(lock, change);
-    // Without managedFields in the audit log, the webhook's `matchConditions` cannot be evaluated. A renewal then counts as filtered out if
-    // its `renewTime` does not go back and its lease duration stays the same.
+    // Without managedFields, the `matchConditions` cannot be evaluated.
     const [previous, next] = [lockRecordOf(before), lockRecordOf(after)];
     const [from, to] = [previous?.renewTime?.at ?? null, next?.renewTime?.at ?? null];
     return from !== null && to !== null && to >= from && previous?.leaseDurationMs === next?.leaseDurationMs;
   }
 
-  /**
-   * Whether the API server would send an update of a lock to the webhook, according to the webhook's `matchConditions`.
-   * LIMIT: evaluating the conditions takes milliseconds, so call this method only if the result matters.
-   */
+  /** LIMIT: this takes milliseconds, so call it only if the result matters. */
   #reachesWebhook({ kind, namespace, name }: LockRef, { before, after }: LockStateChange): boolean {
     const { group, version, resource } = lockKindApiInfo[kind];
     const request = {
@@ -311,9 +295,7 @@ export class PastWriteChecker {
 }
 
 /**
- * Returns the decision that the webhook would have made about a past write. If that depends on whether the holder's pod was running, the
- * pod is assumed to have run, so that every write which might have been rejected is found. The decision's `question` field then marks that
- * assumption.
+ * Assumes that the holder's pod ran, so that every write which might have been rejected is found. `question` then marks that assumption.
  */
 function decideAfterwards(write: LockWrite, facts: DecisionFacts, settings: Settings): Decision {
   const decision = decide(write, facts, settings);
@@ -322,10 +304,7 @@ function decideAfterwards(write: LockWrite, facts: DecisionFacts, settings: Sett
   return { ...decide(write, { ...facts, bindings }, settings), question: decision.question };
 }
 
-/**
- * Whether a write came from a lockwarden replica, which releases a lock early if a policy asks for that. The webhook allows such writes.
- * Any ServiceAccount in lockwarden's namespace is accepted as lockwarden's, because the name is configurable.
- */
+/** The webhook allows a replica's early releases. Any ServiceAccount in lockwarden's namespace counts, because the name is configurable. */
 function isOfReplica({ request }: ObservedLockWrite, ownNamespace: string): boolean {
   return (
     request?.agent === 'lockwarden' &&
@@ -339,7 +318,7 @@ function describeWriter(request: ObservedLockWrite['request'], manager: string):
   return pod === null ? username : `${username} (pod ${pod.name})`;
 }
 
-/** The field manager that made a write; empty if managedFields do not show it. */
+/** Empty if managedFields do not show it. */
 function managerOf({ before, after }: LockWrite): string {
   if (after === null) return '';
   const written = managedFieldsEntryOfWrite(before, after);

@@ -26,26 +26,23 @@ import { WorkloadPodStore } from './workloads.ts';
 const runningPods = { ...allPods, metadataOnly: true, fieldSelector: unfinishedPods };
 
 /**
- * LIMIT: to find a holder that is named after its node, at most this many pods of a workload are read one by one. A workload with more is
- * usually a DaemonSet, and it is cheaper to list the pods of that node.
+ * LIMIT: the pods of a workload that are read one by one to find a holder named after its node. A larger workload is usually a DaemonSet,
+ * and listing the node's pods is cheaper.
  */
 const replicasMax = 10;
-/**
- * LIMIT: at most this many requests, sent one after the other, are spent on finding the pods of holders that are named after nodes. Further
- * holders are shown by their identity only.
- */
+/** LIMIT: the requests for holders named after nodes, which are sent in turn. Further holders are shown by their identity only. */
 const requestsMax = 200;
-/** LIMIT: how many queries for a node's pods are remembered: two guessed names for each node of the largest cluster. */
+/** LIMIT: two guessed names for each node of the largest cluster. */
 const askedMax = 10_000;
 
 interface PodList {
   readonly index: PodIndex;
   readonly workloads: WorkloadPodStore;
-  /** The API resource and namespace that the pods were listed from, so that a watch can follow the same list. */
+  /** Kept so that a watch can follow the same list. */
   readonly resource: WatchedResource<Pod> & ResourceCollection<Pod>;
   /**
-   * The nodes whose pods were already listed to find a holder that is named after its node. Each key also has the uid of the last pod of
-   * the holder's workload, so that a watching command lists the node's pods again only after that workload has changed.
+   * The nodes whose pods were listed. Each key also has the uid of the workload's last pod, so that a watching command asks again only
+   * after the workload has changed.
    */
   readonly askedNodes: Map<string, true>;
 }
@@ -53,12 +50,12 @@ interface PodList {
 const noPods = new PodIndex([]);
 
 export class HolderPodLoader {
-  /** The running pods among which holders are looked up. Null if pods could not be listed. */
+  /** Null if pods could not be listed. */
   listed: PodList | null = null;
   isWatched = false;
-  /** The error from listing pods, if it leaves unknown whether the pod of some holder still runs; otherwise null. */
+  /** Set only if the failure leaves unknown whether some holder's pod runs. */
   error: KubeError | null = null;
-  /** The result or error of each list of pods so far, by namespace (null: all namespaces), so that no list is repeated. */
+  /** By namespace, with null for all, so that no list is repeated. */
   readonly #tried = new Map<string | null, PodList | KubeError>();
 
   get index(): PodIndex {
@@ -69,7 +66,7 @@ export class HolderPodLoader {
     return this.listed?.workloads ?? null;
   }
 
-  /** Lists the pods of the command's namespace, then those of all namespaces if a holder was not found. No list is repeated. */
+  /** Lists the pods of the command's namespace, then those of all namespaces if a holder was not found. */
   async find(scope: ClientAndNamespaces, holders: readonly HolderPodClues[]): Promise<void> {
     const own = await this.#list(scope.client, scope.namespace);
     if (own instanceof KubeError) {
@@ -84,14 +81,13 @@ export class HolderPodLoader {
     const all = await this.#list(scope.client, null);
     if (!(all instanceof KubeError)) await this.readNodes(scope, holders, all);
     const { index } = all instanceof KubeError ? own : all;
-    // If no holder that was missing from the namespace matches a pod now, those holders may not be pods at all. Then neither warn that
-    // listing all pods failed, nor watch the pods of all namespaces.
+    // These holders may not be pods at all, so neither warn that the list failed, nor watch all namespaces.
     if (missing.every((each) => index.resolve(each) === null && own.index.resolve(each) === null)) return;
     if (all instanceof KubeError) this.error = all;
     else this.listed = all;
   }
 
-  /** For holders that may be named after a node, reads the specs of their possible pods, because the list has only metadata. */
+  /** The list has only metadata, so holders that may be named after a node need the specs of their possible pods. */
   async readNodes(
     { client }: ClientAndNamespaces,
     holders: readonly HolderPodClues[],
@@ -100,7 +96,7 @@ export class HolderPodLoader {
     if (list !== null) await nullOnKubeError(this.#readNodes(client, holders, list));
   }
 
-  /** Returns a function that finds the pod of a lock's present or earlier holder, for use in a diagnosis. */
+  /** Also finds the pods of earlier holders, for a diagnosis. */
   finder(locks: LockHistoryStore, now: Interval | null): HolderPodFinder {
     return (lock, identity, heldMs) =>
       this.index.resolve(holderNamedInLogOrEvent(locks, { lock, identity, heldMs }, now));
@@ -154,7 +150,7 @@ async function listPods(client: KubeClient, namespace: string | null): Promise<P
   return { index, workloads, resource, askedNodes: new Map() };
 }
 
-/** The clues for finding the pod of a holder that a log line or an Event mentions. The lock may have been deleted since. */
+/** For a holder that a log line or an Event mentions. The lock may have been deleted since. */
 export function holderNamedInLogOrEvent(
   locks: LockHistoryStore,
   named: { readonly lock: string; readonly identity: string; readonly heldMs: number },
@@ -169,7 +165,7 @@ export function holderNamedInLogOrEvent(
   );
 }
 
-/** The possible node names in a holder identity of the form `NODE`, `NODE_SUFFIX` or `NODE-SUFFIX`. */
+/** The identity is `NODE`, `NODE_SUFFIX` or `NODE-SUFFIX`. */
 function nodeNamesIn(identity: string): readonly string[] {
   const [host = ''] = /^[-.a-z0-9]{1,253}/.exec(identity) ?? [];
   return [host, host.slice(0, Math.max(0, host.lastIndexOf('-')))].filter((each) => each !== '');

@@ -13,12 +13,12 @@ import type { LockHistoryStore } from '../../locks/lock-store.ts';
 export interface HolderPodClues {
   readonly lock: LockRef;
   readonly identity: string;
-  /** The field managers that own the lock's renew time in managedFields. They are usually named after the holder's program. */
+  /** The field managers that own the renew time. They are usually named after the holder's program. */
   readonly managers: readonly string[];
   /** A time at which this holder had the lock. If the identity names a node, a pod created there later cannot be the holder. */
   readonly heldMs: number | null;
   readonly isLive: boolean;
-  /** The pod that lockwarden's replicas saw acquire the lock, or have matched to the holder's identity. Null if there is none. */
+  /** The pod that replicas saw acquire the lock, or have matched to the identity. */
   readonly judged: {
     readonly pod: PodRef;
     readonly state: LockState;
@@ -31,7 +31,7 @@ interface LockRefWithRememberedState {
   readonly memory: LockMemory;
 }
 
-/** The clues for finding the pod of a lock's present holder; null if the lock is free. */
+/** Null if the lock is free. */
 export function currentHolderOfLock(
   { lock, memory }: LockRefWithRememberedState,
   now: Interval | null,
@@ -51,7 +51,6 @@ export function currentHolderOfLock(
   };
 }
 
-/** The clues for finding the pod that held a lock under `identity` at `heldMs`. That pod may still be the holder. */
 export function holderOfLockAtTime(
   read: LockRefWithRememberedState,
   identity: string,
@@ -69,8 +68,7 @@ export function holderOfLockAtTime(
       judged: null,
     };
   const { judged } = present;
-  // An identity that names a node may have belonged to another pod earlier, so the present holder's pod counts only from the time when it
-  // acquired the lock.
+  // An identity that names a node may have been another pod's earlier, so the present holder's pod counts only since it acquired the lock.
   const isSamePod =
     judged !== null &&
     (isIdentityOfOnePod(identity, judged.pod) ||
@@ -78,7 +76,7 @@ export function holderOfLockAtTime(
   return { ...present, heldMs, judged: isSamePod ? judged : null };
 }
 
-/** The present holders of all locks, except the Leases of nodes and API servers, whose holders are not pods. */
+/** Skips the Leases of nodes and API servers, whose holders are not pods. */
 export function currentHoldersOfLocks(
   locks: LockHistoryStore,
   now: Interval | null,

@@ -5,18 +5,15 @@ import type { PodRef } from '../../../core/facts.ts';
 import { workloadOf } from '../../../core/pod-names.ts';
 
 export interface IndexedPod extends PodRef {
-  /** The pod's name without the suffix in which the pods of one workload differ; usually the name of the workload. */
+  /** The name without the suffix in which the pods of one workload differ. */
   readonly program: string;
-  /** When the pod was created. Null for a static pod, because the age of its mirror Pod says nothing about the process. */
+  /** Null for a static pod, because the age of its mirror Pod says nothing about the process. */
   readonly createdMs: number | null;
-  /**
-   * The name of the pod's node if the pod's processes can know it, by hostNetwork or the downward API; otherwise the empty string. Null if
-   * the pod's spec has not been read.
-   */
+  /** Empty unless the pod's processes can know the name, by hostNetwork or the downward API. Null if the spec has not been read. */
   readonly node: string | null;
 }
 
-/** Extracts the fields that are needed to match a pod to a lock's holder. `object` is the whole Pod, or only its metadata. */
+/** `object` is the whole Pod, or only its metadata. */
 export function toIndexedPod({ namespace, name, uid }: PodRef, object: Pod = {}): IndexedPod {
   const owner = object.metadata?.ownerReferences?.find(({ kind }) => kind === 'Node');
   const suffix = `-${owner?.name ?? ''}`;
@@ -30,7 +27,6 @@ export function toIndexedPod({ namespace, name, uid }: PodRef, object: Pod = {})
   };
 }
 
-/** The name of the pod's node, if its processes can know it: as the host name with hostNetwork, or from the downward API. */
 function knownNodeOf({ spec }: Pod): string | null {
   if (!spec?.nodeName) return null;
   const isTold = (spec.containers ?? [])
@@ -39,15 +35,15 @@ function knownNodeOf({ spec }: Pod): string | null {
   return isTold || spec.hostNetwork === true ? spec.nodeName : '';
 }
 
-/** Words that are ignored when a lock's name is matched to the names of workloads, because unrelated programs share them. */
+/** Ignored in matching, because unrelated programs share them. */
 const commonWords = new Set(
   'agent app controller election k8s kube leader lease lock main manager node operator server'.split(' '),
 );
 
 export class PodsByWorkloadName {
-  /** The pods, keyed by the name of their workload, and then by `NAMESPACE/NAME`. */
+  /** By workload, and then by `NAMESPACE/NAME`. */
   readonly #pods = new Map<string, Map<string, IndexedPod>>();
-  /** For each word, the workloads whose names contain it, so that a lock's name need not be compared with every workload. */
+  /** Saves comparing a lock's name with every workload. */
   readonly #byWord = new Map<string, Set<string>>();
 
   put(pod: IndexedPod): void {
@@ -74,7 +70,7 @@ export class PodsByWorkloadName {
     return [...(this.#pods.get(program)?.values() ?? [])];
   }
 
-  /** The pods of the workloads whose names best match one of `names`: the names of a lock or of its field managers. */
+  /** The pods of the workloads that best match one of `names`. */
   namedLike(names: readonly string[]): readonly IndexedPod[] {
     const programs = new Set(
       names.flatMap(tellingWords).flatMap((word) => [...(this.#byWord.get(word) ?? [])]),
@@ -85,11 +81,11 @@ export class PodsByWorkloadName {
   }
 }
 
-/** Scores a workload's name against a lock's or field manager's: the shorter name's length if the other contains it, else 0. */
+/** The shorter name's length if the other contains it, else 0. */
 function fitOf(program: string, name: string): number {
   const [ofProgram, ofName] = [`-${wordsOf(program).join('-')}-`, `-${wordsOf(name).join('-')}-`];
   if (ofProgram.includes(ofName)) return tellingWords(name).length > 0 ? ofName.length : 0;
-  // A lock named `NAME-operator` belongs to the operator, so it must not match the workload `NAME` that the operator manages.
+  // The lock `NAME-operator` must not match the workload `NAME` that the operator manages.
   return ofName.includes(ofProgram) && !ofName.includes(`${ofProgram}operator-`) ? ofProgram.length : 0;
 }
 

@@ -19,7 +19,7 @@ import { holderNamedInLogOrEvent } from './holder-pods.ts';
 
 export const abandonedLocksUnknownMessage = 'whether locks were abandoned is not known';
 
-/** LIMIT: a workload or a pod is read for at most this many locks, the most recently lost first, because all requests are sent at once. */
+/** LIMIT: all requests are sent at once. The most recently lost locks come first. */
 const readsMax = 30;
 
 /** @throws KubeError if a workload cannot be read, after adding all other facts */
@@ -64,7 +64,7 @@ function namesakesOf({ lock, holder, atMs }: LockLoss, loader: LockLoader): numb
   return loader.pods.index.ofProgram(clues).length;
 }
 
-/** Evidence of which running pod holds each unexpired lock, from which a diagnosis sees that a workload has changed locks. */
+/** Which running pod holds each live lock, from which a diagnosis sees that a workload has changed locks. */
 function holdings(loader: LockLoader): readonly DiagnosisFact[] {
   const [{ index }, now] = [loader.pods, loader.now()];
   return [...loader.locks.all()].flatMap((history) => {

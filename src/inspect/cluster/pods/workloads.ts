@@ -12,7 +12,7 @@ import {
 
 type NamedPod = Pick<WatchedObject<Pod>, 'namespace' | 'name'>;
 
-/** A pod that is not being deleted, with the workload and revision that its metadata shows. */
+/** A pod that is not being deleted. */
 export interface WorkloadPod extends PodWithWorkloadAndState, NamedPod {
   /** The hash of the pod's template; empty if no label has it. */
   readonly revision: string;
@@ -38,7 +38,7 @@ export class WorkloadPodStore {
     this.#byNamespace.get(namespace)?.delete(name);
   }
 
-  /** Looks up a pod by `NAMESPACE/NAME`. Null if it is unknown or being deleted. */
+  /** Takes `NAMESPACE/NAME`. Null if the pod is unknown or being deleted. */
   get(pod: string): WorkloadPod | null {
     const [namespace = '', name = ''] = pod.split('/');
     return this.#byNamespace.get(namespace)?.get(name) ?? null;
@@ -49,7 +49,7 @@ export class WorkloadPodStore {
   }
 }
 
-/** The pod's owner as kubectl names it, such as `deployment/NAME`. For a pod without an owner, it is the pod itself. */
+/** The owner as kubectl names it, such as `deployment/NAME`, or else the pod itself. */
 export function workloadNameOf(name: string, pod: Pod): string {
   const owner = workloadOwningPod(pod) ?? { kind: 'Pod', name };
   return `${owner.kind.toLowerCase()}/${owner.name}`;
@@ -62,7 +62,6 @@ function revisionOf({ metadata }: Pod): string {
   return revisionLabels.map((label) => metadata?.labels?.[label]).find(Boolean) ?? '';
 }
 
-/** Whether `replica` belongs to a newer revision than the leader's pod, so that a rollout means it to replace the leader. */
 export function isPodOfNewerRevision(replica: WorkloadPod, leader: WorkloadPod): boolean {
   return replica.revision !== leader.revision && replica.createdMs >= leader.createdMs;
 }

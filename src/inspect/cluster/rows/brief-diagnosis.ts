@@ -1,7 +1,6 @@
 /**
  * Finds out quickly why locks have lost their leaders, for the commands that list locks. It reads no logs, only Events and the pods of
- * locks that have no leader or a new one. Unreadable Events and pods are skipped silently, because diagnosis is not the main job of those
- * commands.
+ * locks that have no leader or a new one. Unreadable ones are skipped silently, because diagnosis is not those commands' main job.
  */
 import type { Pod } from '../../../kube-client/objects.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
@@ -28,14 +27,14 @@ import type { EvidenceForLockFindings } from '../snapshot.ts';
 import { knownTerms } from './candidate-hazards.ts';
 
 export interface RecentLosses extends Pick<EvidenceForLockFindings, 'diagnosed' | 'abandoned'> {
-  /** The recent cases in which a lock lost its leader, without orderly handovers and old locks that a program has left behind. */
+  /** Without orderly handovers, and old locks that a program has left behind. */
   readonly incidents: readonly LockLossIncident[];
   readonly evidence: DiagnosisEvidence;
 }
 
-/** LIMIT: by default, the diagnosis looks back for one hour, which is how long Kubernetes keeps Events. */
+/** LIMIT: as long as Kubernetes keeps Events. */
 const recentMs = 3_600_000;
-/** LIMIT: at most this many pods are read, because each takes two requests, all sent at once. `diagnose` reads more. */
+/** LIMIT: each pod takes two requests, all sent at once. `diagnose` reads more. */
 const podsMax = 30;
 
 export async function diagnoseLocksWithoutLogs(
@@ -55,8 +54,7 @@ export async function diagnoseLocksWithoutLogs(
     addEvidenceFromLockObject(evidence, lock, last.state, nowMs);
     const [key, holder] = [describeLock(lock), currentHolderOfLock(history, now)];
     const pod = holder && holderPods.index.resolve(holder);
-    // If the holder's pod is not among the running pods, guess its name from the identity and fetch it later: it may have finished. The
-    // guess is reported only if that pod exists.
+    // A pod that is not listed may have finished, so guess its name and fetch it later. The guess is reported only if that pod exists.
     holders.set(
       key,
       pod === null ? guessPodFromHolderIdentity(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`,

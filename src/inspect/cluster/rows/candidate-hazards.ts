@@ -34,7 +34,7 @@ import {
 } from './replica-findings.ts';
 import { describeRenamedLock, type LockWithLeaderPod } from './two-locks.ts';
 
-/** LIMIT: at most this many pods are read in full to confirm a risk to an election, because each takes a request. */
+/** LIMIT: each pod takes a request. */
 const podReadsMax = 200;
 
 const unchecked = 'stuck rollouts and missing candidates were not checked';
@@ -79,14 +79,11 @@ export async function readCandidatePodRisks(
 interface WantedLock {
   readonly history: LockHistory;
   readonly candidates: readonly ElectionCandidatePod[];
-  /** The pod of the lock's present holder, or of the last holder if the lock is free. Null if that pod is not known. */
+  /** The present holder, or the last one if the lock is free. Null if its pod is not known. */
   readonly holder: ElectionCandidatePod | null;
 }
 
-/**
- * The acquisitions of a lock that are known even after their Events have expired: those that lockwarden's replicas have recorded, and the
- * last one that the command has seen in the lock itself.
- */
+/** The acquisitions that are known even after their Events have expired: from the shared facts, and from the lock itself. */
 export function knownTerms(history: LockHistory, loader: LockLoader): readonly LockAcquisition[] {
   const { lock, memory, last, lastHeld } = history;
   const termOf = (
@@ -121,23 +118,19 @@ function lastHolderOf(
   return (found && candidates.find(({ pod }) => pod === `${found.namespace}/${found.name}`)) ?? null;
 }
 
-/** Whether the holder has renewed the lock since acquiring it. A program that uses it as a mutex or timer writes only once. */
+/** A program that uses a lock as a mutex or timer writes only once. */
 function isRenewed({ record }: LockHistory): boolean {
   return (record?.renewTime?.at ?? 0) - (record?.acquireTime?.at ?? Infinity) >= roundingMs;
 }
 
-/**
- * Says since when a lock has had no leader. Null unless the lock is used for an election, and has been free or expired for longer than a
- * candidate needs to take it.
- */
+/** Null unless an election's lock has been free or expired for longer than a candidate needs to take it. */
 function vacancyOf(history: LockHistory, loader: LockLoader) {
   const { last, record, lastHeld } = history;
   const sinceMs = last && serverTimeOfLastRenewal(last.state);
   const isReleased = record?.holder == null;
   const isElection = isReleased ? record?.leaseDurationMs === releasedLeaseDurationMs : isRenewed(history);
   const leaseMs = lastHeld?.record.leaseDurationMs ?? usualLeaseMs;
-  // Unless the holder has released the lock, allow a whole lease duration, because a newly started candidate waits that long before it
-  // takes over.
+  // Without a release, a newly started candidate waits a whole lease before it takes over.
   const waitMs = isReleased ? allowedLeaderlessTimeMs(leaseMs) : leaseMs + allowedLeaderlessTimeMs(0);
   if (sinceMs === null || !isElection || loader.now().min - sinceMs < waitMs) return null;
   return currentHolderOfLock(history, loader.now())?.isLive === true
@@ -149,7 +142,7 @@ class CandidateReader {
   readonly #reading: BestEffortClusterReader;
   readonly #loader: LockLoader;
   readonly #workloads: WorkloadPodStore;
-  /** The locks that the pods of each workload hold at present, keyed by workload. */
+  /** The locks that each workload holds at present. */
   readonly #led: ReadonlyMap<string, readonly LockWithLeaderPod[]>;
   readonly #pods = new Map<string, WorkloadPodWithObject | null>();
 

@@ -35,12 +35,12 @@ export function theftSimulationInputsFor(
   };
 }
 
-/** Whether the command knows what checks writes to locks (the webhook, the stand-in or nothing), and with which settings. */
+/** Whether it is known what checks writes (the webhook, the stand-in or nothing), and with which settings. */
 export function isEnforcementStateKnown({
   own: { state, doubt, installation, standIn },
 }: ClusterSnapshot): boolean {
   if (state === 'NotInstalled' && standIn === 'Off' && installation.webhook === 'absent') return true;
-  // A command that looked for lockwarden in the wrong namespace has seen neither its heartbeat Lease nor a suspension.
+  // A command that looked in the wrong namespace has seen neither the heartbeat nor a suspension.
   if (doubt !== null || state === 'Elsewhere') return false;
   return installation.webhook === 'called' || installation.isSuspended || standIn !== 'Unknown';
 }
@@ -49,7 +49,7 @@ export function lockProtectionInSnapshot(snapshot: ClusterSnapshot, lock: LockRe
   const { leaseless, policies, hasFacts } = snapshot.context;
   const target = theftSimulationInputsFor(snapshot, lock);
   const isLeaseless = leaseless.has(describeLock(lock));
-  // The API server does not call the webhook for a ConfigMap or Endpoints object without a leader annotation, whatever the policies say.
+  // The webhook is never called for a ConfigMap or Endpoints object without a leader annotation.
   if (
     target.memory.stored?.state.reading.kind === 'none' ||
     (isLeaseless && hasRecordInAnnotation(lock.kind))
@@ -75,7 +75,7 @@ export function policyReleasesDeadHolderLock(effective: EffectivePolicy | null):
   return action === 'Release' || action === 'ReleaseSilent';
 }
 
-/** Predicts how the lock would pass to a new leader if its holder died now. Null if that is not known, or if nobody holds the lock. */
+/** Null if that is not known, or if nobody holds the lock. */
 export function predictFailoverIfHolderDies(
   snapshot: ClusterSnapshot,
   lock: LockRef,
@@ -101,7 +101,7 @@ export function predictFailoverIfHolderDies(
   });
 }
 
-/** Why lockwarden would not release a dead holder's lock early in a namespace. Null if it would, undefined if not known. */
+/** Why a dead holder's lock would not be released early. Null if it would, undefined if not known. */
 function releaseObstacleIn(
   { own, objects, context }: ClusterSnapshot,
   namespace: string,

@@ -26,10 +26,7 @@ import { describeWebhookRiskToRenewals, type ThirdPartyWebhook } from './other-w
  */
 const webhooksFromFilesMinor = 37;
 
-/**
- * Finds the risks to each leader election, such as another webhook that could block renewals. `evidence` comes from
- * `diagnoseLocksWithoutLogs`.
- */
+/** `evidence` comes from `diagnoseLocksWithoutLogs`. */
 export async function readElectionRisks(
   reading: BestEffortClusterReader,
   loader: LockLoader,
@@ -61,8 +58,7 @@ export async function readElectionRisks(
 async function readBlindSpots({ client }: BestEffortClusterReader): Promise<readonly string[]> {
   const { body } = await client.request({ method: 'GET', path: '/version' });
   const version: VersionInfo = fieldsOf(body);
-  // Providers append to the minor version, as in `37+`. An API server that reports no version is treated as new enough to load webhooks
-  // from files.
+  // Providers append to the minor version, as in `37+`. A missing version counts as new enough.
   const isOlder = Number.parseInt(version.minor ?? '') < webhooksFromFilesMinor;
   return isOlder ? [] : ['webhooks that the API server loads from files, because the API does not list them'];
 }

@@ -22,7 +22,7 @@ import {
 import type { FindingCode, LockProblem } from '../../locks/finding-codes.ts';
 import { forEachListedObject, type ClientAndNamespaces } from '../read.ts';
 
-/** LIMIT: an Event's message is cut to this length. lockwarden's are shorter, but anybody in a namespace can write an Event. */
+/** LIMIT: lockwarden's messages are shorter, but anybody in a namespace can write an Event. */
 const noteMax = 200;
 const evidenceMax = 900;
 
@@ -54,7 +54,7 @@ export async function readLockFindingsFromEvents(
   };
 }
 
-/** For each lock whose holder's identity is still shared at `nowMs`, the evidence from lockwarden's Event. @throws KubeError */
+/** Only the identities that are still shared at `nowMs`. @throws KubeError */
 export async function readSharedHolderIdentityEvents(
   scope: ClientAndNamespaces,
   nowMs: number,
@@ -65,8 +65,7 @@ export async function readSharedHolderIdentityEvents(
   const current = notes.filter(
     ({ atMs, note }) => note !== '' && nowMs - atMs < sharedIdentityEvidenceMaxAgeMs,
   );
-  // Use the Event that was created last. An Event with proof of a shared identity follows the one with a suspicion, and replicas may keep
-  // updating both.
+  // The Event that was created last comes first: a proof follows a suspicion, and replicas may keep updating both.
   return current
     .toSorted((a, b) => a.firstMs - b.firstMs)
     .toReversed()
@@ -75,13 +74,13 @@ export async function readSharedHolderIdentityEvents(
 
 interface Note {
   readonly lock: string;
-  /** When the Event first occurred (`firstMs`), and when it last occurred (`atMs`). */
+  /** `atMs` is when the Event last occurred. */
   readonly firstMs: number;
   readonly atMs: number;
   readonly note: string;
 }
 
-/** Lists the Events on locks that have the given `reason`, oldest first. */
+/** Oldest first. */
 async function readNotes(
   scope: ClientAndNamespaces,
   reason: string,
@@ -93,7 +92,7 @@ async function readNotes(
     const { kind = '', namespace: ofLock, name = '' } = object.involvedObject ?? {};
     const firstMs = Date.parse(object.eventTime ?? '');
     const atMs = Date.parse(object.series?.lastObservedTime ?? '') || firstMs;
-    // Ignore an Event about a lock in another namespace, so that a user of one namespace cannot fake problems in another.
+    // A user of one namespace must not be able to fake problems in another.
     if (object.reason !== reason || ofLock !== namespace || Number.isNaN(firstMs)) return;
     const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
     notes.push({ lock, firstMs, atMs, note: noteOf(object) });

@@ -28,7 +28,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { currentLockoutsIn, predictFailoverIfHolderDies, lockProtectionInSnapshot } from './claims.ts';
 import { findingsForLockRow, findingsForDurationlessLock } from './row-findings.ts';
 
-/** The program and the holders of a lock that has no lease duration. The strings are already escaped for printing. */
+/** The strings are already escaped for printing. */
 export interface DurationlessLockHolders {
   readonly program: DurationlessLockProgram;
   readonly holders: readonly Pick<HolderWithPodState, 'identity' | 'role' | 'pod'>[];
@@ -37,43 +37,40 @@ export interface DurationlessLockHolders {
 export interface LockRow extends LockDisplayState, ShownProtection {
   readonly pod: HolderPod | null;
   readonly renewedEveryMs: number | null;
-  /**
-   * Lower and upper bounds on how far the holder's clock is ahead of the API server's. Without a watch, they come from comparing the renew
-   * time with the API server's timestamp in managedFields.
-   */
+  /** How far the holder's clock is ahead of the API server's. Without a watch, it comes from the renew time and managedFields. */
   readonly clockOffsetMs: Interval | null;
   readonly client: string | null;
-  /** How the lock would pass to a new leader if its holder died now. Null if the lock is free, or if that is not known. */
+  /** Null if the lock is free, or if that is not known. */
   readonly ifHolderDies: FailoverForecast | null;
-  /** The fences that reject writes by this lock's former leaders. Null if the user may not read fences. */
+  /** Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
   readonly findings: readonly LockFinding[];
   readonly leaseless: DurationlessLockHolders | null;
 }
 
 interface ShownProtection {
-  /** How well the lock is protected against theft. Null if an object that this depends on could not be read. */
+  /** Null if an object that it depends on could not be read. */
   readonly protection: ProtectionState | null;
-  /** The ways to steal the lock that lockwarden would not reject. Null if the lock's protection is not known. */
+  /** The thefts that would pass. Null if the protection is not known. */
   readonly gaps: readonly ProtectionGap[] | null;
-  /** False if a policy that may cover the lock could not be read. `guarded`, `policies` and `enforcement` may then be wrong. */
+  /** If false, `guarded`, `policies` and `enforcement` may be wrong. */
   readonly arePoliciesKnown: boolean;
-  /** False if the lock has no lease duration or renew time, so that there is nothing to enforce. */
+  /** False without a duration or renew time, so that there is nothing to enforce. */
   readonly hasLease: boolean;
-  /** Set if the lock belongs to an add-on in `kube-system`, which is excluded by default, and a policy could protect it. */
+  /** An add-on's lock in `kube-system`, which is excluded by default, and which a policy could protect. */
   readonly isAddOn?: true;
 }
 
-/** A snapshot of the cluster without the data on lockwarden's health. `PlainRow` has the fields of a lock's table row that need no more. */
+/** A snapshot without lockwarden's health. That is enough for a `PlainRow`. */
 type SeenLocks = Omit<ClusterSnapshot, 'objects' | 'own' | 'hasAllLocks' | 'lockLimits'>;
 type PlainRow = Omit<LockRow, keyof ShownProtection | 'ifHolderDies'>;
 
-/** One table row for each lock that exists, sorted by namespace, name and kind. */
+/** Sorted by namespace, name and kind. */
 export function lockRowsOf(snapshot: ClusterSnapshot): readonly LockRow[] {
   return locksIn(snapshot).flatMap((lock) => lockRowOf(snapshot, lock) ?? []);
 }
 
-/** The problems of all locks, sorted by namespace, name and kind. They do not depend on lockwarden's health. */
+/** In the order of the rows. */
 export function problemsOfAllLocks(seen: SeenLocks): readonly LockProblem[] {
   return locksIn(seen).flatMap((lock) =>
     (plainRowOf(seen, lock, true)?.findings ?? [])
@@ -91,7 +88,7 @@ function locksIn({ locks, context }: SeenLocks): readonly LockRef[] {
   return [...new Map(all).values()].filter(isReal).sort(compareLocksByName);
 }
 
-/** Builds one lock's table row. Null if the object does not exist or is not a lock, such as a ConfigMap without a leader annotation. */
+/** Null if the object does not exist or is not a lock. */
 export function lockRowOf(snapshot: ClusterSnapshot, lock: LockRef): LockRow | null {
   const row = plainRowOf(snapshot, lock, snapshot.objects.configuration.kind !== 'missing');
   return (
@@ -127,25 +124,20 @@ function shownProtection(snapshot: ClusterSnapshot, lock: LockRef): ShownProtect
   const { locks, context, ownNamespace } = snapshot;
   const { record = null, last = null } = locks.get(lock) ?? {};
   const { state = null, gaps = null } = lockProtectionInSnapshot(snapshot, lock) ?? {};
-  // Also look for a missing lease duration in the lock itself, because `gaps` (the ways to steal the lock) lists that cause only while the
-  // webhook is called.
+  // `gaps` names a missing duration only while the webhook is called, so look at the lock too.
   const lacksLease =
     context.leaseless.has(describeLock(lock)) ||
     gaps?.[0]?.cause === 'Untimed' ||
     (record?.holder != null &&
       record.leaseDurationMs === null &&
       context.policies.store.effectiveFor(lock) !== null);
-  // Do not suggest a policy for every add-on's lock: no policy applies in lockwarden's own namespace, and a plain policy would reject the
-  // takeovers that Apache Camel makes by design.
+  // No policy applies in lockwarden's own namespace, and a plain one would reject the takeovers that Apache Camel makes by design.
   const isAddOn = isAddOnLock(lock) && lock.namespace !== ownNamespace && !hasApacheCamelLabel(last?.object);
   const arePoliciesKnown = knowsPolicies(snapshot, lock);
   return { protection: state, gaps, arePoliciesKnown, hasLease: !lacksLease, ...(isAddOn && { isAddOn }) };
 }
 
-/**
- * Whether all policies that could cover a lock were read. Always true in lockwarden's own namespace, where no policy applies, and for node
- * Leases, which are no elections and would fill the output by the thousand.
- */
+/** No policy applies in lockwarden's own namespace. Node Leases are no elections, and would fill the output by the thousand. */
 function knowsPolicies({ context, ownNamespace }: SeenLocks, lock: LockRef): boolean {
   return context.policies.errors.length === 0 || isNodeLease(lock) || lock.namespace === ownNamespace;
 }
@@ -190,12 +182,12 @@ function rowWithRecord(
   const serverNow = locks.serverTimeAt(at);
   const effective = store.effectiveFor(lock);
   const seen = locks.shown(lock, at)?.observation ?? null;
-  // The watch may have delivered a renewal after the moment of the snapshot, which would make the renewal's age negative.
+  // A renewal after the moment of the snapshot would have a negative age.
   const observation = seen && { ...seen, ageMs: { ...seen.ageMs, max: Math.max(0, seen.ageMs.max) } };
   const view = lockDisplayStateOf({ lock, state: last.state, observation, effective }, serverNow);
   const key = describeLock(lock);
   const found = !hasRecordInAnnotation(lock.kind) ? context.leaseless.get(key) : undefined;
-  // `ofHolder` drops the details of the holder's pod if the watch has delivered a new holder since the pods were read.
+  // The watch may have delivered a new holder since the pods were read.
   const leaseless = found !== undefined && view.leaseDurationMs === null ? ofHolder(found, history) : null;
   const pod = leaseless?.holders[0]?.pod ?? podOf(snapshot, currentHolderOfLock(history, serverNow));
   const unguardedWhy = isRegistered
@@ -230,7 +222,7 @@ function rowWithRecord(
   };
 }
 
-/** While the list of pods is outdated, a holder's missing pod counts as unknown, not gone, because it may have started since. */
+/** While the list of pods is outdated, a missing pod may have started since. */
 function podOf({ pods, arePodsCurrent }: SeenLocks, holder: HolderPodClues | null): HolderPod | null {
   const pod = holder && pods.resolve(holder);
   return pod?.state === 'gone' && !arePodsCurrent ? { ...pod, state: 'unknown' } : pod;
@@ -255,15 +247,12 @@ export function problemsOfLockRow({ findings }: LockRow): readonly LockFinding[]
   return findings.filter(({ code }) => findingNeedsAttention(code));
 }
 
-/** A lock's remarks and problems, except the remark that it is excluded, which the output shows as the lock's protection. */
+/** The output shows an exclusion as the lock's protection instead. */
 export function findingsToPrintForLock({ findings }: LockRow): readonly LockFinding[] {
   return findings.filter(({ code }) => code !== 'unguarded');
 }
 
-/**
- * Whether a lock seems to be left over from a program that is gone. That is no proof that all is well: only logs can show that a pod is
- * still failing to acquire the lock.
- */
+/** No proof that all is well: only logs can show that a pod is still failing to acquire the lock. */
 export function isAbandonedLock({ findings }: Pick<LockRow, 'findings'>): boolean {
   return findings.some(({ code }) => code === 'abandoned');
 }

@@ -18,7 +18,7 @@ import {
 import { joinAsEnglishList } from '../../../text/print/words.ts';
 
 export interface ThirdPartyWebhook {
-  /** The webhook's configuration object as kubectl names it, such as `validatingwebhookconfiguration/NAME`. */
+  /** As kubectl names it, such as `validatingwebhookconfiguration/NAME`. */
   readonly configuration: string;
   readonly entry: Webhook;
 }
@@ -27,7 +27,7 @@ export interface LockForWebhookMatching {
   readonly lock: LockRef;
   readonly object: KubeObject;
   readonly leaseMs: number;
-  /** The labels of the lock's namespace. Null if the user may not read them. */
+  /** Null if the user may not read them. */
   readonly namespaceLabels: Labels | null;
 }
 
@@ -37,10 +37,9 @@ export interface LockForWebhookMatching {
  * all leaders, and one of 5 s kept none.
  */
 const patienceShare = 1 / 3;
-/** LIMIT: a message names at most this many webhooks, which is enough to identify a policy engine that registers several. */
+/** LIMIT: enough to identify a policy engine that registers several webhooks. */
 const namedMax = 3;
 
-/** Describes the other webhooks whose outage would block renewals, and so cost the leader this lock. Null if there are none. */
 export function describeWebhookRiskToRenewals(
   webhooks: readonly ThirdPartyWebhook[],
   renewed: LockForWebhookMatching,
@@ -50,7 +49,7 @@ export function describeWebhookRiskToRenewals(
   const alone = called.filter(({ failsClosed, timeoutMs }) => failsClosed || timeoutMs >= patienceMs);
   if (alone.length > 0)
     return `its leader loses it if another webhook hangs: renewals go through ${namesOf(alone)}`;
-  // Add up the timeouts as the API server does: mutating webhooks run in turn, then all validating ones at once.
+  // Mutating webhooks run in turn, then all validating ones at once.
   const { mutating = [], validating = [] } = Object.groupBy(called, ({ isMutating }) =>
     isMutating ? 'mutating' : 'validating',
   );
@@ -72,7 +71,7 @@ function namesOf(webhooks: readonly CalledWebhook[]): string {
   return joinAsEnglishList([...webhooks.slice(0, namedMax).map(({ description }) => description), ...more]);
 }
 
-/** The timeout and failure policy of another program's webhook. Null if the lock's renewals do not match the webhook. */
+/** Null if the lock's renewals do not match the webhook. */
 function calledFor(
   { configuration, entry }: ThirdPartyWebhook,
   renewed: LockForWebhookMatching,
@@ -96,7 +95,7 @@ function calledFor(
   return { isMutating: configuration.startsWith('mutating'), failsClosed, timeoutMs, description };
 }
 
-/** Whether a webhook's rule matches renewals. Both PUT and PATCH are the operation UPDATE. `leases/*` includes the resource itself. */
+/** Both PUT and PATCH are the operation UPDATE. `leases/*` includes the resource itself. */
 function coversRenewals(rule: NonNullable<Webhook['rules']>[number], { kind }: LockRef): boolean {
   const { group, version, resource } = lockKindApiInfo[kind];
   const has = (list: readonly string[] | undefined, ...values: readonly string[]): boolean =>
@@ -110,7 +109,7 @@ function coversRenewals(rule: NonNullable<Webhook['rules']>[number], { kind }: L
   );
 }
 
-/** Whether a namespaceSelector matches the lock's namespace. Null if that depends on labels that are not known. */
+/** Null if that depends on labels that are not known. */
 function selectsNamespace(
   selector: LabelSelector,
   { lock, namespaceLabels }: LockForWebhookMatching,
@@ -122,10 +121,7 @@ function selectsNamespace(
   return byName.length === all.length ? true : null;
 }
 
-/**
- * Evaluates each of a webhook's matchConditions for a renewal of the lock. A result is null if the condition needs data that the command
- * lacks, such as the user or the authorizer.
- */
+/** A result is null if the condition needs what the command lacks, such as the user or the authorizer. */
 function meetsConditions(
   entry: Webhook,
   { lock, object }: LockForWebhookMatching,
@@ -137,7 +133,7 @@ function meetsConditions(
   const types = { resource, requestResource: resource, kind: type, requestKind: type };
   const request = { ...types, operation: 'UPDATE', namespace, name, dryRun: false };
   return (entry.matchConditions ?? []).map(({ expression = '' }) => {
-    // `oldObject` cannot be evaluated, because the command does not know how a renewal would differ from the stored object.
+    // The command does not know how a renewal would differ from the stored object.
     if (expression.includes('oldObject')) return null;
     try {
       return evaluateCelCondition(expression, jsonToCelVariables({ request, object }));

@@ -15,8 +15,8 @@ import { readElectionRisks } from './hazards.ts';
 import { readSharedHolderIdentityEvents } from './lock-events.ts';
 
 /**
- * @param isThorough whether to look for restarts and risks to elections too. If false, the function only tells abandoned locks from
- * outages, and looks for shared holder identities, which takes one request while all locks have leaders.
+ * @param isThorough whether to look for restarts and risks too. Otherwise it only tells abandoned locks from outages and looks for shared
+ * identities, which takes one request while all locks have leaders.
  * @param known from a command that has gathered the evidence already
  */
 export async function readEvidenceForLockFindings(
@@ -30,7 +30,7 @@ export async function readEvidenceForLockFindings(
   const brief = known ?? (isNeeded ? await diagnoseLocksWithoutLogs(reading, loader) : null);
   const risks =
     isThorough && brief !== null ? await readElectionRisks(reading, loader, policies, brief.evidence) : null;
-  // Only lockwarden's replicas record Events about shared holder identities, so skip the search if it is not installed.
+  // Only replicas record Events about shared identities.
   const mayShare = loader.locks.size > 0 && (await readIsWebhookRegistered(reading)) !== false;
   const unread = 'shared identities were not checked';
   const shared = mayShare
@@ -52,7 +52,7 @@ export function hasLeaderlessLock({ ownNamespace }: ClientAndNamespaces, loader:
   return elections.some((each) => currentHolderOfLock(each, loader.now())?.isLive !== true);
 }
 
-/** Whether lockwarden's webhook configuration exists. Null if it cannot be read. */
+/** Null if the webhook configuration cannot be read. */
 export async function readIsWebhookRegistered({ client }: BestEffortClusterReader): Promise<boolean | null> {
   const configuration = await resultOrKubeError(
     get(client, { ...webhookConfigurations, name: ownWebhookConfigurationName }),

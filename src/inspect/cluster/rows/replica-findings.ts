@@ -15,25 +15,24 @@ import { isPodOfNewerRevision, workloadNameOf, type WorkloadPod } from '../pods/
 
 export interface WorkloadPodWithObject extends WorkloadPod {
   readonly object: Pod;
-  /** Whether the kubelet has lately restarted one of the pod's containers because a liveness or startup probe failed. */
+  /** A liveness or startup probe has lately caused a restart. */
   readonly isKilledByProbe: boolean;
 }
 
 /**
- * LIMIT: a new pod that is not ready after this long is suspected of waiting for the lock. Controllers are ready within seconds; slower
- * ones have a startup probe or an initial delay, for which extra time is allowed.
+ * LIMIT: a new pod that is unready for longer is suspected of waiting for the lock. Controllers are ready within seconds; slower ones have
+ * a startup probe or an initial delay, which extends this.
  */
 const readyWithinMs = 60_000;
-/** LIMIT: a pod is checked for a failing liveness or startup probe after this many restarts, as one may be an accident. */
+/** LIMIT: one restart may be an accident. */
 const restartsMin = 2;
 
-/** Finds the risks while `leader` holds a lock: pods of its workload with leader election off, or a stuck rollout. */
 export function rolloutRisksOfHeldLock(
   leader: WorkloadPodWithObject,
   others: readonly WorkloadPodWithObject[],
   nowMs: number,
 ): readonly LockFinding[] {
-  // If the leader also has the flag that turns leader election off, that flag must be about a different election.
+  // If the leader has the flag too, it must be about a different election.
   const off = others.filter(
     (each) => isOff(each) && !isOff(leader) && runningMs(each, nowMs) > readyWithinMs,
   );
@@ -42,10 +41,7 @@ export function rolloutRisksOfHeldLock(
   return findingsOf({ 'stuck-rollout': stuckRollout(leader, others, nowMs) });
 }
 
-/**
- * Describes a rollout whose new pod cannot become ready without the lock. Undefined if a pod other than the leader is ready, because
- * readiness then does not depend on leading.
- */
+/** If a pod other than the leader is ready, readiness does not depend on leading. */
 function stuckRollout(
   leader: WorkloadPodWithObject,
   others: readonly WorkloadPodWithObject[],
@@ -61,10 +57,7 @@ function stuckRollout(
   );
 }
 
-/**
- * Describes the symptom that suggests that a new pod is waiting for the lock: it stays unready, or its liveness or startup probe fails.
- * Null for a pod that crashes by itself, or is still within its startup probe.
- */
+/** Null for a pod that crashes by itself, or is still within its startup probe. */
 function signOfWaiting(replica: WorkloadPodWithObject, nowMs: number): string | null {
   const { name, object, isKilledByProbe } = replica;
   if (isKilledByProbe)
@@ -76,7 +69,6 @@ function signOfWaiting(replica: WorkloadPodWithObject, nowMs: number): string | 
     : null;
 }
 
-/** Whether a pod has restarted often enough to make it worth reading its Events for failed liveness or startup probes. */
 export function hasPodRestartedRepeatedly(pod: Pod): boolean {
   return restartsOf(pod) >= restartsMin;
 }
@@ -85,18 +77,14 @@ export function hasPodRestartedRepeatedly(pod: Pod): boolean {
 interface LeaderlessLockInfo {
   /** The name of the pod that last held the lock. */
   readonly holder: string;
-  /** The time of the lock's release or last renewal, since which it has had no leader. */
   readonly sinceMs: number;
   readonly isReleased: boolean;
-  /** How long a new pod may need to acquire the lock. A pod that has run for less time is not suspected of ignoring it. */
+  /** How long a new pod may need to acquire the lock. */
   readonly graceMs: number;
   readonly holdsOtherLock: boolean;
 }
 
-/**
- * Finds out why a lock has no leader although its workload runs: leader election is off, or no pod tries to acquire the lock. `replicas`
- * are the pods of the last holder's workload, of all revisions.
- */
+/** `replicas` are the pods of the last holder's workload, of all revisions. */
 export function candidateRisksOfLeaderlessLock(
   replicas: readonly WorkloadPodWithObject[],
   vacancy: LeaderlessLockInfo,
@@ -112,8 +100,7 @@ export function candidateRisksOfLeaderlessLock(
     return findingsOf({
       'no-election': `${turnedOff(off)}, and nobody has led since ${formatRfc3339Seconds(sinceMs)}`,
     });
-  // Suspect that leader election is off only if at least two new pods ignore the lock, and the workload holds no other lock. A single pod
-  // needs no election, and a new revision may have renamed the lock.
+  // A single pod needs no election, and a workload that holds another lock may have renamed this one.
   const idle = holdsOtherLock ? [] : changed.filter((each) => !isOff(each));
   const [first, second] = idle.filter(({ object }) => findLeaderElectFlagInPod(object) === null);
   if (first !== undefined && second !== undefined)
@@ -131,8 +118,8 @@ export function candidateRisksOfLeaderlessLock(
 }
 
 /**
- * Whether a pod may be of another revision than the lock's last holder, and so have other flags. If the holder's pod is gone, its revision
- * is known only for a Deployment, from the pod's name.
+ * Whether a pod may be of another revision than the last holder, and so have other flags. If the holder's pod is gone, only a Deployment's
+ * pod name shows its revision.
  */
 function mayHaveChanged(
   replica: WorkloadPod,
@@ -166,13 +153,13 @@ function restartsOf(pod: Pod): number {
   return Math.max(0, ...statusesOf(pod).map(({ restartCount = 0 }) => restartCount));
 }
 
-/** Whether all containers of a pod are ready. Its Ready condition would also depend on the node and on readiness gates. */
+/** Not the Ready condition, which also depends on the node and on readiness gates. */
 function isReady({ object }: WorkloadPodWithObject): boolean {
   const statuses = statusesOf(object);
   return statuses.length > 0 && statuses.every((status) => status.ready === true);
 }
 
-/** How long all containers of a pod have been running; 0 if any of them is not running. */
+/** Zero if any container is not running. */
 function runningMs({ object }: WorkloadPodWithObject, nowMs: number): number {
   const starts = statusesOf(object).map(({ state }) => Date.parse(state?.running?.startedAt ?? ''));
   const lastMs = Math.max(...starts);

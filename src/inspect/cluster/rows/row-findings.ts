@@ -34,40 +34,34 @@ interface FindingInputs {
   readonly view: LockDisplayState;
   readonly pod: HolderPod | null;
   readonly pods: PodIndex;
-  /** Whether the holder's process is proven to have ended. */
+  /** The holder's process is proven to have ended. */
   readonly hasEnded: boolean;
   readonly history: LockHistory;
   readonly at: MonotonicMs;
-  /** The settings by which lockwarden checks writes to the lock. Null if neither a policy nor the defaults cover it. */
+  /** Null if neither a policy nor the defaults cover the lock. */
   readonly settings: Settings | null;
-  /** Why the lock is excluded from lockwarden's checks; null if its writes are checked. */
+  /** Null if the lock is not excluded. */
   readonly unguardedWhy: string | null;
   readonly ownNamespace: string;
   readonly leaseless: DurationlessLock | null;
-  /** The YAML of the policy that a program needs if it takes unexpired locks by design, as Apache Camel does; otherwise null. */
+  /** The YAML of the policy for a program that takes over early by design, as Apache Camel does. */
   readonly policy: string | null;
-  /** Builds the YAML of a policy that allows only one pod per identity, to suggest if several pods share the holder's. */
+  /** The YAML to suggest for a shared identity. */
   readonly onePodPolicy: () => string | null;
   readonly diagnosed?: LockDiagnosis | undefined;
-  /** Why the lock seems abandoned, for example because its workload was deleted. Undefined if it does not. */
+  /** Why the lock seems abandoned, such as a deleted workload. */
   readonly abandoned?: string | undefined;
   readonly hazards?: readonly LockFinding[] | undefined;
 }
 
-/**
- * LIMIT: an expired lock is reported only after this long, because a candidate may be about to take it. client-go's candidates retry every
- * 2 s plus up to 120 % jitter: 4.4 s.
- */
+/** LIMIT: a candidate may be about to take an expired lock. client-go retries every 2 s plus up to 120 % jitter: 4.4 s. */
 const candidateRetryMs = 5_000;
 /** LIMIT: most programs leave their lock to expire when their pod is replaced. Up to this lease, that wait is an ordinary handover. */
 const handoverMaxMs = 60_000;
 /** LIMIT: the maximum length of a Kubernetes name. */
 const nameMax = 253;
 
-/**
- * The advice for a lock that seems abandoned. A pod that fails to acquire the lock, for example for lack of permissions, leaves no trace in
- * the lock, so only its log can tell an outage from a leftover.
- */
+/** A pod that fails to acquire a lock leaves no trace in it, so only its log can tell an outage from a leftover. */
 const unlessWanted =
   'The lock may be deleted, unless a pod fails to take it: `lockwarden diagnose` reads the logs';
 
@@ -75,8 +69,7 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
   const { view, history, settings, unguardedWhy, leaseless, policy, abandoned } = inputs;
   const unguarded = unguardedWhy && `it is not checked: ${unguardedWhy}`;
   if (electsNobody(inputs)) return findingsOf({ unguarded });
-  // For an abandoned lock, skip all other checks, because they are about a running election. The lease must still be expired or free, since
-  // the watch may have delivered a new holder meanwhile.
+  // The other checks are about a running election. The watch may have delivered a new holder since the diagnosis.
   if (abandoned !== undefined && (view.lease === 'expired' || view.lease === 'free'))
     return findingsOf({
       abandoned: `${printable(abandoned)}. ${unlessWanted}`,
@@ -95,9 +88,8 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
       policy && `${apacheCamelTakeoverExplanation}, and lockwarden rejects that while the lease is live`,
     restarts: inputs.diagnosed?.restarts ?? null,
     flapping: flapping(inputs),
-    // Do not report a wrong clock for the holders of lockwarden's own Leases, whose renew times can look too old without one. The heartbeat
-    // Lease's renew time is that of the last confirmed webhook call, and a later write to any of these Leases, as to add a label, gives it
-    // a newer managedFields timestamp.
+    // The renew times of lockwarden's own Leases can look too old with a correct clock. The heartbeat's is that of the last proof, and a
+    // later write to any of them, as to add a label, renews the managedFields timestamp.
     'clock-off': isLockwardensOwnLock(view, inputs.ownNamespace)
       ? null
       : holderClockSkewWarning(history, ' (--watch can prove it)'),
@@ -114,8 +106,8 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
 }
 
 /**
- * Whether a Lease is only a liveness signal, like a node's, and no election. Nobody takes over such a Lease, so its expiry is not a missing
- * leader. An expired Lease that is named after its holder and has no acquire time counts as such a signal in any namespace.
+ * Whether a Lease is only a liveness signal, like a node's, so that its expiry is not a missing leader. An expired Lease that is named
+ * after its holder and has no acquire time counts as one in any namespace.
  */
 function electsNobody({ view, history: { record }, settings, ownNamespace }: FindingInputs): boolean {
   if (view.namespace === ownNamespace) return false;
@@ -135,12 +127,11 @@ function withPolicy(finding: LockFinding, { policy, onePodPolicy, settings }: Fi
   return cure == null ? finding : { ...finding, policy: cure };
 }
 
-/** The problems of a ConfigMap lock that has no leader annotation and never expires: holders whose pods are gone. */
+/** For a ConfigMap lock without a leader annotation. */
 export function findingsForDurationlessLock(leaseless: DurationlessLock): readonly LockFinding[] {
   return findingsOf({ 'pod-gone': holdersGone(leaseless) });
 }
 
-/** Describes the holders of a never-expiring lock whose pods are gone, with the remedy, which differs between programs. */
 function holdersGone(leaseless: DurationlessLock): string | null {
   const all = deadHolderPodReportsOf(leaseless);
   const remedies = new Set(all.map(({ remedy }) => remedy));
@@ -165,10 +156,7 @@ function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | nu
   return `nobody has led since ${formatRfc3339Seconds(Date.parse(incident.time))}, although the pod ${printable(incident.pod ?? '')} runs: see \`lockwarden diagnose\``;
 }
 
-/**
- * Reports a lock whose holder's pod is gone. A pod that was only guessed from the holder's identity is not reported while the lease is
- * live, because the identity may name something other than a pod.
- */
+/** A guessed pod is not reported while the lease is live, because the identity may name something else. */
 function podGone({ pod, hasEnded, view: { lease, leaseDurationMs } }: FindingInputs): string | null {
   if (hasEnded && lease === 'live' && (leaseDurationMs ?? 0) <= handoverMaxMs) return null;
   if (pod?.state !== 'gone' || lease === 'free') return null;
@@ -201,7 +189,7 @@ function durations(held: LockRecord, settings: Settings, { renewals }: LockHisto
   return leaseTooShortWarning(held, settings.toleranceMs) ?? renewalAfterExpiryWarning(renewals, leaseMs);
 }
 
-/** Whether a problem of one of lockwarden's own Leases only follows from its outage, which commands report instead. */
+/** Commands report the outage instead of such a problem. */
 export function isCausedByLockwardenOutage(code: FindingCode, lock: LockRef, ownNamespace: string): boolean {
   return (code === 'expired' || code === 'pod-gone') && isLockwardensOwnLock(lock, ownNamespace);
 }

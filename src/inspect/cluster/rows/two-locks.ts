@@ -13,14 +13,11 @@ export interface LockWithLeaderPod {
   readonly lock: string;
   readonly createdMs: number;
   readonly leader: WorkloadPod;
-  /** The other pods of the leader's workload that held the lock earlier, as `NAMESPACE/NAME`. */
+  /** The other pods of the workload that held the lock earlier, as `NAMESPACE/NAME`. */
   readonly earlierPods: readonly string[];
 }
 
-/**
- * Describes a rollout that has renamed its lock, so that the workload has two leaders; undefined if there is no sign of that. `newer` is
- * the suspected new lock, `led` has all locks that the workload holds, and `replicas` has its pods.
- */
+/** `newer` is the suspected new lock, `led` has all locks that the workload holds, and `replicas` has its pods. */
 export function describeRenamedLock(
   newer: LockWithLeaderPod,
   led: readonly LockWithLeaderPod[],
@@ -29,7 +26,7 @@ export function describeRenamedLock(
   const { own = [], older = [] } = Object.groupBy(led, ({ leader }) =>
     leader.name === newer.leader.name ? 'own' : 'older',
   );
-  // If more than two pods hold the workload's locks, the locks are probably shards, and not one renamed lock.
+  // With more than two leading pods, the locks are probably shards.
   const [newPod, oldPod, third] = [...new Set([newer, ...older].map(({ leader }) => leader.name))].map(
     (name) => replicas.find((each) => each.name === name),
   );
@@ -39,7 +36,7 @@ export function describeRenamedLock(
   );
   const isNew = own.every(({ createdMs }) => createdMs >= rolledOutMs);
   const isOld = older.every(({ createdMs }) => createdMs <= newer.createdMs);
-  // If the new pod has more containers than the old one, the new lock may belong to a new sidecar with its own election.
+  // The new lock may belong to a new sidecar with its own election.
   const hasNewContainer = containerCount(newPod) > containerCount(oldPod);
   if (!isNew || !isOld || hasNewContainer || isOwnLock(newer, newPod)) return undefined;
   if (!wasLockRenamedByRollout(successionOf(newPod, own), successionOf(oldPod, older))) return undefined;
@@ -58,7 +55,7 @@ function containerCount({ object }: WorkloadPodWithObject): number {
   return containersOf(object).length;
 }
 
-/** Whether a Lease is named after its holder's pod or node. Some programs keep one Lease per pod or node, and those are not elections. */
+/** Some programs keep one Lease per pod or node, and those are not elections. */
 function isOwnLock({ lock }: LockWithLeaderPod, { name, object }: WorkloadPodWithObject): boolean {
   const ofLock = parseLockRef(lock).name;
   return (
