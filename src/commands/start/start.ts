@@ -21,7 +21,7 @@ interface StartCommandOptions extends RawServeFlags {
   readonly once: boolean;
 }
 
-/** Runs `lockwarden start`. Resolves to the exit code after Ctrl-C or, with `--once`, at the end of the demo. */
+/** Resolves to the exit code after Ctrl-C or, with `--once`, at the end of the demo. */
 export async function runStartCommand(options: StartCommandOptions): Promise<number> {
   if (options.kubeconfig === undefined) return startEmbedded(options);
   if (options.once)

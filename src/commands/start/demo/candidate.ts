@@ -1,6 +1,6 @@
 /**
- * The program of one leader-election candidate in the demo. Each candidate is a separate process, so that the demo can kill and freeze it.
- * The program runs lockwarden's elector library, with the flags, output and exit codes that `CandidateProcess` in elector.ts expects.
+ * One candidate of the demo. Each is a separate process, so that the demo can kill and freeze it. It runs lockwarden's elector, with the
+ * flags, output and exit codes that elector.ts expects.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -17,7 +17,7 @@ import type { CandidateOutputEvent } from './elector.ts';
 
 type Report = (event: CandidateOutputEvent['event'], details?: Partial<CandidateOutputEvent>) => void;
 
-/** LIMIT: the demo's leader increments its counter this often, which looks busy and is cheap for a small machine. */
+/** LIMIT: looks busy, and is cheap for a small machine. */
 const numberPeriodMs = 250;
 
 const text = { type: 'string', default: '' } as const;
@@ -33,7 +33,7 @@ const flags = {
   'release-on-cancel': text,
 };
 
-/** Runs one candidate of the demo. Resolves to the exit code: 0 after SIGTERM, and 1 if the candidate has lost the lock. */
+/** Resolves to the exit code: 0 after SIGTERM, and 1 after losing the lock. */
 export async function runCandidate(args: readonly string[]): Promise<number> {
   const { values } = parseArgs({ args, options: flags });
   const { namespace, name, identity } = values;
@@ -65,7 +65,7 @@ export async function runCandidate(args: readonly string[]): Promise<number> {
 
 interface Work {
   readonly client: KubeClient;
-  /** The ConfigMap with the counter that the demo's leader increments. */
+  /** The ConfigMap with the counter. */
   readonly numbers: ObjectApiLocation<ConfigMap>;
   readonly identity: string;
   readonly signal: AbortSignal;
@@ -73,16 +73,16 @@ interface Work {
 }
 
 /**
- * The work of the demo's leader: increments a counter in a ConfigMap until leadership ends. The code is careless on purpose, so that the
- * fence has a write to reject. It never calls `term.guard()`, and like many controllers it writes once more after it is told to stop.
+ * The leader's work. It is careless on purpose, so that the fence has a write to reject: it never calls `term.guard()`, and like many
+ * controllers it writes once more after it is told to stop.
  */
 async function handOutNumbers({ client, numbers, identity, signal, report }: Work): Promise<void> {
   let last: number | undefined;
   const handOut = async (): Promise<void> => {
     try {
       last ??= Number((await getOrThrow(client, numbers)).data?.['last'] ?? 0);
-      // Include the writer's identity, so that a former leader's write always changes the ConfigMap. The API server accepts a no-op write
-      // from anybody, even if a fence protects the object.
+      // The identity makes a former leader's write always change the ConfigMap. The API server accepts a no-op write from anybody, even
+      // behind a fence.
       const body = { data: { last: String(last + 1), by: identity } };
       await patch(client, numbers, body);
       last += 1;

@@ -20,24 +20,19 @@ import { formatKubeconfig } from '../sandbox/kubeconfig.ts';
 
 export const lockwardenNamespace = 'lockwarden-system';
 export const namespace = 'demo';
-/** The name of the Lease that the demo's candidates compete for. Their ServiceAccount and their fence have the same name. */
+/** Also the name of the candidates' ServiceAccount, and of their fence. */
 export const lockName = 'orders';
-/** The name of the pod and ServiceAccount of the demo's rogue client, which tries to steal the lock. */
+/** The pod and ServiceAccount that try to steal the lock. */
 export const rogueClientName = 'rogue';
 export const leaderCounterConfigMapName = 'numbers';
 
-/** LIMIT: the demo's longest wait for a new policy to take effect. That takes a second or two, or longer on a busy machine. */
+/** LIMIT: a new policy takes effect in a second or two, or later on a busy machine. */
 const policyTimeoutMs = 60_000;
 
-/**
- * Creates the demo's namespace, its ServiceAccounts, the ConfigMap that the leader writes, and a fence that rejects ConfigMap writes by
- * candidates that do not hold the lock.
- */
 export async function createDemoObjects(admin: KubeClient): Promise<void> {
   await create(admin, namespaces, { metadata: { name: namespace } });
 
-  // Like many real controllers, the demo's candidates and the client that tries to steal their lock have RBAC permission to write all
-  // Leases in their namespace.
+  // Like many real controllers, these may write all Leases in their namespace.
   const leases = { apiGroups: ['coordination.k8s.io'], resources: ['leases'] };
   await createAccount(admin, rogueClientName, [
     { ...leases, verbs: ['get', 'create', 'update', 'patch', 'delete'] },
@@ -60,7 +55,7 @@ export async function createDemoObjects(admin: KubeClient): Promise<void> {
   for (const object of fencePolicyAndBindings(fence)) await createObjectFromManifest(admin, object);
 }
 
-/** Creates an object of any kind. Its resource name is guessed from the kind, which works for all kinds in the demo. */
+/** Guesses the resource from the kind, which works for all kinds in the demo. */
 export async function createObjectFromManifest(
   admin: KubeClient,
   object: KubeObject & JsonObject,
@@ -80,7 +75,6 @@ async function createAccount(admin: KubeClient, name: string, rules: identity.Po
   await identity.grantRole(admin, account, { rules, subjects: [{ kind: 'ServiceAccount', ...account }] });
 }
 
-/** Creates a pod in the demo's namespace, and a kubeconfig with its token. */
 export async function createPodWithKubeconfig(
   plane: ControlPlane,
   admin: KubeClient,
@@ -90,10 +84,7 @@ export async function createPodWithKubeconfig(
   return { identity: name, kubeconfig: await writePodKubeconfig(plane, admin, { pod, account, signal }) };
 }
 
-/**
- * Writes a kubeconfig with a ServiceAccount token bound to `pod` into the control plane's folder. Resolves to the file's path once the API
- * server accepts the token.
- */
+/** Resolves to the file's path once the API server accepts the pod's token. */
 export async function writePodKubeconfig(
   { kubeconfig: adminKubeconfig, server, authority }: ControlPlane,
   admin: KubeClient,
@@ -130,7 +121,7 @@ export function reportPodEnded(admin: KubeClient, pod: string): Promise<void> {
   return reportStatus(admin, pod, candidatePlace, 'Failed', { terminated });
 }
 
-/** Writes the status of a demo pod, because the embedded control plane has no kubelet that would. */
+/** There is no kubelet that would. */
 async function reportStatus(
   admin: KubeClient,
   pod: string,
@@ -145,10 +136,7 @@ async function reportStatus(
   await patch(admin, target, { status: { phase, conditions, containerStatuses: [container] } });
 }
 
-/**
- * Creates a LockPolicy under which lockwarden releases the demo's lock as soon as its holder is known to be dead. Resolves once lockwarden
- * has written the policy's Ready condition.
- */
+/** Resolves once lockwarden has written the policy's Ready condition. */
 export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal): Promise<void> {
   const { kind } = lockPolicyKindDefinition;
   const policies = { ...policyResources[kind], namespace };

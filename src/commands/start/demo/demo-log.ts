@@ -10,7 +10,7 @@ import {
 } from '../../../webhook/log/logger.ts';
 import { writeRejectedLogMessage } from '../../../webhook/log/record.ts';
 
-/** The logger of the demo's replica. Writes JSON lines to `file`, and prints each warning and error as one sentence. */
+/** Writes JSON lines to `file`, and prints each warning and error as one sentence. */
 export class DemoLog {
   readonly file: string;
   readonly log = Object.fromEntries(
@@ -29,10 +29,7 @@ export class DemoLog {
     this.#print = print;
   }
 
-  /**
-   * Starts printing lockwarden's log lines about rejected writes. They are hidden at first, because the demo's own steps print the
-   * rejection messages.
-   */
+  /** They are hidden at first, because the demo's own steps print them. */
   showRejections(): void {
     this.#showsRejections = true;
   }
@@ -53,8 +50,8 @@ export class DemoLog {
   }
 
   /**
-   * Prints one short notice in place of lockwarden's warnings about missing RBAC permissions. When the user uninstalls lockwarden, every
-   * watch logs such a warning, with the misleading advice to grant the permission.
+   * When the user uninstalls lockwarden, every watch logs a warning with the misleading advice to grant a permission. One notice replaces
+   * them.
    */
   #printLackOfPermission(): void {
     if (this.#hasLackedPermission) return;

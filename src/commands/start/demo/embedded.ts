@@ -22,38 +22,29 @@ import { runLockwardenReplica } from './replica.ts';
 import { demoElectionDurations, DemoScenario } from './scenario.ts';
 
 interface DemoOptions {
-  /** Prints one line of the text that explains the demo's steps to the user. */
+  /** Prints a line that explains the demo's steps. */
   readonly print: (line: string) => void;
-  /** Shows the progress of downloads, builds and startup. */
   readonly progress: ProgressPrinter;
-  /** Prints one warning or error from lockwarden's own log to the terminal. */
+  /** Prints a warning or error from lockwarden's own log. */
   readonly warn: (line: string) => void;
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /**
-   * Called after the scripted demo, while the control plane still runs; the shutdown waits for the returned promise. Receives the paths of
-   * the administrator's kubeconfig and of lockwarden's log.
-   */
+  /** Runs after the script, before the shutdown. `kubeconfig` is the administrator's. */
   readonly afterwards: (kubeconfig: string, logFile: string, signal: AbortSignal) => Promise<void>;
 }
 
 const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
-/**
- * LIMIT: the demo looks this often for exited candidate processes to restart. Users do not notice so short a wait, even if it delays the
- * shutdown.
- */
+/** LIMIT: users do not notice so short a wait, even if it delays the shutdown. */
 const restartPauseMs = 500;
 
 /**
- * Starts the embedded control plane, the candidates and lockwarden, runs the demo, and always stops all of them again.
+ * Always stops all that it has started.
  *
- * @throws LockwardenError if the demo's files are not installed, or if the startup or a demo step fails; the abort reason if `signal`
- * aborts
+ * @throws LockwardenError if the demo's files are not installed, or the startup or a step fails; the abort reason if `signal` aborts
  */
 export async function runDemo(options: DemoOptions): Promise<void> {
   const binaries = await ensureBinaries(options).finally(options.progress.done);
-  // Make etcd send watch progress notifications every five seconds, as kubeadm does. Otherwise watches of resources that never change get
-  // no bookmarks, and lockwarden reports them as silent.
+  // As kubeadm sets it. Otherwise watches of resources that never change get no bookmarks, and lockwarden reports them as silent.
   const etcdEnv = { ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL: '5s' };
   const plane = await startControlPlane({ binaries, etcdEnv });
   const admin = cluster.clientFromKubeconfig(plane.kubeconfig);
@@ -68,8 +59,7 @@ export async function runDemo(options: DemoOptions): Promise<void> {
 }
 
 async function ensureBinaries({ progress, signal }: DemoOptions): Promise<ControlPlaneBinaries> {
-  // The demo cannot run from lockwarden's container image, which leaves out the demo's files and has only what is needed to protect a
-  // cluster.
+  // The container image leaves out the demo's files.
   if (!existsSync(goModuleFolder('kube-apiserver'))) {
     const advice = 'install the npm package or use a checkout, or name a cluster with --kubeconfig';
     throw new LockwardenError('ToolMissing', `the embedded control plane is not part of an image: ${advice}`);
@@ -79,21 +69,18 @@ async function ensureBinaries({ progress, signal }: DemoOptions): Promise<Contro
   return binaries;
 }
 
-/** The command line that starts another lockwarden process. A single executable has its script built in. */
+/** A single executable has its script built in. */
 export function lockwardenCommandLine(): readonly [string, ...string[]] {
   return isSea() ? [process.execPath] : [process.execPath, packageFilePath('bin/lockwarden.js')];
 }
 
-/** The command line that runs lockwarden itself as a candidate of the demo (see main.ts). */
+/** lockwarden itself is the candidate (see main.ts). */
 function candidateProgram(): Pick<CandidateProcessOptions, 'binary' | 'command'> {
   const [binary, ...script] = lockwardenCommandLine();
   return { binary, command: [...script, 'demo-candidate'] };
 }
 
-/**
- * Runs `work` while the background `tasks` run, then stops the tasks by aborting `stopping`, and waits for them. If a task fails earlier,
- * `stopping` is aborted with the task's error.
- */
+/** Runs `work` beside the `tasks`, then aborts `stopping`, and waits for them. A task that fails aborts `stopping` with its error. */
 async function beside(
   tasks: readonly ((signal: AbortSignal) => Promise<void>)[],
   stopping: AbortController,
@@ -110,9 +97,8 @@ async function beside(
 }
 
 /**
- * Restarts candidate processes that exit after losing the lock, as a kubelet would, until `signal` aborts. The scripted demo leaves only
- * one candidate running, so without restarts the next loss would leave none. A candidate whose pod has ended or is deleted is not
- * restarted. Each new process replaces the old one in `electors`, which has the same order as `candidates`.
+ * Restarts candidates that exit after losing the lock, as a kubelet would: the script leaves only one running. Each new process replaces
+ * the old one in `electors`, which has the order of `candidates`.
  */
 async function restartLosers(
   electors: CandidateProcess[],
@@ -164,8 +150,7 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
       await scenario.run(leader, electors);
       demoLog.showRejections();
       const restarts = [(until: AbortSignal) => restartLosers(electors, candidates, admin, until)];
-      // The task that restarts exited candidates gets its own AbortController. Aborting `stopping` this early would also stop lockwarden's
-      // replica, and count as a failure of the demo.
+      // Aborting `stopping` this early would also stop the replica, and count as a failure of the demo.
       const restarting = new AbortController();
       const ended = AbortSignal.any([signal, restarting.signal]);
       await beside(restarts, restarting, () => options.afterwards(plane.kubeconfig, demoLog.file, ended));

@@ -12,10 +12,10 @@ const manifests = [
   'components/failover/fence-reader.yaml',
   'components/failover/release-only.yaml',
 ];
-/** The name of lockwarden's Deployment, which is also the name of its container and its ServiceAccount. */
+/** Also the name of its container and its ServiceAccount. */
 export const lockwardenDeploymentName = 'lockwarden';
 
-/** Creates the objects of the install manifests, and lets lockwarden release dead leaders' locks in the demo's namespace. */
+/** Also lets lockwarden release dead leaders' locks in the demo's namespace. */
 export async function installLockwarden(admin: KubeClient): Promise<void> {
   const texts = await Promise.all(
     manifests.map((file) => readFile(packageFilePath(`manifests/${file}`), 'utf8')),
@@ -31,7 +31,7 @@ export async function installLockwarden(admin: KubeClient): Promise<void> {
   });
 }
 
-/** Adds `last-applied-configuration` to an object, so that a user's later `kubectl apply` does not warn that it is missing. */
+/** Without this annotation, a user's later `kubectl apply` would warn. */
 function asApplied(object: KubeObject): KubeObject {
   const annotations = {
     ...object.metadata?.annotations,

@@ -1,6 +1,6 @@
 /**
- * Runs one lockwarden replica in the demo, for as long as lockwarden's Deployment exists. The replica runs inside the demo's process, but
- * has a Pod object, a token bound to that pod and a pod log, so that CLI commands work as in a real cluster.
+ * Runs one replica for as long as lockwarden's Deployment exists. It runs inside the demo's process, but has a Pod, a bound token and a pod
+ * log, so that commands work as in a real cluster.
  */
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -38,12 +38,12 @@ interface ReplicaOptions {
 
 const nodeName = 'sandbox';
 const ownDeployment = { ...deployments, namespace, name: lockwardenDeploymentName };
-/** LIMIT: the demo polls lockwarden's Deployment and pod this often. Users do not notice the delay. */
+/** LIMIT: users do not notice this delay. */
 const pollMs = 500;
 
 /**
- * Runs the demo's lockwarden replica, and starts a new replica with a new pod if the user deletes the pod or reinstalls lockwarden.
- * Resolves after `signal` has aborted and the replica has stopped.
+ * Starts a new replica if the user deletes the pod or reinstalls lockwarden. Resolves after `signal` has aborted and the replica has
+ * stopped.
  */
 export async function runLockwardenReplica(options: ReplicaOptions): Promise<void> {
   const { plane, admin, demoLog, signal } = options;
@@ -90,7 +90,7 @@ async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<
   await remove(admin, place, { body: { gracePeriodSeconds: 0 } }).catch(nullOnErrorKind('not-found'));
 }
 
-/** Reads an object; null if it does not exist or is being deleted. */
+/** Null if the object does not exist or is being deleted. */
 async function find<T extends KubeObject>(admin: KubeClient, place: ObjectApiLocation<T>): Promise<T | null> {
   const found = await get(admin, place);
   return found?.metadata?.deletionTimestamp == null ? found : null;
@@ -107,7 +107,7 @@ function configOf({ name }: TokenBoundPod, kubeconfig: string): ServeConfig {
     bindAddress: loopbackAddress,
     webhookUrl: `https://${loopbackAddress}`,
     inspectRenewals: false,
-    // A longer shutdown grace period only helps API servers move to another lockwarden replica, and the demo has just one.
+    // A longer one only helps API servers move to another replica.
     shutdownGracePeriod: '200ms',
     logLevel: 'info',
   });
@@ -126,15 +126,12 @@ async function createNode(admin: KubeClient, port: number): Promise<void> {
   });
 }
 
-/**
- * Creates the Pod of the demo's replica from lockwarden's Deployment. Null if the Deployment is missing, or its namespace is being deleted.
- */
+/** Null if the Deployment is missing, or its namespace is being deleted. */
 async function createPod(admin: KubeClient, name: string): Promise<TokenBoundPod | null> {
   const deployment = await find(admin, ownDeployment);
   if (deployment === null) return null;
   const template = deployment.spec?.template;
-  // Remove the pod's priority class. lockwarden's ResourceQuota for that class admits no pod until the quota controller has filled in the
-  // quota's status, and the embedded control plane has no such controller.
+  // The ResourceQuota for the priority class admits no pod without a quota controller, which the demo lacks.
   const spec = { ...template?.spec, nodeName, priorityClassName: '' };
   const metadata = { ...template?.metadata, namespace, name };
   const pod = await create(admin, { ...pods, namespace }, { metadata, spec }).catch(

@@ -27,19 +27,19 @@ interface ScenarioOptions {
 type Lease = Readonly<Record<'holder' | 'acquireTime' | 'renewTime', string>>;
 
 /**
- * LIMIT: the demo's lease duration, renew deadline and retry period are short enough to wait for, and leave a leader on a busy machine time
- * for writes that take seconds. client-go's defaults are 15, 10 and 2 s.
+ * LIMIT: short enough to wait for, and long enough for a leader on a busy machine, whose writes take seconds. client-go's defaults are 15,
+ * 10 and 2 s.
  */
 export const demoElectionDurations = {
   leaseDurationMs: 10_000,
   renewDeadlineMs: 8_000,
   retryPeriodMs: 1_000,
 };
-/** LIMIT: the demo accepts an ordinary takeover up to one second before the lease expires, as lockwarden does by default. */
+/** LIMIT: the second is lockwarden's default tolerance. */
 const earliestTakeoverMs = demoElectionDurations.leaseDurationMs - 1_000;
-/** LIMIT: the demo's longest wait for a renewal. Even a takeover and the renewal after it need little more than one lease. */
+/** LIMIT: even a takeover and the renewal after it need little more than one lease. */
 const renewalTimeoutMs = 5 * demoElectionDurations.leaseDurationMs;
-/** LIMIT: the demo's longest wait for lockwarden to protect the lock. That takes seconds, or longer on a busy machine. */
+/** LIMIT: the lock is protected within seconds, or later on a busy machine. */
 const guardedTimeoutMs = 120_000;
 
 const place = { ...leases, namespace, name: lockName };
@@ -48,10 +48,7 @@ type Write = (client: KubeClient, options?: RequestOptions) => Promise<unknown>;
 
 const emptying: Write = (client, options) => patch(client, place, { spec: { holderIdentity: '' } }, options);
 
-/**
- * Performs and verifies the steps of the demo. The methods throw LockwardenError `ScenarioFailed` at the first unexpected result, or the
- * abort reason if `signal` aborts.
- */
+/** The methods throw LockwardenError `ScenarioFailed` at the first unexpected result, or the abort reason if `signal` aborts. */
 export class DemoScenario {
   readonly #options: ScenarioOptions;
 
@@ -59,7 +56,7 @@ export class DemoScenario {
     this.#options = options;
   }
 
-  /** Waits for the demo's first election, which happens before lockwarden is installed. Resolves to the leader's process. */
+  /** Resolves to the first leader, who is elected before lockwarden is installed. */
   async elect(candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
     const leader = candidateHolding(await this.#nextRenewal('a candidate is elected and renews'), candidates);
     for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
@@ -78,10 +75,7 @@ export class DemoScenario {
     await this.#freeze(third);
   }
 
-  /**
-   * Waits until lockwarden rejects a dry run in which the rogue client clears the lock's holder. The rejection proves that the API server
-   * calls lockwarden, and that lockwarden has identified the leader's pod.
-   */
+  /** A rejected release proves that the API server calls lockwarden, and that lockwarden knows the leader's pod. */
   async #untilProtected({ identity }: CandidateProcess): Promise<void> {
     const { rogue, signal } = this.#options;
     const isRejected = async (): Promise<true | null> => {
@@ -162,7 +156,7 @@ export class DemoScenario {
 
   async #freeze(leader: CandidateProcess): Promise<void> {
     const { identity } = leader;
-    // Let the leader renew twice more first: lockwarden recognises a late renewal only once it knows the renewal interval.
+    // lockwarden recognises a late renewal only once it knows the usual interval.
     await this.#stillLeads(leader, 'a second time');
     await this.#stillLeads(leader, 'a third time');
     leader.pause();
@@ -176,7 +170,7 @@ export class DemoScenario {
     this.#print(`   ${rejection}`);
   }
 
-  /** Kills the leader's process, and resolves to the Lease with that leader's last renewal. */
+  /** Resolves to the Lease with the leader's last renewal. */
   async #kill(leader: CandidateProcess): Promise<Lease> {
     await leader.kill();
     const last = await readLease(this.#options.admin);
@@ -201,7 +195,7 @@ export class DemoScenario {
     });
   }
 
-  /** Resolves to the demo's Lease once a holder that satisfies `isExpected` has renewed it after this call. */
+  /** Waits for a renewal after this call. */
   #nextRenewal(what: string, isExpected: (holder: string) => boolean = () => true): Promise<Lease> {
     const { admin, signal } = this.#options;
     let previous: Lease | null = null;
@@ -239,7 +233,7 @@ function creation(holder: string, nowMs: number): Write {
   return (client) => create(client, { ...leases, namespace }, { metadata: { name: lockName }, spec });
 }
 
-/** A patch that overwrites the Lease's holder without a resourceVersion precondition, as a buggy client would. */
+/** Has no resourceVersion precondition, like a buggy client. */
 function theft(holder: string, nowMs: number): Write {
   return (client) => patch(client, place, { spec: acquiredBy(holder, nowMs) });
 }
@@ -254,7 +248,7 @@ function candidateHolding({ holder }: Lease, candidates: readonly CandidateProce
   return found;
 }
 
-/** Sends `write`, and returns lockwarden's rejection message. Fails the demo unless the write is rejected for `reason`. */
+/** Returns lockwarden's message. Fails the demo unless the write is rejected for `reason`. */
 async function requireRejection(reason: ViolationReason, client: KubeClient, write: Write): Promise<string> {
   try {
     await write(client);
@@ -266,10 +260,7 @@ async function requireRejection(reason: ViolationReason, client: KubeClient, wri
   throw failure(`the API server accepted a write that should have been rejected as ${reason}`);
 }
 
-/**
- * Fails the demo if lockwarden has rejected a write of any of these candidates. Candidates print every failed write, and the error of a
- * webhook's rejection contains `denied the request`.
- */
+/** Candidates print every failed write, and a webhook's rejection contains `denied the request`. */
 function requireNoRejections(candidates: readonly CandidateProcess[]): void {
   for (const { identity, events } of candidates) {
     const denied = events.find(({ error = '' }) => error.includes('denied the request'));

@@ -1,8 +1,6 @@
 /**
- * The on-disk cache of binaries such as kube-apiserver and etcd. Each cache entry is one folder, and is either complete or absent.
- *
- * An entry is built in a temporary folder and renamed into place, together with a manifest of its files' digests. An entry whose manifest
- * is missing or does not match its files is rebuilt.
+ * The on-disk cache of binaries. Each *entry* is one folder, and is either complete or absent: it is built in a temporary folder and
+ * renamed into place, with a manifest of its files' digests. If they do not match, it is rebuilt.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -17,24 +15,20 @@ import { withCacheLock, type CacheLockOptions } from './cache-lock.ts';
 
 export interface BinaryCacheEntry {
   readonly name: string;
-  /** The names of the files that the cache entry's folder must contain to be complete. */
   readonly files: readonly string[];
-  /**
-   * Downloads or builds the cache entry's files into an empty folder. Resolves to their origin, such as `download`, which is recorded in
-   * the entry's `manifest.json`.
-   */
+  /** Downloads or builds the files into an empty folder. Resolves to their origin for the manifest, such as `download`. */
   readonly make: (folder: string) => Promise<string>;
 }
 
 const manifestName = 'manifest.json';
 
-/** The folder in which binaries are cached. It is outside the checkout, so that a fresh clone need not build anything. */
+/** Outside the checkout, so that a fresh clone need not build anything. */
 export function cacheFolder(env: NodeJS.ProcessEnv): string {
   const configured = [env['LOCKWARDEN_CACHE'], env['XDG_CACHE_HOME']].find(Boolean);
   return resolve(configured ?? join(homedir(), '.cache'), 'lockwarden');
 }
 
-/** Returns the path of the log file for a build or installation, after deleting the log of the previous attempt. */
+/** Deletes the log of the previous attempt, and returns its path. */
 export async function resetBuildLogFile(env: NodeJS.ProcessEnv, name: string): Promise<string> {
   const folder = join(cacheFolder(env), 'logs');
   await fs.mkdir(folder, { recursive: true });
@@ -44,7 +38,7 @@ export async function resetBuildLogFile(env: NodeJS.ProcessEnv, name: string): P
 }
 
 /**
- * Returns the folder of a cache entry. If the entry is missing or damaged, first creates it while holding the entry's lock file.
+ * Resolves to the entry's folder.
  *
  * @throws LockwardenError `StorageFailed` if the cache cannot be written, and whatever `entry.make` throws.
  */
@@ -62,7 +56,6 @@ export async function ensureCacheEntry(
   return folder;
 }
 
-/** Returns the folder of a cache entry if all its files exist and match their recorded digests, and otherwise null. */
 export async function findCompleteCacheEntry(
   root: string,
   entry: Pick<BinaryCacheEntry, 'name' | 'files'>,
@@ -71,7 +64,6 @@ export async function findCompleteCacheEntry(
   return (await isIntact(folder, entry)) ? folder : null;
 }
 
-/** Returns the digest of a file in hexadecimal. */
 export async function fileDigest(path: string, algorithm: 'sha256' | 'sha512'): Promise<string> {
   const hash = createHash(algorithm);
   await pipeline(createReadStream(path), hash);
@@ -115,7 +107,7 @@ async function isIntact(folder: string, { files }: Pick<BinaryCacheEntry, 'files
     }
     return true;
   } catch {
-    // One of the cache entry's files, or its manifest, is missing, unreadable or half written.
+    // A file or the manifest is missing, unreadable or half written.
     return false;
   }
 }

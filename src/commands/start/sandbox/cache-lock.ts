@@ -1,10 +1,10 @@
 /**
- * A lock file that lets only one process at a time download or build into the shared cache of binaries.
+ * A lock file that lets one process at a time fill the cache of binaries.
  *
- * The owner touches the lock file regularly. A waiting process removes the file if the owner's process is gone, or if the file stays
- * unchanged for `staleMs`. The timeout handles owners in other containers and reused process IDs, without comparing clocks.
- * INVARIANT: correctness does not depend on the lock file. Cache entries are built in a temporary folder and renamed into place, so a
- * wrongly removed lock file costs a second build but never corrupts the cache.
+ * The owner touches it regularly. A waiting process removes it if the owner is gone, or if it stays unchanged for `staleMs`, which handles
+ * other containers and reused process IDs without comparing clocks.
+ *
+ * INVARIANT: entries are renamed into place, so a wrongly removed lock file costs a second build, but never corrupts the cache.
  */
 import { randomUUID } from 'node:crypto';
 import { readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
@@ -21,24 +21,20 @@ export interface CacheLockOptions {
 }
 
 interface Owner {
-  /** The content of the lock file: process ID, host name and a random ID. */
+  /** The file's content: process ID, host name and a random ID. */
   readonly text: string;
   readonly pid: number;
   readonly host: string;
   readonly mtimeMs: number;
 }
 
-/**
- * LIMIT: a lock file that stays unchanged for this long counts as abandoned. Its owner touches the file ten times in this period, but may
- * miss several times on a machine that swaps.
- */
+/** LIMIT: the owner touches the file ten times in this period, but may miss several on a machine that swaps. */
 const staleMs = 60_000;
-/** LIMIT: a waiting process checks the lock file this often, which is short compared with a build and long compared with a read. */
+/** LIMIT: short compared with a build, and long compared with a read. */
 const pollMs = 500;
 
 const ownText = `${process.pid} ${hostname()} ${randomUUID()}\n`;
 
-/** Runs `work` while holding the lock file `path`. If another process holds the file, prints that process's ID once and waits. */
 export async function withCacheLock<T>(
   path: string,
   options: CacheLockOptions,
@@ -48,8 +44,7 @@ export async function withCacheLock<T>(
   let refreshes = 0;
   const refresh = setInterval(() => {
     refreshes += 1;
-    // Waiting processes only check that the lock file's mtime changes, so a counter serves as the time. A failed update can make the lock
-    // look abandoned, which at worst causes a second build.
+    // Others only check that the mtime changes, so a counter serves as the time. A failed update at worst causes a second build.
     utimes(path, refreshes, refreshes).catch(() => undefined);
   }, staleMs / 10).unref();
   try {
@@ -86,8 +81,7 @@ async function readOwner(path: string): Promise<Owner> {
 }
 
 function isAlive(owner: Owner): boolean {
-  // Assume that the lock file's owner is alive if it runs on another host, or has not yet written its process ID. The timeout for unchanged
-  // lock files handles both cases.
+  // The timeout handles an owner on another host, or one that has not yet written its process ID.
   if (owner.host !== hostname() || !Number.isInteger(owner.pid) || owner.pid <= 0) return true;
   try {
     process.kill(owner.pid, 0);
@@ -97,10 +91,7 @@ function isAlive(owner: Owner): boolean {
   }
 }
 
-/**
- * Removes an abandoned lock file. The file is renamed first, so that only one waiting process succeeds, and is restored if another owner
- * has created it meanwhile.
- */
+/** Renames the file first, so that only one waiting process succeeds, and restores it if it has a new owner. */
 async function breakLock(path: string, owner: Owner): Promise<void> {
   const aside = `${path}.${randomUUID()}`;
   await rename(path, aside);
@@ -109,7 +100,6 @@ async function breakLock(path: string, owner: Owner): Promise<void> {
   await rm(aside, { force: true });
 }
 
-/** Awaits a file operation, and resolves to null if it fails with the system error `code`, such as `ENOENT`. */
 function nullOn<T>(code: string, operation: Promise<T>): Promise<T | null> {
   return operation.catch((error: unknown) => {
     if (systemErrorCodeOf(error) === code) return null;

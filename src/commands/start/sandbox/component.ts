@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { Subprocess } from './subprocess.ts';
 
-/** The etcd or kube-apiserver process of the embedded control plane, which can be stopped and started again. */
+/** The etcd or kube-apiserver process, which can be stopped and started again. */
 export interface ControlPlaneComponent extends Pick<Subprocess, 'kill' | 'pause' | 'resume'> {
-  /** Starts the process, and resolves once it is ready. Does nothing if it is already running. */
+  /** Resolves once it is ready. Does nothing if it is already running. */
   start(): Promise<void>;
-  /** Stops the process with SIGTERM, and kills it if it has not exited after `stopTimeoutMs`. */
+  /** Sends SIGTERM, and kills it after `stopTimeoutMs`. */
   stop(): Promise<void>;
 }
 
@@ -17,20 +17,17 @@ interface ControlPlaneComponentOptions {
   readonly args: readonly string[];
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
-  /** The readiness check of the process. A rejected promise counts as not ready. */
+  /** A rejected promise counts as not ready. */
   readonly isReady: () => Promise<boolean>;
 }
 
 /** LIMIT: etcd and kube-apiserver are each ready within 10 s on two idle cores. A busy machine takes several times that. */
 const readyTimeoutMs = 90_000;
-/**
- * LIMIT: etcd or kube-apiserver is killed this long after SIGTERM. kube-apiserver drains connections for some seconds, and a throwaway
- * control plane is not worth a longer wait.
- */
+/** LIMIT: kube-apiserver drains connections for some seconds, and a throwaway control plane is not worth a longer wait. */
 const stopTimeoutMs = 5_000;
 const pollMs = 50;
 
-/** Returns a handle for an etcd or kube-apiserver process, which is not started yet. */
+/** Does not start the process. */
 export function createControlPlaneComponent({
   name,
   command,

@@ -11,20 +11,16 @@ import { runCommand, type CommandOptions } from './run-command.ts';
 type Options = Pick<CommandOptions, 'env' | 'signal'>;
 
 interface CondaInstallRequest {
-  /**
-   * The packages to install, such as `etcd==3.4.16`.
-   * Their dependencies are not installed, so the programs must be linked statically.
-   */
+  /** Such as `etcd==3.4.16`. Dependencies are not installed, so the programs must be linked statically. */
   readonly packages: readonly string[];
   readonly programs: readonly string[];
-  /** The folder into which the programs are copied from the conda packages. */
+  /** Where the programs are copied to. */
   readonly folder: string;
 }
 
-/** The conda clients to look for, in order of preference: the fastest first. */
+/** The fastest first. */
 const clients = ['micromamba', 'mamba', 'conda'];
 
-/** The name of the first conda client that is in `PATH` and runs; null if there is none. */
 export async function findConda(options: Options): Promise<string | null> {
   for (const client of clients) {
     const result = await runCommand(client, ['--version'], options).catch(() => null);
@@ -33,7 +29,6 @@ export async function findConda(options: Options): Promise<string | null> {
   return null;
 }
 
-/** Installs conda packages into a temporary environment, copies the requested programs out of it, and deletes the environment. */
 export async function installFromConda(
   client: string,
   { packages, programs, folder }: CondaInstallRequest,
@@ -42,7 +37,7 @@ export async function installFromConda(
   const scratch = join(folder, 'conda');
   const prefix = join(scratch, 'environment');
   const flags = ['--yes', '--quiet', '--no-deps', '--override-channels', '--channel', 'conda-forge'];
-  // Give conda a temporary package cache, or the packages' many unneeded programs would stay in the user's cache.
+  // The packages' many unneeded programs would otherwise stay in the user's cache.
   const settings = { CONDA_PKGS_DIRS: join(scratch, 'packages'), CONDA_REGISTER_ENVS: 'false' };
   try {
     const args = ['create', ...flags, '--prefix', prefix, ...packages];
@@ -57,7 +52,7 @@ export async function installFromConda(
   }
 }
 
-/** The cause of a conda client's failure: the first output line that mentions an error. The last lines are general advice. */
+/** The last lines are only general advice. */
 function causeIn(lines: readonly string[]): string {
   return (lines.find((line) => /error/i.test(line)) ?? lines.at(-1) ?? '').trim();
 }

@@ -20,7 +20,7 @@ import * as pins from './pins.ts';
 import { runShowingElapsedTime } from '../../../text/print/progress.ts';
 import { runCommand } from './run-command.ts';
 
-/** The paths of the kube-apiserver and etcd binaries, and the version of kube-apiserver, such as `1.36.3`. */
+/** Two paths, and the version of kube-apiserver, such as `1.36.3`. */
 export interface ControlPlaneBinaries {
   readonly kubeApiserver: string;
   readonly etcd: string;
@@ -28,7 +28,7 @@ export interface ControlPlaneBinaries {
 }
 
 interface Options extends GoBuildOptions, Pick<EnvtestDownloadOptions, 'source'> {
-  /** Whether to skip conda-forge, which has an older Kubernetes, even if kube-apiserver and etcd must then be built from source. */
+  /** Skips conda-forge, which has an older Kubernetes, even if that means a build from source. */
   readonly needsNewest?: boolean;
 }
 
@@ -51,12 +51,7 @@ const programs = [
   },
 ] as const;
 
-/**
- * Returns the paths of kube-apiserver and etcd. If they are not yet on this machine, downloads, installs or builds them into the cache.
- * Runs both binaries to verify that they work.
- *
- * @throws LockwardenError whose message tells the user what to do.
- */
+/** Runs both binaries to verify that they work. @throws LockwardenError whose message tells the user what to do. */
 export function ensureControlPlaneBinaries(options: Options = {}): Promise<ControlPlaneBinaries> {
   const { env = process.env } = options;
   const assets = env['KUBEBUILDER_ASSETS'] ?? '';
@@ -95,10 +90,7 @@ async function fromCache(root: string, options: Options): Promise<ControlPlaneBi
   });
 }
 
-/**
- * The cache entries for kube-apiserver and etcd. The older versions from conda-forge have a separate entry, so that they are never mistaken
- * for the newest versions.
- */
+/** The older versions from conda-forge have their own entry, so that they are never mistaken for the newest. */
 function entries(): Record<'newest' | 'conda', Omit<BinaryCacheEntry, 'make'>> {
   const entry = (versions: string) => ({
     name: `control-plane-${versions}-${process.platform}-${process.arch}`,
@@ -119,7 +111,7 @@ async function findCached(root: string, { needsNewest = false }: Options): Promi
   );
 }
 
-/** Puts kube-apiserver and etcd into the cache from the quickest source that works, and returns their folder. */
+/** Takes the quickest source that works, and resolves to the entry's folder. */
 async function fill(root: string, options: Options): Promise<string> {
   const { newest, conda } = entries();
   const from = (entry: Omit<BinaryCacheEntry, 'make'>, make: BinaryCacheEntry['make']): Promise<string> =>
@@ -143,27 +135,21 @@ async function fill(root: string, options: Options): Promise<string> {
   });
 }
 
-/**
- * Tells the user why one way of getting the binaries has failed, and which is tried next. Throws instead after an abort or a storage error,
- * which would stop the next attempt too.
- */
+/** Throws after an abort or a storage error, which would stop the next attempt too. */
 function moveOn(error: unknown, result: string, next: string, { signal, progress }: Options): void {
   signal?.throwIfAborted();
   if (error instanceof LockwardenError && error.code === 'StorageFailed') throw error;
   progress?.(`${result}: ${withCauses(error)}; ${next} instead`);
 }
 
-/**
- * Joins an error's message with the messages of its causes. A `fetch` error says only "fetch failed", and has the details, such as a
- * proxy's response, in its causes.
- */
+/** A `fetch` error says only "fetch failed", and has the details, such as a proxy's response, in its causes. */
 function withCauses(error: unknown): string {
   const cause = error instanceof Error ? error.cause : undefined;
   return cause instanceof Error ? `${messageOf(error)}: ${withCauses(cause)}` : messageOf(error);
 }
 
 async function download(root: string, folder: string, options: Options): Promise<string> {
-  // LIMIT: the envtest download needs disk space for an archive of 50 MiB and its three binaries of 240 MiB, rounded up.
+  // LIMIT: an archive of 50 MiB and its three binaries of 240 MiB, rounded up.
   await requireFreeDiskSpace([{ folder: root, bytes: gibibyte / 2 }]);
   const line = `downloading kube-apiserver and etcd (envtest ${pins.envtestVersion})`;
   await runShowingElapsedTime(line, options, () => downloadEnvtest(folder, options));
@@ -173,7 +159,7 @@ async function download(root: string, folder: string, options: Options): Promise
 
 async function install(condaProgram: string, folder: string, options: Options): Promise<string> {
   const { kubernetes, etcd } = pins.condaPackageVersions;
-  // LIMIT: conda needs disk space for archives of 90 MiB, 290 MiB unpacked, a copy of that, and the channel's index, rounded up.
+  // LIMIT: archives of 90 MiB, 290 MiB unpacked, a copy of that, and the channel's index, rounded up.
   await requireFreeDiskSpace([{ folder, bytes: gibibyte }]);
   const line = `installing kube-apiserver ${kubernetes} and etcd ${etcd} from conda-forge with ${condaProgram}`;
   const packages = [`kubernetes-server==${kubernetes}`, `etcd==${etcd}`];
@@ -187,9 +173,8 @@ async function install(condaProgram: string, folder: string, options: Options): 
 async function build(root: string, folder: string, given: Options): Promise<string> {
   const options = { ...given, advice: pins.missingBinariesAdvice };
   const go = await findGo(pins.goModuleFolder('kube-apiserver'), options);
-  // LIMIT: the free disk space required to build kube-apiserver and etcd. Measured on linux/amd64 with Go 1.26, the build adds 2.3 GiB to
-  // Go's build cache and 0.8 GiB to its module cache. The binaries take 0.13 GiB, and the linker holds a copy. Each figure is rounded up by
-  // a quarter or more.
+  // LIMIT: on linux/amd64 with Go 1.26, the build adds 2.3 GiB to Go's build cache and 0.8 GiB to its module cache. The binaries take 0.13
+  // GiB, and the linker holds a copy. Each figure is rounded up by a quarter or more.
   await requireFreeDiskSpace([
     { folder: root, bytes: gibibyte / 4 },
     { folder: go.buildCache, bytes: 3 * gibibyte },
@@ -207,7 +192,7 @@ async function build(root: string, folder: string, given: Options): Promise<stri
   return 'build';
 }
 
-/** Returns the paths of kube-apiserver and etcd in `folder`. Throws unless both run and print their versions. */
+/** Throws unless both run and print their versions. */
 async function workingBinaries(folder: string, options: Options): Promise<ControlPlaneBinaries> {
   const version = await versionOf(folder, 'kube-apiserver', options);
   await versionOf(folder, 'etcd', options);

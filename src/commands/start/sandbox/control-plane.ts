@@ -20,49 +20,39 @@ import { apiserverFlags, etcdFlags, lockAuditPolicy } from './server-flags.ts';
 
 export interface StartControlPlaneOptions {
   readonly binaries: ControlPlaneBinaries;
-  /** Whether kube-apiserver keeps an audit log of writes to Leases, ConfigMaps and Endpoints, with requests and responses. */
+  /** Whether to keep an audit log of writes to Leases, ConfigMaps and Endpoints, with their bodies. */
   readonly audit?: boolean;
-  /**
-   * Environment variables for etcd, which reads each `ETCD_*` variable as a flag. Unlike an unknown flag, a variable that the etcd version
-   * does not know only causes a warning.
-   */
+  /** etcd reads each `ETCD_*` variable as a flag, but only warns of one that it does not know. */
   readonly etcdEnv?: Readonly<Record<string, string>>;
-  /** Additional flags for kube-apiserver, which override the defaults. */
+  /** These override the defaults. */
   readonly apiserverFlags?: readonly string[];
 }
 
 export interface ControlPlane {
-  /** Path of the administrator's kubeconfig (mode 0600). */
+  /** The path of the administrator's kubeconfig (mode 0600). */
   readonly kubeconfig: string;
-  /** URL of the API server. */
+  /** The API server's URL. */
   readonly server: string;
-  /** The API server's CA certificate, as PEM text. */
+  /** Its CA certificate, as PEM. */
   readonly authority: string;
-  /** Version of kube-apiserver, such as `1.36.3`. */
+  /** Of kube-apiserver, such as `1.36.3`. */
   readonly version: string;
-  /** The path of kube-apiserver's audit log, which has one JSON event per line; null if none was requested. */
+  /** A path, or null if no audit log was requested. */
   readonly auditLog: string | null;
-  /** The flags of kube-apiserver. A test can append overrides to them to start a second API server on the same etcd. */
+  /** A test can append overrides to start a second API server on the same etcd. */
   readonly apiserverFlags: readonly string[];
   readonly apiserver: ControlPlaneComponent;
   readonly etcd: ControlPlaneComponent;
-  /** Stops kube-apiserver and etcd, and deletes their temporary folder. May be called more than once. */
+  /** Also deletes the temporary folder. May be called more than once. */
   stop(): Promise<void>;
 }
 
-/**
- * LIMIT: the control plane is started at most this many times, in case another process takes a chosen port before etcd or kube-apiserver
- * binds it. That race is rare, so three failures in a row have another cause.
- */
+/** LIMIT: another process may take a chosen port before it is bound. That is rare, so three failures in a row have another cause. */
 const attempts = 3;
 /** LIMIT: a response over loopback takes milliseconds, so a readiness request that hangs for this long is repeated. */
 const probeTimeoutMs = 2_000;
 
-/**
- * Starts etcd and kube-apiserver, and resolves once the API server is ready and has created the namespace `default`.
- *
- * @throws LockwardenError `ToolFailed`, with the last output lines of the process that failed.
- */
+/** Resolves once the API server is ready. @throws LockwardenError `ToolFailed`, with the last lines of the process that failed. */
 export async function startControlPlane(options: StartControlPlaneOptions): Promise<ControlPlane> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -123,7 +113,7 @@ async function configure(
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD_'))),
       ...etcdEnv,
     },
-    // Check etcd's readiness at `/health`, because etcd 3.4, the version on conda-forge, does not serve `/readyz`.
+    // etcd 3.4, the version on conda-forge, does not serve `/readyz`.
     isReady: () => answersOk(`${etcdUrl}/health`, credentials),
   });
   const apiserver = createControlPlaneComponent({
@@ -132,7 +122,7 @@ async function configure(
     args,
     cwd: folder,
     env: process.env,
-    // Also wait for the namespace `default`, which the API server creates only after `/readyz` succeeds.
+    // The API server creates the namespace `default` only after `/readyz` succeeds.
     isReady: async () =>
       (await answersOk(`${server}/readyz`, credentials)) &&
       answersOk(`${server}${objectPath({ ...namespaces, name: 'default' })}`, credentials),
@@ -144,7 +134,7 @@ async function configure(
 function answersOk(url: string, { authority, admin }: ControlPlaneCredentials): Promise<boolean> {
   const tls = { ca: authority, cert: admin.certificate, key: admin.key };
   return new Promise((resolve) => {
-    // `agent: false` gives each request its own connection, so that no connection pool needs closing afterwards.
+    // `agent: false` leaves no connection pool to close.
     get(url, { ...tls, agent: false, signal: AbortSignal.timeout(probeTimeoutMs) })
       .on('response', (response) => resolve(response.resume().statusCode === 200))
       .on('error', () => resolve(false));

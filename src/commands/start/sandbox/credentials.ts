@@ -25,20 +25,20 @@ export interface CertificateAndKeyPem {
   readonly key: string;
 }
 
-/** The CA certificate of the embedded control plane, and the administrator's certificate and key, all as PEM text. */
+/** `authority` is the CA certificate, as PEM. */
 export interface ControlPlaneCredentials {
   readonly authority: string;
   readonly admin: CertificateAndKeyPem;
 }
 
 const dayMs = 86_400_000;
-/** LIMIT: the embedded control plane's certificates and tokens are never renewed. No demo or test runs for this long. */
+/** LIMIT: certificates and tokens are never renewed. No demo or test runs for this long. */
 export const credentialValiditySeconds = 30 * 86_400;
 
-/** Generates the keys and certificates, and writes those for etcd and kube-apiserver to `folder`, for this user only. */
+/** Writes the files for etcd and kube-apiserver to `folder`, for this user only. */
 export async function createCredentials(folder: string): Promise<ControlPlaneCredentials> {
   const nowMs = systemClock().wallMs();
-  // LIMIT: the certificates are backdated by a day, so that they stay valid if this machine's clock is set back.
+  // LIMIT: backdated by a day, in case this machine's clock is set back.
   const validity = { notBeforeMs: nowMs - dayMs, notAfterMs: nowMs + credentialValiditySeconds * 1_000 };
   const authority = await createAuthority('lockwarden-sandbox-ca', validity);
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;

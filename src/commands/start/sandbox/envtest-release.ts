@@ -21,9 +21,9 @@ import { runCommand, type CommandOptions } from './run-command.ts';
 const officialSource = {
   indexUrl: 'https://raw.githubusercontent.com/kubernetes-sigs/controller-tools/HEAD/envtest-releases.yaml',
   archiveFolderUrl: `https://github.com/kubernetes-sigs/controller-tools/releases/download/envtest-v${envtestVersion}`,
-  /** LIMIT: a download without response headers after this time is abandoned, because a firewall has probably dropped it. */
+  /** LIMIT: without response headers by then, a firewall has probably dropped the request. */
   connectTimeoutMs: 5_000,
-  /** LIMIT: a download is abandoned if no data arrives for this long, because such a stalled transfer will not recover. */
+  /** LIMIT: a transfer that stalls for this long will not recover. */
   stallTimeoutMs: 15_000,
 };
 
@@ -31,10 +31,10 @@ export interface EnvtestDownloadOptions extends Pick<CommandOptions, 'env' | 'si
   readonly source?: typeof officialSource;
 }
 
-/** Maps Node's names of CPU architectures to Go's names, where the two differ. */
+/** Only the names in which Node and Go differ. */
 const goArch: Readonly<Record<string, string>> = { x64: 'amd64', ppc64: 'ppc64le' };
 
-/** Downloads the envtest archive for this machine, verifies its published digest, and unpacks the binaries into `folder`. */
+/** Verifies the archive's published digest, and unpacks the binaries into `folder`. */
 export async function downloadEnvtest(folder: string, options: EnvtestDownloadOptions): Promise<void> {
   const { indexUrl, archiveFolderUrl } = options.source ?? officialSource;
   const archive = `envtest-v${envtestVersion}-${process.platform}-${goArch[process.arch] ?? process.arch}.tar.gz`;
@@ -66,7 +66,7 @@ function useProxy(env: EnvironmentVariables): (() => void) | undefined {
   try {
     return http.setGlobalProxyFromEnv({ HTTPS_PROXY: proxy, NO_PROXY: environmentVariable(env, 'NO_PROXY') });
   } catch {
-    // Replace Node's error, because its message would show the password in the proxy's URL.
+    // Node's message would show the password in the proxy's URL.
     throw new Error('`HTTPS_PROXY` is not the URL of a proxy');
   }
 }
@@ -92,7 +92,7 @@ async function* download(url: string, options: EnvtestDownloadOptions): AsyncGen
     }
   } finally {
     clearTimeout(timeout);
-    // Aborting the request closes its connection, in case the response body was not read to the end.
+    // Closes the connection, in case the body was not read to the end.
     request.abort();
     restore?.();
   }

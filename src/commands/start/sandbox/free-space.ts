@@ -7,12 +7,7 @@ import { missingBinariesAdvice } from './pins.ts';
 
 export const gibibyte = 2 ** 30;
 
-/**
- * Checks that the disk of each folder has the given number of bytes free. The needs of folders on the same disk are added up. The folders
- * need not exist yet.
- *
- * @throws LockwardenError `StorageFailed`, which names the folder, the needed space and the free space.
- */
+/** Adds up the needs of folders on the same disk. The folders need not exist yet. @throws LockwardenError `StorageFailed` */
 export async function requireFreeDiskSpace(
   needs: readonly { folder: string; bytes: number }[],
 ): Promise<void> {

@@ -8,28 +8,27 @@ import type { ProgressOptions } from '../../../text/print/progress.ts';
 import { runCommand, type CommandResult } from './run-command.ts';
 
 export interface GoProgram {
-  /** The file name of the Go program's binary, which also names its build log and its cache folders. */
+  /** The binary's file name, which also names its build log and its cache folders. */
   readonly name: string;
-  /** The folder that contains the program's go.mod. */
+  /** The folder with its go.mod. */
   readonly moduleDir: string;
-  /** The Go package to build, such as `./elector`. */
+  /** Such as `./elector`. */
   readonly packagePath: string;
 }
 
 export interface GoBuildOptions extends ProgressOptions {
-  /** The environment of the Go build, which provides `PATH`, the location of lockwarden's cache, and Go's own settings. */
+  /** Provides `PATH`, the location of lockwarden's cache, and Go's own settings. */
   readonly env?: NodeJS.ProcessEnv;
   readonly signal?: AbortSignal;
-  /** Advice for the user, appended to the error message if Go is missing or the build fails. */
+  /** Appended to the error message if Go is missing or the build fails. */
   readonly advice?: string;
 }
 
-/** Environment variables for `go` that turn off cross-compilation, workspaces and cgo, whatever the user has set. */
+/** Turns off cross-compilation, workspaces and cgo, whatever the user has set. */
 const hostSettings = { CGO_ENABLED: '0', GO111MODULE: 'on', GOOS: '', GOARCH: '', GOWORK: 'off' };
 
 /**
- * Finds Go in `PATH`, and returns its version and cache folders. `go env` runs inside the module, so that a newer toolchain which Go
- * downloads for the module counts too.
+ * `go env` runs inside the module, so that a newer toolchain which Go downloads for it counts too.
  *
  * @throws LockwardenError `ToolMissing` if Go is missing or too old.
  */
@@ -52,11 +51,7 @@ export async function findGo(
   return { version, buildCache, moduleCache };
 }
 
-/**
- * Builds a Go program into `folder`. Dependencies are verified against the module's go.sum, whatever `GOFLAGS` and `GOPROXY` say.
- *
- * @throws LockwardenError `ToolFailed`, with the last line that the compiler printed and the path of the build log.
- */
+/** Dependencies are verified against go.sum, whatever `GOFLAGS` and `GOPROXY` say. @throws LockwardenError `ToolFailed` */
 export async function goBuild(
   { name, moduleDir, packagePath, linkerFlags = '-s -w' }: GoProgram & { readonly linkerFlags?: string },
   folder: string,

@@ -1,6 +1,6 @@
 import type { CertificateAndKeyPem } from './credentials.ts';
 
-/** The content of a kubeconfig with one cluster, one user and one context, which all get the same `name`. */
+/** The cluster, the user and the context all get the same `name`. */
 interface KubeconfigContent {
   readonly name: string;
   readonly server: string;
@@ -8,7 +8,7 @@ interface KubeconfigContent {
   readonly user: CertificateAndKeyPem | { readonly token: string };
 }
 
-/** Formats a kubeconfig as JSON, which every YAML parser accepts. */
+/** As JSON, which every YAML parser accepts. */
 export function formatKubeconfig({ name, server, authority, user }: KubeconfigContent): string {
   const base64 = (pem: string): string => Buffer.from(pem).toString('base64');
   const credentials =

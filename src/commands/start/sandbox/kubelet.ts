@@ -16,16 +16,16 @@ interface LogServingKubelet {
   close(): void;
 }
 
-/** The location of a pod's log: a file of JSON lines, and the byte offset `start` at which this pod's lines begin. */
+/** A file of JSON lines, and the byte offset at which this pod's lines begin. */
 interface PodLogFile {
   readonly file: string;
   readonly start: number;
 }
 
-/** LIMIT: for `kubectl logs --follow`, the log file is polled for new lines this often. Users do not notice the delay. */
+/** LIMIT: users do not notice this delay. */
 const followEveryMs = 200;
 
-/** Starts a fake kubelet that serves the log of one pod. Clients need a certificate of the control plane's CA in `folder`. */
+/** Clients need a certificate of the control plane's CA in `folder`. */
 export async function startLogServingKubelet(
   folder: string,
   podLog: () => PodLogFile,
@@ -39,7 +39,7 @@ export async function startLogServingKubelet(
     else if (query.get('previous') === 'true') response.writeHead(400).end('the container has not restarted');
     else {
       response.flushHeaders();
-      // Streaming the log fails when the client disconnects, and then there is nobody to report the error to.
+      // This fails when the client disconnects, and then there is nobody to tell.
       pipeline(
         streamPodLog(podLog(), query, () => response.destroyed),
         response,
@@ -50,10 +50,7 @@ export async function startLogServingKubelet(
   return { port: (server.address() as AddressInfo).port, close: () => server.close().closeAllConnections() };
 }
 
-/**
- * Streams a pod's log as a kubelet would, with the options in `query`, such as `follow` and `tailLines`.
- * SOURCE: the query has the fields of PodLogOptions, https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/
- */
+/** SOURCE: the query has the fields of PodLogOptions, https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/ */
 export async function* streamPodLog(
   { file, start }: PodLogFile,
   query: URLSearchParams,

@@ -18,14 +18,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { credentialValiditySeconds } from './credentials.ts';
 
 /**
- * The ServiceAccount of Kubernetes' real namespace controller, which the demo's controller uses too.
- * SOURCE: the API server's default RBAC gives this account its permissions, and lockwarden lets it delete locks.
+ * The ServiceAccount of the real namespace controller.
+ * SOURCE: the API server's default RBAC gives it its permissions, and lockwarden lets it delete locks.
  */
 const account = { namespace: 'kube-system', name: 'namespace-controller' };
-/** LIMIT: the demo's namespace controller looks for terminating namespaces this often. Users do not notice the delay. */
+/** LIMIT: users do not notice this delay. */
 const pollMs = 500;
 
-/** Deletes all objects in terminating namespaces and then finalizes those namespaces, in a loop until `signal` aborts. */
 export async function runNamespaceController(
   admin: KubeClient,
   kubeconfig: string,
@@ -40,7 +39,7 @@ export async function runNamespaceController(
   try {
     while (!signal.aborted) {
       await removeDeleted(client).catch((error: unknown) => {
-        // Ignore API errors while emptying a namespace, because the next poll tries again.
+        // The next poll tries again.
         if (!(error instanceof KubeError)) throw error;
       });
       await sleep(pollMs);
@@ -59,7 +58,7 @@ async function removeDeleted(client: KubeClient): Promise<void> {
     const { name = '' } = metadata;
     for (const resource of await namespacedResources(client)) {
       const path = collectionPath({ ...resource, namespace: name });
-      // Objects are deleted without a grace period, because no kubelet would confirm the end of a pod.
+      // No kubelet would confirm the end of a pod after a grace period.
       await client.request({ method: 'DELETE', path, query: { gracePeriodSeconds: '0' } });
     }
     await update(

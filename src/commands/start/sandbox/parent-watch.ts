@@ -1,19 +1,18 @@
 import { spawn } from 'node:child_process';
 
 /**
- * Makes sure that the process `pid` is killed when the current process exits, for whatever reason. Returns a function that cancels the
- * kill.
+ * Returns a function that cancels the kill.
  *
- * Signal and exit handlers would not run after SIGKILL. Instead, a helper shell waits for the end of a pipe from the current process, which
- * the operating system always closes on exit. The shell has its own process group, so it survives a Ctrl-C.
+ * Signal and exit handlers would not run after SIGKILL. Instead, a shell waits for the end of a pipe from this process, which the operating
+ * system always closes. The shell has its own process group, so it survives a Ctrl-C.
  */
 export function killProcessOnExit(pid: number): () => void {
   return runAfterExit('kill -KILL "$1"', String(pid));
 }
 
-/** Has `folder` deleted when the current process exits, even after SIGKILL. Returns a function that cancels the deletion. */
+/** Works even after SIGKILL. Returns a function that cancels the deletion. */
 export function removeFolderOnExit(folder: string): () => void {
-  // Delete the folder again after a second, because child processes that are still exiting may write more files into it.
+  // Twice, because child processes that are still exiting may write more files.
   return runAfterExit('rm -rf "$1"; sleep 1; rm -rf "$1"', folder);
 }
 
@@ -22,7 +21,7 @@ function runAfterExit(script: string, argument: string): () => void {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
-  // If the shell that cleans up after this process exits cannot start, only that cleanup is lost, which is no reason to fail.
+  // If the shell cannot start, only the cleanup is lost, which is no reason to fail.
   shell.on('error', () => undefined);
   shell.stdin.on('error', () => undefined);
   shell.unref();

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
 
-/** The result of a child process. `exitCode` is null if a signal killed it. `lastLines` combines stdout and stderr. */
+/** `exitCode` is null if a signal killed the process. `lastLines` combines stdout and stderr. */
 export interface CommandResult {
   readonly exitCode: number | null;
   readonly stdout: string;
@@ -13,22 +13,22 @@ export interface CommandResult {
 export interface CommandOptions {
   readonly env?: NodeJS.ProcessEnv;
   readonly cwd?: string | undefined;
-  /** The file that receives a copy of the command's output. */
+  /** Receives a copy of the output. */
   readonly logFile?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** LIMIT: a command's result keeps this many of the last output lines, enough for a compiler error. The log file has all. */
+/** LIMIT: enough for a compiler error. The log file has all lines. */
 const keptLines = 20;
 
-/** Runs a command until it exits, with any exit code. Rejects only if it cannot be started (`ENOENT`) or `signal` aborts. */
+/** Resolves with any exit code. Rejects only if the command cannot be started (`ENOENT`) or `signal` aborts. */
 export async function runCommand(
   command: string,
   args: readonly string[],
   { env, cwd, logFile, signal }: CommandOptions,
 ): Promise<CommandResult> {
   const log = logFile === undefined ? null : createWriteStream(logFile, { flags: 'a', mode: 0o600 });
-  // Ignore errors of the log file. If their cause, such as a full disk, also affects the command, the command reports it.
+  // If the cause, such as a full disk, also affects the command, the command reports it.
   log?.on('error', () => undefined);
   const child = spawn(command, args, { env, cwd, signal, stdio: ['ignore', 'pipe', 'pipe'] });
   let stdout = '';

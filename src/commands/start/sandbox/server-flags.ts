@@ -3,7 +3,7 @@ import { lockResourcesByApiGroup } from '../../../core/kind-names.ts';
 import { lockKinds } from '../../../core/lock.ts';
 import { loopbackAddress } from './free-port.ts';
 
-/** The flags for a single-member etcd that accepts only clients with a certificate from the embedded control plane's CA. */
+/** A single member, which accepts only clients with a certificate from the control plane's CA. */
 export function etcdFlags(folder: string, clientUrl: string, peerUrl: string): string[] {
   const tls = [
     `cert-file=${folder}/server.crt`,
@@ -20,20 +20,18 @@ export function etcdFlags(folder: string, clientUrl: string, peerUrl: string): s
     `--initial-advertise-peer-urls=${peerUrl}`,
     `--initial-cluster=sandbox=${peerUrl}`,
     ...tls.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]),
-    // The data of a throwaway control plane need not survive a machine crash, and fsync costs milliseconds per write on a laptop.
+    // The data need not survive a crash, and fsync costs milliseconds per write on a laptop.
     '--unsafe-no-fsync=true',
     '--log-level=warn',
   ];
 }
 
-/** The flags for a kube-apiserver with RBAC, client certificates and bound ServiceAccount tokens, but no controller manager. */
 export function apiserverFlags(folder: string, url: string, etcdUrl: string): string[] {
   return [
     `--bind-address=${loopbackAddress}`,
     `--advertise-address=${loopbackAddress}`,
     `--secure-port=${new URL(url).port}`,
-    // Do not maintain the Endpoints of the Service `kubernetes`: they may not hold a loopback address, and nothing in the embedded control
-    // plane uses that Service.
+    // The Endpoints of the Service `kubernetes` may not hold a loopback address, and nothing here uses that Service.
     '--endpoint-reconciler-type=none',
     '--service-cluster-ip-range=10.0.0.0/24',
     `--tls-cert-file=${folder}/server.crt`,
@@ -51,14 +49,12 @@ export function apiserverFlags(folder: string, url: string, etcdUrl: string): st
     `--api-audiences=${url}`,
     `--service-account-signing-key-file=${folder}/service-account.key`,
     `--service-account-key-file=${folder}/service-account.pub`,
-    // Without a controller manager, no namespace gets its ServiceAccount `default`, so the ServiceAccount admission plugin would reject
-    // every Pod.
+    // Without a controller manager, no namespace gets its ServiceAccount `default`, so this plugin would reject every Pod.
     '--disable-admission-plugins=ServiceAccount',
     '--enable-admission-plugins=ValidatingAdmissionWebhook',
   ];
 }
 
-/** An audit policy that records only writes to Leases, ConfigMaps and Endpoints, with their request and response bodies. */
 export const lockAuditPolicy = `apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]

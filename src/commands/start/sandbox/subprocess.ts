@@ -3,7 +3,7 @@ import type { Readable } from 'node:stream';
 
 import { killProcessOnExit } from './parent-watch.ts';
 
-/** LIMIT: this much of a child process's latest output is kept, enough for the error that ended it and what led to that. */
+/** LIMIT: enough for the error that ended a process, and what led to it. */
 const keptOutput = { characters: 16_384, lines: 15 };
 
 /** A long-running child process. The constructor starts it, and it is killed when this process exits, even after a crash. */
@@ -35,31 +35,30 @@ export class Subprocess {
     return this.#hasEnded;
   }
 
-  /** The last lines that the child process printed, or the reason why it could not start. */
+  /** Or the reason why the process could not start. */
   get lastLines(): string {
     return this.#output.trim().split('\n').slice(-keptOutput.lines).join('\n');
   }
 
-  /** Waits until the child process exits. Resolves to its exit code, or to null if a signal killed it. */
+  /** Resolves to the exit code, or to null if a signal killed the process. */
   untilEnd(): Promise<number | null> {
     return this.#exit.promise;
   }
 
-  /** Sends SIGTERM to the child process, and resolves to its exit code. */
   stop(): Promise<number | null> {
     this.child.kill('SIGTERM');
-    // Also send SIGCONT, because a process that was paused with SIGSTOP handles SIGTERM only after it resumes.
+    // A paused process handles SIGTERM only after it resumes.
     this.resume();
     return this.untilEnd();
   }
 
-  /** Kills the child process with SIGKILL, to simulate a crash. */
+  /** Simulates a crash. */
   async kill(): Promise<void> {
     this.child.kill('SIGKILL');
     await this.untilEnd();
   }
 
-  /** Freezes the child process to simulate a long garbage collection: its connections stay open, but it does not answer. */
+  /** Simulates a long garbage collection: its connections stay open, but it does not answer. */
   pause(): void {
     this.child.kill('SIGSTOP');
   }
