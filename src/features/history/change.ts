@@ -1,4 +1,4 @@
-/** Defines the ways in which a leadership term ends or is interrupted, and tells them apart. Pure. */
+/** The ways in which a term ends or is interrupted. Pure. */
 import { releasedLeaseDurationMs } from '../../core/lock.ts';
 import { isSameClient, type LockWriteEvent } from './event.ts';
 import {
@@ -10,31 +10,31 @@ import {
 } from './term.ts';
 
 export type LeadershipTermEndKind =
-  /** The term ended because the holder released the lock itself. */
+  /** By the holder itself. */
   | 'released'
-  /** The term ended because somebody other than the holder cleared or deleted the lock. */
+  /** Somebody else cleared or deleted the lock. */
   | 'freed'
-  /** The term ended in a theft: the next holder took the lock before the lease had expired. */
+  /** A theft: the next holder came before the lease had expired. */
   | 'taken'
-  /** The holder's lease expired before the next write to the lock. */
+  /** The lease expired before the next write. */
   | 'expired'
   /** The holder renewed late, but its lease is not known to have expired. */
   | 'paused'
-  /** Another holder's term has begun, and the watch or audit log missed how the previous term ended. */
+  /** Another term has begun, and the watch or audit log missed how this one ended. */
   | 'replaced'
-  /** The holder's writes stopped. The audit log lacks their content, so the holder may or may not have released the lock. */
+  /** The writes stopped. The audit log lacks their content, so the last one may have been a release. */
   | 'silent'
-  /** The term ended without the lock losing its leader, as when the same holder takes the lock back. */
+  /** No leader was lost, as when the same holder takes the lock back. */
   | 'passed'
-  /** Two clients take turns in renewing the lock, so both of them act as the leader. */
+  /** Two clients renew in turn, so both lead. */
   | 'shared';
 
 export interface LeadershipTermChange {
   readonly how: LeadershipTermEndKind;
-  /** The leadership term that ended or was interrupted. Its `endedMs` is Infinity if the term continues. */
+  /** Its `endedMs` is Infinity if the term continues. */
   readonly from: LeadershipTerm;
   readonly to: LeadershipTerm;
-  /** When the following leadership term began, or when the interrupted term was renewed again. */
+  /** When the next term began, or the interrupted one was renewed again. */
   readonly atMs: number;
 }
 
@@ -45,7 +45,7 @@ export function isLostToOther({ how, from, to }: LeadershipTermChange): boolean 
   return losing.includes(how) && from.record?.holder !== to.record?.holder;
 }
 
-/** The shared empty list that is returned for every punctual renewal. It saves an allocation, because a replica sees very many renewals. */
+/** Shared by all punctual renewals, to save a replica very many allocations. */
 export const noLeadershipTermChanges: readonly LeadershipTermChange[] = [];
 
 export function changeEndingLeadershipTerm(
@@ -57,7 +57,7 @@ export function changeEndingLeadershipTerm(
   return { how, from: { ...term, endedMs: Math.min(term.endedMs, atMs) }, to, atMs };
 }
 
-/** Returns the interruption of a term that a late renewal reveals; empty if the renewal was on time. */
+/** Empty if the renewal was on time. */
 export function termChangesFromLateRenewal(
   from: LeadershipTerm,
   to: LeadershipTerm,
@@ -67,27 +67,22 @@ export function termChangesFromLateRenewal(
   return how === null ? noLeadershipTermChanges : [{ how, from, to, atMs }];
 }
 
-/**
- * Classifies a holder's late write at `atMs`: the lease was merely renewed late, had expired, or is of unknown duration and has probably
- * expired. Null if the write is on time.
- */
+/** Null if the write is on time. `silent`: a lease of unknown duration has probably expired. */
 export function classifyLateRenewal(
   term: LeadershipTerm,
   atMs: number,
   isNext: boolean,
 ): LeadershipTermEndKind | null {
   const gapMs = atMs - term.renewedMs;
-  // The interval is first compared with a third of the lease, because that cheap test settles nearly all renewals, whereas `lateRenewalThresholdMs`
-  // has to sort the recent intervals.
+  // The first test is cheap and settles nearly all renewals. The second has to sort.
   if (gapMs <= term.leaseMs / 3 || gapMs <= lateRenewalThresholdMs(term)) return null;
-  // In an audit log without request bodies, the lease duration is unknown, so a renewal counts as late only once the holder's usual
-  // interval is known.
+  // Without content the duration is unknown, so a renewal is late only once the usual interval is known.
   if (term.record === null && steadyRenewalIntervalMs(term) === null) return null;
   if (!isNext || !hasLeaseOfTermExpiredAt(term, atMs)) return 'paused';
   return term.record === null ? 'silent' : 'expired';
 }
 
-/** Classifies how a holder's term ended, such as by release, expiry or theft, given the write that begins the next term. */
+/** `event` begins the next term. */
 export function classifyLeadershipTermEnd(
   term: LeadershipTerm,
   event: LockWriteEvent,
@@ -102,22 +97,17 @@ export function classifyLeadershipTermEnd(
 }
 
 /**
- * Whether the first version of a lock that was seen may already have been released, although it names a holder. Some clients release a lock
- * by shortening its lease to one second.
+ * Some clients release a lock by shortening its lease to one second, so the first version seen may be released although it names a holder.
  */
 function mayBeReleased({ fromMs, writes, leaseMs }: LeadershipTerm): boolean {
   return fromMs === -Infinity && writes === 1 && leaseMs === releasedLeaseDurationMs;
 }
 
-/**
- * Classifies the end of a term whose lock was released or deleted before the next holder took it. If another client cleared or deleted the
- * lock, and the lock was taken before the lease would have expired, the term ended by an early takeover (`taken`).
- */
+/** If another client cleared or deleted the lock, and it was taken within the old lease, that is a theft. */
 function endingAfterRelease(term: LeadershipTerm, event: LockWriteEvent): LeadershipTermEndKind {
   const by = term.release?.by;
   const isForced = by === 'deleter' || (by === 'stranger' && event.isNext);
   if (!isForced || !isLiveAt(term, event.atMs)) return classifyReleaseAsByHolderOrOther(term);
-  // If the same holder takes its lock back after another client cleared or deleted it, no leader was lost.
   return isSameHolder(term, event) ? 'passed' : 'taken';
 }
 

@@ -1,6 +1,6 @@
 /**
- * Tracks a lock that several clients write without any visible change of holder, because the clients use one identity or the audit log has
- * no request bodies. Each client gets a leadership term of its own, until another client's writes show that this term is over. Pure.
+ * Tracks a contest: several clients write a lock without a visible change of holder, because they use one identity or the audit log lacks
+ * the content. Each client besides the holder is a rival, and has its own term until another's writes show that it is over. Pure.
  */
 import { hasAllElectionFields } from '../../core/lock.ts';
 import {
@@ -29,20 +29,14 @@ interface Outcome {
 
 interface Return {
   readonly own: LeadershipTerm;
-  /** The term of the client with which the writing client has taken turns in renewing the lock; absent if there is none. */
+  /** The client with which the writer has taken turns in renewing. */
   readonly partner?: LeadershipTerm;
   readonly changes: readonly LeadershipTermChange[];
 }
 
-/**
- * LIMIT: a client counts as a leader only after three writes to a lock, because a leader takes the lock and keeps renewing it. Setting a
- * label takes one write, and using a mutex takes two.
- */
+/** LIMIT: a leader takes the lock and keeps renewing it. Setting a label takes one write, and using a mutex takes two. */
 export const minWritesToCountAsLeader = 3;
-/**
- * LIMIT: besides the holder, at most this many clients that write a lock are tracked. If more pods take turns in renewing it, some of them
- * still write again before they are forgotten.
- */
+/** LIMIT: if more pods renew in turn, some still write again before they are forgotten. */
 const rivalsMax = 7;
 /** LIMIT: a holder has missed a renewal after this multiple of its usual renewal interval. */
 const missedGaps = 1.5;
@@ -61,15 +55,12 @@ export function applyWriteToTermsOfAllLockWriters(
   const { own, partner, changes } = returned(known, between, event);
   const updated = (term: LeadershipTerm): LeadershipTerm =>
     term === known ? own : term === partner ? asShared(term) : term;
-  // A late renewal is reported only for the holder. Two pods that renew in turn are reported on the write of either pod.
+  // A late renewal is reported only for the holder, but taking turns is reported for either pod.
   const shown = known === holder || partner !== undefined ? changes : [];
   return withoutEnded({ holder: updated(holder), rivals: rivals.map(updated), changes: shown }, own);
 }
 
-/**
- * Processes another write by a client that already has a term on the lock, and detects whether that client takes turns with another.
- * `between` has the terms of the clients that wrote the lock since this client's last write.
- */
+/** Another write by a client that already has a term. `between` has the terms of those who wrote since its last write. */
 function returned(known: LeadershipTerm, between: readonly LeadershipTerm[], event: LockWriteEvent): Return {
   const renewed = leadershipTermAfterRenewal(event, known);
   const partner = between.findLast((each) => takesTurn(known, each, event));
@@ -80,8 +71,8 @@ function returned(known: LeadershipTerm, between: readonly LeadershipTerm[], eve
   const candidates = between.filter((each) => isSameUser(each.client, known.client));
   if (candidates.length === 0)
     return { own: renewed, changes: termChangesFromLateRenewal(known, renewed, event) };
-  // If another candidate wrote twice in between, that candidate may have taken and released the lock. The time since this client's last
-  // write is then no renewal interval, so its intervals are measured anew.
+  // A candidate that wrote twice in between may have taken and released the lock. This gap is then no renewal interval, so the intervals
+  // are measured anew.
   const mayHaveLost =
     !known.isShared && candidates.some((each) => holderWriteTimesSince(each, known.renewedMs).length > 1);
   return { own: mayHaveLost ? { ...renewed, renewals: 0, gapsMs: [] } : renewed, changes: [] };
@@ -91,16 +82,15 @@ function asShared(term: LeadershipTerm): LeadershipTerm {
   return { ...term, isShared: true };
 }
 
-/** Whether a client that writes the lock alongside the holder may be leading too, rather than just setting a label. */
+/** False if the rival may just be setting a label. */
 export function mayOtherWriterBeLeader(rival: LeadershipTerm, holder: LeadershipTerm): boolean {
   if (rival.record !== null) return true;
   return rival.writes >= minWritesToCountAsLeader && isSameUser(rival.client, holder.client);
 }
 
 /**
- * Detects two pods that share a holder identity: a pod renews again within its lease, after another pod has renewed the same lock. In an
- * audit log without request bodies, both pods must be known to renew, and the other pod must have written exactly once in between, because
- * two writes may be the use of a mutex.
+ * Two pods share an identity if one renews again within its lease, after the other has. Without content, both must be known to renew, and
+ * the other must have written exactly once in between, because two writes may be the use of a mutex.
  */
 function takesTurn(own: LeadershipTerm, other: LeadershipTerm, { record, atMs }: LockWriteEvent): boolean {
   if (atMs - own.renewedMs >= own.leaseMs) return false;
@@ -112,10 +102,7 @@ function takesTurn(own: LeadershipTerm, other: LeadershipTerm, { record, atMs }:
   );
 }
 
-/**
- * Ends the other clients' terms that the latest write by `writer` shows to be over, and forgets the clients that seem to have only edited
- * the lock, as by setting a label.
- */
+/** Ends the terms that the latest write by `writer` shows to be over, and forgets the rivals that seem to have only edited the lock. */
 function withoutEnded({ holder, rivals, changes }: Outcome, writer: LeadershipTerm): Outcome {
   const leaders = [holder, ...rivals.filter((each) => mayOtherWriterBeLeader(each, writer))];
   const others = maySucceed(writer, holder, rivals) ? leaders.filter((each) => each !== writer) : [];
@@ -131,9 +118,8 @@ function withoutEnded({ holder, rivals, changes }: Outcome, writer: LeadershipTe
 }
 
 /**
- * Whether a client that writes the lock may be its next holder. In an audit log without request bodies, a client with a different user than
- * the holder qualifies only if it is neither kubectl nor lockwarden, and no candidate with the holder's user has written since the last
- * renewal.
+ * Whether a writer may be the next holder. Without content, another user than the holder's qualifies only if it is neither kubectl nor
+ * lockwarden, and no candidate with the holder's user has written since the last renewal.
  */
 function maySucceed(
   { record, client }: LeadershipTerm,
@@ -147,8 +133,8 @@ function maySucceed(
 }
 
 /**
- * Whether the writes of another client (`by`) show that a holder's term is over: the lock was released or has expired, or the other client
- * kept writing while the holder missed a renewal.
+ * Whether the writes of `by` show that a term is over: the lock was released or has expired, or `by` kept writing while the holder missed a
+ * renewal.
  */
 function isOusted(term: LeadershipTerm, by: LeadershipTerm): boolean {
   const keepsWriting =
@@ -156,16 +142,12 @@ function isOusted(term: LeadershipTerm, by: LeadershipTerm): boolean {
     holderWriteTimesSince(by, term.renewedMs).length >= minWritesToCountAsLeader;
   if (term.release !== null || hasLeaseOfTermExpiredAt(term, by.renewedMs))
     return keepsWriting || by.record !== null || isSameUser(term.client, by.client);
-  // If the audit log has the content of the holder's writes, another client's write without content does not end the holder's term. The
-  // holder's next write will show whether the term has ended.
+  // A write without content does not end a term whose content is known. The holder's next write will tell.
   if (term.record !== null && by.record === null) return false;
   return keepsWriting && by.renewedMs - term.renewedMs > missedGaps * (steadyRenewalIntervalMs(term) ?? 0);
 }
 
-/**
- * Returns the end of a holder's term after another client (`by`) replaced the holder. The end is dated at that client's first write after
- * the holder's last write.
- */
+/** The end is dated at the first write of `by` after the holder's last. */
 function oustingOf(
   term: LeadershipTerm,
   by: LeadershipTerm,

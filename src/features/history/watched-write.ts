@@ -1,6 +1,6 @@
 /**
- * Determines when a write to a lock happened, given its watch event. The API server's managedFields timestamps are preferred to the event's
- * arrival time, because a watch may lag.
+ * Dates the write behind a watch event. A watch may lag, so the write's stamp, its timestamp in managedFields, is preferred to the event's
+ * arrival.
  */
 import {
   emptyLockRecord,
@@ -21,29 +21,25 @@ import { serverTimestampResolutionMs, type MonotonicMs } from '../../core/time.t
 import { classifyNonHolderFieldManager, type LockReleaserKind, type LockWriteEvent } from './event.ts';
 import { isLeaseLiveAtAge } from './term.ts';
 
-/**
- * LIMIT: two clocks count as agreeing on the time of a write if they differ by at most this much. A managedFields timestamp is up to a
- * second early, and a request may take another second.
- */
+/** LIMIT: two clocks agree on a write within this much. A stamp is up to a second early, and a request may take another second. */
 const agreeMs = 2_000;
 
 /** When a replica read a watch event, by its own monotonic clock (`at`) and by the API server's clock (`serverMs`). */
 export interface WatchEventArrivalTime {
   readonly at: MonotonicMs;
-  /** How long the watch event may have waited unread, because the replica's own process was stalled. */
+  /** How long the event may have waited unread, because the replica was stalled. */
   readonly waitedMs: number;
   readonly serverMs: number;
 }
 
-/** Returns a write's managedFields timestamp; null if it only removed fields or the object, or there are no managedFields. */
+/** Null if the write only removed fields or the object, or there are no managedFields. */
 export function managedFieldsTimeOfWrite(before: LockState | null, after: LockState | null): number | null {
   return after && (stampedEntry(before, after)?.at ?? null);
 }
 
 /**
- * Computes whether the lease in the earlier lock version `promise` was unexpired when the version `after` was written, and how much of the
- * lease was left. The result is used to detect thefts after they were stored. The managedFields timestamps of the two versions decide; the
- * watch event's arrival time counts only if a timestamp is missing, or to expose an API server's wrong clock.
+ * What was left of the lease in `promise` when `after` was written. This finds thefts after they were stored. The two stamps decide; the
+ * arrival counts only if one is missing, or to expose an API server's wrong clock.
  */
 export function remainingLeaseAtWrite(
   promise: ObservedStoredLock,
@@ -66,26 +62,21 @@ function ageOf(
   const seenMs = arrival.at - arrival.waitedMs - since.max;
   const start = stampedAt ?? startOfLease(state).stamp;
   const writtenMs = writtenAt(after) - writtenAt(state);
-  // For a lock without managedFields, only the clients' own renewTime values date the writes. Those values may make the lease seem older
-  // than the watch observed, but never younger.
+  // Without managedFields, only the clients' renewTime dates the writes. It may make the lease seem older than the watch observed, but
+  // never younger.
   if (start === null || after?.stamps.count === 0)
     return writtenMs >= seenMs - agreeMs ? Math.max(writtenMs, seenMs) : seenMs + arrival.waitedMs;
-  // If the lease was read from a list rather than from a watch event, its age is also measured from its managedFields timestamp, because
-  // the renewal happened some time before the list arrived.
+  // A lease from a list was renewed some time before the list arrived, so its age is also measured from its stamp.
   if (stamp === null)
     return stampedAt === null ? Math.max(seenMs, arrival.serverMs - arrival.waitedMs - start) : seenMs;
   const stampedMs = subsecondManagedFieldsTimeMs(stamp, after) - subsecondManagedFieldsTimeMs(start, state);
   if (agree(stampedMs, writtenMs) || agree(stampedMs, seenMs)) return stampedMs;
-  // For a lock that was read from a list, the managedFields timestamp may belong to a later write to another field, so the larger of the
-  // two estimates of the lease's age is used.
+  // The stamp of a listed lock may belong to a later write to another field, so the larger age counts.
   if (stampedAt === null) return Math.max(stampedMs, seenMs);
   return agree(writtenMs, seenMs) || stamp > arrival.serverMs + agreeMs ? seenMs : stampedMs;
 }
 
-/**
- * Refines a managedFields timestamp, which has whole seconds, with the fraction of a second from the writer's renewTime. The result stays
- * within the second of the managedFields timestamp.
- */
+/** Refines a stamp, which has whole seconds, with the fraction from the writer's renewTime. The result stays within the stamp's second. */
 export function subsecondManagedFieldsTimeMs(stamp: number, state: LockState | null): number {
   const writtenMs = writtenAt(state);
   return agree(writtenMs, stamp)
@@ -101,10 +92,7 @@ function agree(aMs: number, bMs: number): boolean {
   return Math.abs(aMs - bMs) <= agreeMs;
 }
 
-/**
- * Converts two successive versions of a watched lock into a write for the lock's history of holders. Null if the write changed nothing that
- * the history uses. `nowMs` dates a write that has no managedFields timestamp.
- */
+/** Null if the write changed nothing that the history uses. `nowMs` dates a write without a stamp. */
 export function lockWriteEventFromWatch(
   before: ObservedStoredLock | null,
   after: ObservedStoredLock,
@@ -136,7 +124,7 @@ function hasSameSettings(a: LockRecord, b: LockRecord): boolean {
   return a.leaseDurationMs === b.leaseDurationMs && a.preferredHolder === b.preferredHolder;
 }
 
-/** Whether the old lease was unexpired at a takeover. Null if the holder did not change, or managedFields do not date the write. */
+/** Null if the holder did not change, or the write has no stamp. */
 function wasLiveAtTakeover(
   before: ObservedStoredLock,
   after: ObservedStoredLock,
@@ -147,10 +135,7 @@ function wasLiveAtTakeover(
   return remainingLeaseAtWrite(before, after.state, after.stampedAt, arrival).isLive;
 }
 
-/**
- * Whether the replica's clock or the holder's clock confirms the time between two writes that their managedFields timestamps show. The
- * timestamps alone can mislead, because the clocks of API servers may differ or be reset.
- */
+/** Whether the replica's or the holder's clock confirms the time between two stamps. The clocks of API servers may differ or be reset. */
 function isSteady(before: ObservedStoredLock, after: ObservedStoredLock): boolean {
   const stampedMs =
     (after.stampedAt ?? NaN) - (before.stampedAt ?? serverTimeOfLastRenewal(before.state) ?? NaN);
@@ -166,10 +151,7 @@ function stampedEntry(before: LockState | null, after: LockState): ManagedFields
   );
 }
 
-/**
- * Tells from the field manager in managedFields whether the holder, lockwarden, kubectl or another program made a write. Field managers
- * tell programs apart, but not the pods of one program.
- */
+/** Field managers tell programs apart, but not the pods of one program. */
 function writerOf(before: LockState, after: LockState): LockReleaserKind {
   const { manager } = stampedEntry(before, after) ?? {};
   const renewers = before.stamps.entries.filter(({ ownsRenewTime }) => ownsRenewTime);
